@@ -12,6 +12,7 @@ from clusterd.node.inputs import Asked
 from clusterd.safety.timing import DEFAULT, FAST
 from clusterd.sim.clocks import WALL_EPOCH
 from clusterd.sim.computers import Computer
+from clusterd.sim.daemon import Daemon
 from clusterd.sim.dice import SeededDice
 from clusterd.sim.register import Register
 from clusterd.sim.scenario import (
@@ -80,6 +81,8 @@ class Workload:
         """Each wish has its own: leaving one out leaves the others as they are."""
         self._wishes = 0
         self._waiting: dict[int, tuple[NodeName, Command, OnReply | None]] = {}
+        self._takers: dict[int, Daemon] = {}
+        """Who has each wish that is unanswered: while it lives, that may come true."""
         self._count = 0
         self._is_over = False
         self._is_hushed = False
@@ -163,7 +166,8 @@ class Workload:
 
     def unrest(self) -> list[str]:
         """Return what is not done yet, as `rest.unrest` does: maybe nobody leads."""
-        return [f"{self._unheard} requests are not done"] if self._unheard else []
+        left = self._unheard + sum(not each.is_dead for each in self._takers.values())
+        return [f"{left} requests are not done"] if left else []
 
     def reaches(self, node: NodeName) -> bool:
         """Tell whether there is such a machine yet."""
@@ -184,11 +188,15 @@ class Workload:
         )
         if isinstance(command, Configure):
             self.register.called(self._count, command, self._world.now)
+        daemon = self._computers[node].daemon
+        if daemon is not None and not self._is_over:
+            self._takers[self._count] = daemon
         self._computers[node].feed(Asked(ticket=self._count, command=command))
 
     def answered(self, answer: Answer) -> None:
         """Take in an answer."""
         self.register.answered(answer.ticket, answer.reply, self._world.now)
+        self._takers.pop(answer.ticket, None)
         waiting = self._waiting.pop(answer.ticket, None)
         if waiting is None:
             return

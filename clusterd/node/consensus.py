@@ -125,7 +125,7 @@ class Consensus:
     def saved_to(self) -> float:
         """The last index whose entry is certainly on disk; infinite for all."""
         unsaved = [save.entries[0].index for save in self._saving if save.entries]
-        return min(unsaved, default=float("inf")) - 1
+        return min(unsaved) - 1 if unsaved else float("inf")
 
     @property
     def saves(self) -> int:

@@ -56,7 +56,7 @@ class Dampening:
 
     def deadline(self) -> float | None:
         """Return when something has rested long enough, or None."""
-        return min((at for at, _, _ in self._waiting.values()), default=None)
+        return min(at for at, _, _ in self._waiting.values()) if self._waiting else None
 
     def _hold(
         self,

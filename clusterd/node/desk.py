@@ -40,8 +40,10 @@ class Desk:
         """Return when the next proposal is due; None without a leader to hear it."""
         if not self._consensus.leader:
             return None
-        due = (self._petitions.deadline(), self._records.deadline())
-        return min((each for each in due if each is not None), default=None)
+        petition, record = self._petitions.deadline(), self._records.deadline()
+        if petition is None:
+            return record
+        return petition if record is None else min(petition, record)
 
     def ask(self, asked: Asked, now: float) -> list[Effect]:
         """Take in what a user wants; whoever has the ticket gets the reply."""
@@ -85,6 +87,8 @@ class Desk:
             self._asked = leader
             self._petitions.hasten(now)
         due = self._petitions.due(now)
+        if not due:
+            return effects
         # What our own log has is committed or replaced: while the voters are slow,
         # copies would only give them more to do.
         is_repeated = any(each.since < now for each in due)

@@ -71,7 +71,7 @@ def hear(consensus: Consensus, message: Message, state: Replicated) -> list[Effe
 
 def _has_yet_to_give(number: int, consensus: Consensus, state: Replicated) -> bool:
     """Tell whether this node, which gives all numbers, never gave that one."""
-    return not consensus.has_others and number >= state.next_raft_id > 1
+    return number >= state.next_raft_id > 1 and not consensus.has_others
 
 
 def _end(saved: Saved, remembered: Saved, witness: str) -> Stop:

@@ -1,6 +1,7 @@
 """`python -m clusterd.sim --seeds 0:200`: play seeds, print the story of a failure."""
 
 import argparse
+import gc
 import itertools
 import os
 import signal
@@ -193,4 +194,5 @@ def _parser() -> argparse.ArgumentParser:
 if __name__ == "__main__":
     # Else the workers would outlive it, for nobody tells them.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))
+    gc.freeze()  # Else all modules would be searched for cycles after each seed.
     sys.exit(main())

@@ -5,6 +5,8 @@ The release classes say what that costs (`safety`): the law excuses exactly that
 for exactly so long, and then looks again.
 """
 
+from functools import partial
+
 from clusterd.model.resource import Release
 from clusterd.safety.timing import BOUNDS
 from clusterd.sim.computers import Computer
@@ -73,7 +75,7 @@ def freeze_machine(computer: Computer) -> Heal:
         if daemon is not None and daemon is computer.daemon:
             computer.resume()
         for release in late:
-            world.after(LATE_KERNEL, lambda each=release: judge.hold_to(name, each))  # type: ignore[misc]
+            world.after(LATE_KERNEL, partial(judge.hold_to, name, release))
 
     return thaw
 

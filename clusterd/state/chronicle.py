@@ -16,4 +16,6 @@ def remember(state: Replicated, *entries: HistoryEntry) -> Replicated:
 
 def entry(kind: str, text: str, wall: float, **fields: str) -> HistoryEntry:
     """Return an entry without index; `fields` are its optional text fields."""
-    return HistoryEntry(index=0, at_wall=wall, kind=kind, text=text, **fields)  # type: ignore[arg-type]
+    return HistoryEntry(
+        index=0, at_wall=wall, kind=kind, text=text, duration=0.0, **fields
+    )

@@ -1,7 +1,6 @@
 """What requests were told, so that asking again changes nothing."""
 
 from dataclasses import replace
-from operator import attrgetter
 
 from clusterd.state.command import Proposal
 from clusterd.state.replicated import Replicated
@@ -14,7 +13,6 @@ LATE = Refused(why=Refusal.BUSY, text="too late to know whether it was done")
 """What a copy is told when an earlier one may have been applied and forgotten."""
 
 _NAMED = "named/"
-_REQUEST = attrgetter("request")
 
 
 def named(request: str, left: int) -> str:
@@ -29,9 +27,7 @@ def named(request: str, left: int) -> str:
 def told(state: Replicated, request: str) -> Reply | None:
     """Return what a request was told; None: it was never seen, or long ago."""
     kept = state.named if request.startswith(_NAMED) else state.done
-    if request not in map(_REQUEST, kept):  # Nearly always, and asked of every entry.
-        return None
-    return next(each.reply for each in kept if each.request == request)
+    return next((each.reply for each in kept if each.request == request), None)
 
 
 def is_late(proposal: Proposal, index: int) -> bool:

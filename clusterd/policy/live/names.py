@@ -6,7 +6,6 @@ there: names that stay are easier to read.
 """
 
 from collections.abc import Iterator
-from itertools import count
 
 from clusterd.model.cluster import ClusterState
 from clusterd.model.names import (
@@ -46,7 +45,7 @@ def _numbers(state: ClusterState, w: World, clone: Resource) -> dict[Resource, i
                 if online or not copy.removed:
                     _keep(taken, copy, _remembered(state, copy, node))
     numbers = {copy: number for number, copy in taken.items()}
-    free = (each for each in count() if each not in taken)
+    free = (each for each in range(len(clone.children)) if each not in taken)
     for copy in sorted(clone.children, key=lambda each: (each.removed, each.number)):
         if copy not in numbers:
             numbers[copy] = next(free)

@@ -34,6 +34,7 @@ SERVICES = {
     "/usr/lib/ocf/resource.d/heartbeat/redis": "resource-agents",
     "/usr/sbin/mariadbd": "mariadb-server",
     "/usr/sbin/rabbitmq-server": "rabbitmq-server",
+    "/usr/bin/faketime": "faketime",
     "/usr/bin/podman": "podman",
     "/usr/sbin/runc": "runc",
     "/usr/bin/busybox": "busybox-static",

@@ -5,7 +5,16 @@ import sys
 import time
 from statistics import median
 
-from tests.bench import commits, executor, fleet, heartbeats, policy, recovery, status
+from tests.bench import (
+    commits,
+    executor,
+    failover,
+    fleet,
+    heartbeats,
+    policy,
+    recovery,
+    status,
+)
 from tests.bench.idle import Idle, observe
 from tests.bench.planning import measure
 from tests.lab.cluster import ROOT, Cluster
@@ -13,7 +22,7 @@ from tests.lab.topology import lab
 
 OTHERS = {
     each.__name__.rpartition(".")[2]: each
-    for each in (commits, executor, fleet, heartbeats, recovery, status)
+    for each in (commits, executor, failover, fleet, heartbeats, recovery, status)
 }
 SECONDS = 20.0
 CALLS = 20

@@ -11,7 +11,7 @@ import shutil
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from subprocess import CompletedProcess
 from typing import cast
@@ -39,6 +39,8 @@ class Cluster:
         """Begin; nothing runs yet."""
         self.lab = lab
         self._log_level = log_level
+        self.prefix: Sequence[str] = ()
+        """Words before the command line of each daemon that is started from now on."""
         self._agents = lab.folder / "agents"
         self._agents.mkdir()
         (self._agents / "example").symlink_to(ROOT / "examples/agents")
@@ -65,7 +67,7 @@ class Cluster:
 
     def launch(self, node: Host) -> subprocess.Popen[bytes]:
         """Start the daemon of a node; do not wait for anything."""
-        command = [str(BIN / "clusterd"), "--agents", str(self._agents)]
+        command = [*self.prefix, str(BIN / "clusterd"), "--agents", str(self._agents)]
         return node.spawn([*command, "--log-level", self._log_level], self.log_of(node))
 
     def start(self, node: Host) -> subprocess.Popen[bytes]:
@@ -154,6 +156,10 @@ class Cluster:
             return cast("StatusDocument", self.ask("status", avoid=avoid))
         except AnswerFault:
             return None
+
+    def status_of(self, node: Host) -> StatusDocument:
+        """Return what this very node says. Raises AnswerFault."""
+        return cast("StatusDocument", self._client(node).request("status"))
 
     def history(
         self, since_wall: float, *, avoid: Host | None = None

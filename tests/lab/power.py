@@ -8,6 +8,7 @@ be broken: then it refuses everything.
 import contextlib
 import os
 import threading
+from collections.abc import Callable
 from pathlib import Path
 
 from tests.lab.cluster import Cluster
@@ -32,11 +33,21 @@ class PowerSwitch:
         self.broken: set[str] = set()
         self.log: list[tuple[str, str, str]] = []
         """Feed, action and node of everything that was to be switched."""
+        self.on_cut: Callable[[str], None] = lambda _: None
+        """Hears the name of a node whose power is about to be cut."""
+        self.lock = threading.Lock()
+        """While somebody holds it, nothing is switched."""
         requests = self.folder / "requests"
         os.mkfifo(requests)
         self._pipe = os.open(requests, os.O_RDWR)  # So that it never ends.
         self._thread = threading.Thread(target=self._serve, daemon=True)
         self._thread.start()
+
+    def device(self, feed: str) -> dict[str, object]:
+        """Return the resource of a configuration that asks by this feed."""
+        nodes = " ".join(each.name for each in self._cluster.lab.nodes)
+        params = {"switch": str(self.folder), "feed": feed, "pcmk_host_list": nodes}
+        return {"agent": "fence:fence_lab", "params": params}
 
     def stop(self) -> None:
         """Switch nothing any more."""
@@ -50,9 +61,11 @@ class PowerSwitch:
                 feed, action, plug, answer = line.split()
                 if action == "end":
                     return
-                code = self._switch(feed, action, plug)
-                with contextlib.suppress(OSError):  # The agent was killed meanwhile.
-                    Path(answer).write_text(f"{code}\n", encoding="ascii")
+                with self.lock:
+                    code = self._switch(feed, action, plug)
+                # Opened for reading too: else an agent that was killed would block us.
+                with contextlib.suppress(OSError), Path(answer).open("r+b", 0) as pipe:
+                    pipe.write(b"%d\n" % code)
 
     def _switch(self, feed: str, action: str, plug: str) -> int:
         if action in ("off", "on", "reboot"):
@@ -65,6 +78,7 @@ class PowerSwitch:
         if action == "status":
             return _DONE if node.is_up else _OFF
         if action in ("off", "reboot"):
+            self.on_cut(node.name)
             node.power_cut()
         if action in ("on", "reboot"):
             self._boot(node)

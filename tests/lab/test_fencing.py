@@ -51,11 +51,7 @@ def _configure(cluster: Cluster, switch: PowerSwitch) -> None:
     wanted["cluster"]["properties"] = {"fencing-action": "off"}
     wanted["resources"]["database"] = DATABASE
     for feed in (*FEEDS, GATE):
-        params = {"switch": str(switch.folder), "feed": feed}
-        wanted["resources"][feed] = {
-            "agent": "fence:fence_lab",
-            "params": {**params, "pcmk_host_list": "n1 n2 n3"},
-        }
+        wanted["resources"][feed] = switch.device(feed)
     wanted["resources"][GATE]["meta"] = {"extra": {"provides": "unfencing"}}
     wanted["fencing-levels"] = [
         {"pattern": ".*", "level": level, "devices": [feed]}

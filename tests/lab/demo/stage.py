@@ -12,6 +12,7 @@ from tests.lab.cluster import ROOT, Cluster
 from tests.lab.demo.screen import Screen
 from tests.lab.holders import Holders
 from tests.lab.host import Host, LabFault
+from tests.lab.power import PowerSwitch
 from tests.lab.topology import VIP, Lab, lab
 from tests.lab.traffic import Traffic
 
@@ -131,11 +132,31 @@ def watched(cluster: Cluster, screen: Screen) -> Iterator[Stage]:
         ready.stop()
 
 
+@contextlib.contextmanager
+def switched(built: Stage, *, is_known: bool) -> Iterator[PowerSwitch]:
+    """Give the nodes a power switch; `is_known`: the cluster turns them off by it."""
+    switch = PowerSwitch(built.cluster)
+    switch.on_cut = built.holders.unwatch
+    try:
+        if is_known:
+            document = yaml.safe_load(CONTROL_PLANE.read_text())
+            document["cluster"]["properties"] = {"fencing-action": "off"}
+            document["resources"]["power"] = switch.device("mains")
+            _apply(built.cluster, document, "with-fencing.yaml")
+        yield switch
+    finally:
+        switch.stop()
+
+
 def _apply_custom_agent(cluster: Cluster) -> None:
     """Add a resource whose agent is a plain shell script of the examples."""
     document = yaml.safe_load(CONTROL_PLANE.read_text())
     document["resources"]["greeting"] = CUSTOM_AGENT
-    file = cluster.lab.folder / "with-custom-agent.yaml"
+    _apply(cluster, document, "with-custom-agent.yaml")
+
+
+def _apply(cluster: Cluster, document: object, name: str) -> None:
+    file = cluster.lab.folder / name
     file.write_text(yaml.safe_dump(document, sort_keys=False))
     cluster.apply(file)
 

@@ -34,6 +34,14 @@ def wrongly_lost(
     return sorted(lost - silenced)
 
 
+def wrongly_fenced(fenced: Sequence[str], strikes: Sequence[Strike]) -> list[str]:
+    """Return the nodes that were switched off although nothing silenced them.
+
+    Also where no majority was left: who lost its lease says so, and is spared.
+    """
+    return sorted(set(fenced) - {each.node for each in strikes if each.blow.silences})
+
+
 def outages(rounds: Sequence[Round]) -> list[tuple[str, int, float, float]]:
     """Return (blow, rounds, median, worst) where it struck alone; then over all."""
     alone: dict[str, list[float]] = {}

@@ -2,7 +2,7 @@
 
 from clusterd.state.documents import HistoryDocument
 from tests.lab.storm.blows import BY_NAME
-from tests.lab.storm.verdict import Round, outages, wrongly_lost
+from tests.lab.storm.verdict import Round, outages, wrongly_fenced, wrongly_lost
 from tests.lab.storm.weather import Strike
 
 
@@ -39,6 +39,13 @@ def test_without_a_majority_nobody_is_to_blame() -> None:
     strikes = [a_strike("power-cut", "n1"), a_strike("black-hole", "n2")]
 
     assert wrongly_lost([a_loss("n3")], strikes, 3) == []
+
+
+def test_the_last_healthy_node_must_not_be_fenced() -> None:
+    """It may be lost with its lease, but it keeps its power."""
+    strikes = [a_strike("power-cut", "n1"), a_strike("black-hole", "n2")]
+
+    assert wrongly_fenced(["n2", "n3"], strikes) == ["n3"]
 
 
 def test_a_kind_of_blow_is_measured_where_it_struck_alone() -> None:

@@ -1,0 +1,69 @@
+"""How long a client is without its address after each fault, beside the inequality.
+
+Three ways to be set up, each on several new clusters: one that fences the same node
+again and again would hold back. Last, all hosts of each cluster lose their power.
+"""
+
+import sys
+from collections import defaultdict
+from statistics import median
+
+from clusterd.safety.lease import wait
+from clusterd.safety.timing import BOUNDS, FAST, FASTEST, Timing
+from tests.lab.demo.faults import BY_NAME
+from tests.lab.demo.screen import Screen
+from tests.lab.demo.stage import LIMIT, Stage, boot_now, stage, switched
+from tests.lab.demo.trial import play
+from tests.lab.host import LabFault
+
+CLUSTERS = 5
+CUTS = ("power-cut-vip", "power-cut-coordinator")
+SILENCES = ("cable-pulled", "black-hole", "clusterd-stopped")
+
+
+def main() -> None:
+    """Measure and print."""
+    _measure(FASTEST, CUTS, fences=False)
+    _measure(FAST, CUTS, fences=True)
+    _measure(FAST, CUTS + SILENCES, fences=False)
+
+
+def _measure(timing: Timing, faults: tuple[str, ...], *, fences: bool) -> None:
+    outages: dict[str, list[float]] = defaultdict(list)
+    doubles = 0.0
+    for _ in range(CLUSTERS):
+        with (
+            stage(Screen((), on_stderr=True), keep=False, timing=timing.name) as built,
+            switched(built, is_known=fences),
+        ):
+            for name in faults:
+                trial = play(built, BY_NAME[name])
+                if not trial.recovered:
+                    raise LabFault(f"{name}: {trial.trouble}")
+                outages[name].append(trial.outage_s)
+            outages["all-off, from power on"].append(_blackout(built))
+            doubles += built.holders.double_seconds(0.0)
+    lines = [
+        f"{timing.name}, {'a' if fences else 'no'} fence device: the inequality gives"
+        f" {wait(timing, BOUNDS.kernel_filter):.2f} s; two holders for {doubles:.3f} s",
+        *(
+            f"  {name:24} {median(all_):5.2f} s [{min(all_):.2f}..{max(all_):.2f}]"
+            for name, all_ in outages.items()
+        ),
+    ]
+    sys.stdout.write("\n".join([*lines, ""]))
+    sys.stdout.flush()
+
+
+def _blackout(built: Stage) -> float:
+    """Return the seconds from the return of all power to the first answer."""
+    for node in built.lab.nodes:
+        built.holders.unwatch(node.name)
+        node.power_cut()
+    began = built.struck_at = boot_now()
+    for node in built.lab.nodes:
+        node.boot()
+        built.watch(node)
+        built.cluster.launch(node)
+    built.cluster.wait("service", lambda: built.traffic.is_served(began), LIMIT)
+    return min(each.end for each in built.traffic.since(began) if each.is_ok) - began

@@ -1,0 +1,110 @@
+"""One address and one service on three nodes, with every witness there is."""
+
+import contextlib
+from collections.abc import Iterator, Sequence
+
+import pytest
+
+from tests.lab import beacon
+from tests.lab.arp import ArpWitness
+from tests.lab.cluster import Cluster
+from tests.lab.holders import Holders
+from tests.lab.host import Host, LabFault
+from tests.lab.storm.ledger import Ledger
+from tests.lab.topology import VIP, lab
+
+LIMIT = 30.0
+CONFIGURATION = """\
+cluster: {{properties: {{no-quorum-policy: {policy}}}}}
+resources:
+  vip:
+    agent: clusterd:VIP
+    params: {{ip: {vip}, prefix: 24, nic: eth0}}
+    meta: {{release: kernel}}
+  beacon:
+    agent: clusterd:Process
+    params: {{command: {command}, settle: 50ms}}
+  {more}
+groups:
+  both: {{members: [vip, beacon]}}
+"""
+
+
+class Scene:
+    """A cluster with one address and one service, and all who watch it."""
+
+    def __init__(self, cluster: Cluster, client: Host) -> None:
+        """Begin to watch."""
+        self.cluster = cluster
+        self.holders = Holders(VIP)
+        self.arp = ArpWitness(client, VIP)
+        self.beacon = beacon.BeaconWitness(client)
+        self.ledger = Ledger(cluster)
+        for node in cluster.lab.nodes:
+            self.watch(node)
+
+    def watch(self, node: Host) -> None:
+        """Observe the addresses of a node."""
+        assert node.pid is not None
+        self.holders.watch(node.name, node.pid)
+
+    def stop(self) -> None:
+        """End all watching."""
+        for each in (self.ledger, self.beacon, self.arp, self.holders):
+            each.stop()
+
+    def is_whole(self) -> bool:
+        """Tell whether everything runs."""
+        return self.cluster.is_whole(self.cluster.status())
+
+    def holder(self) -> Host:
+        """Return the node that has the address."""
+        node = self.cluster.holder(self.cluster.status(), "both")
+        assert node is not None
+        return node
+
+
+def _form(cluster: Cluster, client: Host) -> None:
+    first, *others = cluster.lab.nodes
+    for node in cluster.lab.nodes:
+        beacon.install(node)
+    cluster.start_all()
+    cluster.ctl(first, "cluster", "init", "--cluster", "demo", "--timing", "fast")
+    cluster.wait("a coordinator", cluster.has_quorum, 10.0)
+    for node in others:
+        cluster.ctl(node, "cluster", "join", cluster.token())
+    configure(cluster, client)
+
+
+def configure(
+    cluster: Cluster, client: Host, *, policy: str = "stop", more: str = ""
+) -> None:
+    """Apply address and service; `more`: one line with another resource."""
+    command = beacon.command(client)
+    file = cluster.lab.folder / "cluster.yaml"
+    file.write_text(
+        CONFIGURATION.format(vip=VIP, command=command, policy=policy, more=more)
+    )
+    words = ("config", "apply", str(file), "--yes", "--no-wait")
+    cluster.ctl(cluster.lab.nodes[0], *words)
+
+
+@contextlib.contextmanager
+def scene_of(prefix: Sequence[str] = ()) -> Iterator[Scene]:
+    """Raise it, with `prefix` before each daemon's command; or skip the test."""
+    try:
+        with lab() as built:
+            cluster = Cluster(built)
+            cluster.prefix = prefix
+            assert built.client is not None
+            _form(cluster, built.client)
+            found = Scene(cluster, built.client)
+            try:
+                cluster.wait("everything runs", found.is_whole, LIMIT)
+                yield found
+            finally:
+                found.stop()
+    except LabFault as fault:
+        if "may we use namespaces" in str(fault):
+            pytest.skip(str(fault))
+        raise

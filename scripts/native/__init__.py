@@ -1,0 +1,1 @@
+"""The simulator and all it runs, compiled to C for long hunts."""

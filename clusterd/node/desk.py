@@ -1,5 +1,6 @@
 """Where commands go into the log and their replies come out."""
 
+from clusterd.model.fencing import FenceAction
 from clusterd.model.history import HistoryEntry
 from clusterd.model.note import Level, Note
 from clusterd.model.result import OperationResult
@@ -10,7 +11,7 @@ from clusterd.node.ledger import Applied, Ledger
 from clusterd.node.petitions import Petitions
 from clusterd.node.records import Records
 from clusterd.node.rehearsal import defect_in
-from clusterd.state.command import Command
+from clusterd.state.command import Admit, Command, StartFencing
 from clusterd.state.reply import Refusal, Refused
 
 NEWEST = 20
@@ -67,8 +68,14 @@ class Desk:
         self._records.add(result, now, under_way)
 
     def duty(self, command: Command, now: float) -> None:
-        """Take in what the coordinator here wants, while it is the coordinator."""
-        self._petitions.file(command, None, now, is_duty=True)
+        """Take in what the coordinator here wants, while it is the coordinator.
+
+        It judges by what is committed. So a duty is dropped that contradicts what is
+        on its way there; if it is still due afterwards, it is wanted again.
+        """
+        under_way = self._petitions.commands()
+        if not any(_clash(command, e) or _clash(e, command) for e in under_way):
+            self._petitions.file(command, None, now, is_duty=True)
 
     def drop_duties(self) -> None:
         """Forget what the coordinator wanted: another one judges by now."""
@@ -118,6 +125,16 @@ class Desk:
             if is_news and entry.index == applied.after.index
         )
         return effects
+
+
+def _clash(admission: Command, fencing: Command) -> bool:
+    """Tell whether both together would switch off a node that is back and well."""
+    return (
+        isinstance(admission, Admit)
+        and isinstance(fencing, StartFencing)
+        and fencing.target == admission.node
+        and fencing.action is not FenceAction.ON
+    )
 
 
 def _refuse(

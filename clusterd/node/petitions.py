@@ -63,6 +63,10 @@ class Petitions:
         """Tell whether this request was filed and is not applied yet."""
         return request in self._open
 
+    def commands(self) -> list[Command]:
+        """Return what was filed and is not applied yet."""
+        return [each.command for each in self._open.values()]
+
     def settle(self, request: str) -> Petition | None:
         """Close the petition of an applied request; None if it is not ours."""
         return self._open.pop(request, None)

@@ -332,6 +332,39 @@ def test_a_node_that_is_back_before_it_is_fenced_is_spared() -> None:
     )
 
 
+def test_a_node_that_is_back_while_its_fencing_is_being_saved_is_spared() -> None:
+    """Admitted behind that entry, it would be switched off as a healthy member."""
+    world = _site(Release.FENCE)
+    (holder,), leader = world.holders(), world.leader()
+    followers = [each for name, each in world.computers.items() if name != leader]
+
+    def slow_down() -> None:
+        for each in followers:
+            each.is_disk_stuck = len(world.state(leader).fencings) == 1 and not (
+                world.state(leader).fencing_of(holder)
+            )
+
+    world.switch = lambda _: Answer(status=1, stderr="no route to host")
+    world.watch = slow_down
+    world.cut.add(holder)
+    world.until(lambda: followers[0].is_disk_stuck, within=30.0)
+    world.run(1.0)
+    world.cut.clear()
+    world.run(3.0)
+    called = len(_acting(world))
+
+    world.watch = lambda: None
+    for each in followers:  # Begun anew, each confirms all it has in one answer.
+        each.is_disk_stuck = False
+        world.kill(each.settings.name)
+        world.start(each.settings.name)
+    world.run(30.0)
+
+    assert len(_acting(world)) == called
+    assert _member(world, holder).state is MemberState.ONLINE
+    assert _member(world, holder).session == 2, "it was lost once"
+
+
 def test_without_devices_nobody_is_fenced() -> None:
     """The lease frees what it can; the log is not filled with failures."""
     world = three()

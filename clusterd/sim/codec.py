@@ -17,6 +17,7 @@ class SharedCodec:
     def __init__(self) -> None:
         self._proposals: dict[bytes, Proposal] = {}
         self._states: dict[bytes, Replicated] = {}
+        self._written: tuple[Replicated, bytes] | None = None
 
     def proposal_to_bytes(self, proposal: Proposal) -> bytes:
         """Return the entry's data."""
@@ -33,7 +34,10 @@ class SharedCodec:
 
     def state_to_bytes(self, state: Replicated) -> bytes:
         """Return a snapshot's data."""
-        return wire.state_to_bytes(state)
+        # Most nodes fold their logs at the same entry.
+        if self._written is None or self._written[0] != state:
+            self._written = (state, wire.state_to_bytes(state))
+        return self._written[1]
 
     def state_from_bytes(self, data: bytes) -> Replicated:
         """Return what `state_to_bytes` was given."""

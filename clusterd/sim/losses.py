@@ -1,4 +1,4 @@
-"""Nobody is taken for lost whom enough others hear.
+"""Nobody is taken for lost whom enough others hear, nor fenced while it is healthy.
 
 Each answer to a renewal shows that its sender has heard a node. The judge notes them,
 and looks at every eviction in the moment in which it is proposed.
@@ -12,7 +12,7 @@ from clusterd.safety.lease import majority
 from clusterd.safety.timing import Timing
 from clusterd.sim.checkers import LawBroken
 from clusterd.sim.world import World
-from clusterd.state.command import Evict, Proposal
+from clusterd.state.command import Evict, Proposal, Record
 from clusterd.state.replicated import Replicated
 
 HEARSAY = 4.0
@@ -39,6 +39,8 @@ class NeedlessLoss:
         self._forfeited: dict[int, int] = {}
         """The newest session that each member ever gave up, by its number."""
         self._looked_at: set[str] = set()
+        self._stuck: set[tuple[NodeName, int]] = set()
+        """The sessions in which something did not stop."""
 
     def said(self, node: NodeName, to: NodeName, message: LinkMessage) -> None:
         """Take in what `node` tells `to`."""
@@ -68,6 +70,8 @@ class NeedlessLoss:
         `state`, `voters`: as this node has them.
         """
         command = proposal.command
+        if isinstance(command, Record):
+            self._note_failed_stops(command, state)
         if not isinstance(command, Evict) or proposal.request in self._looked_at:
             return  # Seen: proposed again, or on its way to the others.
         self._looked_at.add(proposal.request)
@@ -76,8 +80,11 @@ class NeedlessLoss:
         given_up = self._forfeited.get(member.raft_id, 0) if member else 0
         if node == target or given_up >= command.session:
             return  # It asks for a new session.
-        if state.fencing_of(target) is not None:
-            return  # For what it runs, not for its silence.
+        if (fencing := state.fencing_of(target)) is not None:
+            if fencing.by_operator or (target, command.session) in self._stuck:
+                return  # For what it runs, not for its silence.
+            text = f"{node} fences {target}, which is online: {fencing.reason}"
+            raise LawBroken("needless-fencing", text)
         names = [each.name for each in state.members if each.raft_id in voters]
         silent = [each for each in names if self._may_be_silent(each, target)]
         hearing = [each for each in names if each not in silent and each != target]
@@ -85,6 +92,12 @@ class NeedlessLoss:
         if hearing and len(silent) < majority(len(names)):
             heard = f"whom {' '.join(hearing)} heard all the time"
             raise LawBroken("needless-loss", f"{node} evicts {target}, {heard}")
+
+    def _note_failed_stops(self, record: Record, state: Replicated) -> None:
+        for result in record.results:
+            member = state.member(result.node)
+            if member is not None and result.operation == "stop" and result.is_failure:
+                self._stuck.add((member.name, member.session))
 
     def _may_be_silent(self, witness: NodeName, target: NodeName) -> bool:
         """Tell whether `witness` may lately have missed `target`; never itself."""

@@ -72,6 +72,9 @@ MUTANTS: Final = {
     "reads-others-mail": _in_log(node.ReadsOthersMail),
     "never-admits": Product(build=node.NeverAdmits),
     "loses-patience": Product(build=node.LosesPatience),
+    "fences-the-wrong-node": Product(
+        build=node.FencesTheWrongNode, theme=Theme.LEASES, nodes=5
+    ),
     "gives-up-at-its-start": Product(build=node.GivesUpAtItsStart),
 }
 """Each with the name by which `--mutants` tells of it.

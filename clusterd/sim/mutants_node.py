@@ -1,5 +1,6 @@
 """Deliberate bugs in the node around the log: leases, answers, duties."""
 
+from collections.abc import Iterator
 from dataclasses import replace
 
 from clusterd.coordinator import effects as wishes
@@ -8,6 +9,7 @@ from clusterd.executor.effects import RunAgent
 from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.model.membership import Proof
 from clusterd.node.effects import Answer, Effect, HoldLease, SendLink
+from clusterd.node.fences import Wish
 from clusterd.node.inputs import (
     Asked,
     GuardAttached,
@@ -18,7 +20,7 @@ from clusterd.node.inputs import (
 from clusterd.node.machine import NodeMachine
 from clusterd.node.tenure import exclusive_on
 from clusterd.safety.timing import Timing
-from clusterd.state.command import Admit, Release
+from clusterd.state.command import Admit, Release, StartFencing
 from clusterd.state.reply import Accepted
 
 
@@ -188,6 +190,20 @@ class LosesPatience(NodeMachine):
         at = super()._situation()
         hasty = at.timing.heartbeat / 2
         return replace(at, timing=_careless(at.timing, at.timing.lease, loss=hasty))
+
+
+class FencesTheWrongNode(NodeMachine):
+    """The coordinator has a bystander fenced in place of the node that is lost."""
+
+    def _grant(self, wanted: Iterator[Wish]) -> list[Effect]:
+        return super()._grant(map(self._mistaken, wanted))
+
+    def _mistaken(self, wish: Wish) -> Wish:
+        if isinstance(wish, StartFencing):
+            for each in self.state.members:
+                if each.name not in (wish.target, self.settings.name):
+                    return replace(wish, target=each.name)
+        return wish
 
 
 class GivesUpAtItsStart(NodeMachine):

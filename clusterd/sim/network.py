@@ -56,7 +56,7 @@ class Network:
         """Carry `what`, unless it gets lost."""
         if isinstance(what, RaftReceived):
             self._last_words[(sender, to), what.message.kind] = what
-        if self._cuts[sender, to] or self._dry[sender, to]:
+        if self._cuts.get((sender, to)) or self._dry.get((sender, to)):
             return
         weather = self.weather
         if weather.loss and self._dice.chance(weather.loss):
@@ -111,7 +111,8 @@ class Network:
 
         def arrive() -> None:
             # What was under way when the cable was cut is lost as well.
-            if not self._cuts[sender, to] and not self._is_outlived(sender, to, what):
+            is_cut = self._cuts.get((sender, to))
+            if not is_cut and not self._is_outlived(sender, to, what):
                 self._deliver(to, what)
 
         self._world.after(delay, arrive)

@@ -52,7 +52,8 @@ class _Numbers(ast.NodeTransformer):
         match _call_of("float", node):
             case ast.Call(args=[ast.Constant(value=str(text))]):
                 return ast.Constant(float(text))
-        return self.generic_visit(node)
+            case _:
+                return self.generic_visit(node)
 
 
 def _imports(statement: ast.stmt, module: str, name: str) -> bool:
@@ -100,6 +101,8 @@ def _hide_stars(module: ast.Module) -> None:
                 node.iter = hidden(node.iter)
             case ast.Compare(ops=[ast.In() | ast.NotIn()], comparators=[within]):
                 node.comparators = [hidden(within)]
+            case _:
+                pass
 
 
 def _field(line: ast.AnnAssign) -> _Field:

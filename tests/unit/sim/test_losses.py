@@ -7,22 +7,27 @@ import pytest
 from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.model.fencing import FenceAction, Fencing
 from clusterd.model.membership import Member, MemberState
-from clusterd.model.names import NodeName
+from clusterd.model.names import InstanceName, NodeName
+from clusterd.model.result import ExitCode, OperationResult
 from clusterd.safety.timing import Timing
 from clusterd.sim.checkers import LawBroken
 from clusterd.sim.losses import NeedlessLoss
 from clusterd.sim.world import World
-from clusterd.state.command import Evict, Proposal
+from clusterd.state.command import Evict, Proposal, Record
 from clusterd.state.replicated import Replicated
 
 N1, N2, N3 = NodeName("n1"), NodeName("n2"), NodeName("n3")
 TIMING = Timing(name="test", heartbeat=0.1, loss=1.0, lease=1.5)
 STATE = Replicated(
     members=tuple(
-        Member(name=name, raft_id=number, address="", state=MemberState.ONLINE)
+        Member(
+            name=name, raft_id=number, address="", state=MemberState.ONLINE, session=1
+        )
         for number, name in enumerate((N1, N2, N3), start=1)
     )
 )
+FENCING = Fencing(number=1, target=N3, session=1, action=FenceAction.OFF, reason="db")
+CONDEMNED = replace(STATE, fencings=(FENCING,))
 
 
 class Bench:
@@ -91,12 +96,24 @@ def test_who_asks_for_a_new_session_may_be_evicted() -> None:
     bench.evict()
 
 
-def test_who_is_being_fenced_may_be_evicted() -> None:
+def test_who_is_fenced_for_a_failed_stop_may_be_evicted() -> None:
     """However loud it is."""
     bench = Bench()
     bench.hear(N1, N2, seconds=5.0)
-    fencing = Fencing(
-        number=1, target=N3, session=1, action=FenceAction.OFF, reason="it failed"
+    failed = OperationResult(
+        operation_id="1.1",
+        node=N3,
+        instance=InstanceName("db"),
+        operation="stop",
+        code=ExitCode(1),
     )
+    told = Proposal(request="n3/1", command=Record(results=(failed,)))
+    bench.judge.proposed(N1, told, STATE, frozenset({1, 2, 3}))
 
-    bench.evict(Replicated(members=STATE.members, fencings=(fencing,)))
+    bench.evict(CONDEMNED)
+
+
+def test_a_member_where_all_stopped_may_not_be_fenced() -> None:
+    """That the log wants it is no excuse."""
+    with pytest.raises(LawBroken, match="n1 fences n3, which is online"):
+        Bench().evict(CONDEMNED)

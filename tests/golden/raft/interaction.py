@@ -184,6 +184,16 @@ class Interaction:
         self.group.nodes[node].machine.report_snapshot(peer, ok=step.flag("ok"))
         yield from ()
 
+    def duplicate_msgs(self, step: Step) -> Iterator[str]:
+        """Let all that is under way to a node arrive a second time (own verb)."""
+        self.group.messages += self.group.waiting(int(step.words[0]))
+        yield from ()
+
+    def reverse_msgs(self, _step: Step) -> Iterator[str]:
+        """Let all that is under way arrive last to first (own verb)."""
+        self.group.messages.reverse()
+        yield from ()
+
     def read_index(self, step: Step) -> Iterator[str]:
         """Ask for the index a read must wait for (own verb)."""
         node, context = step.words
@@ -196,6 +206,7 @@ _VERBS: Mapping[str, Verb] = {
     "campaign": Interaction.campaign,
     "compact": Interaction.compact,
     "deliver-msgs": Interaction.deliver_msgs,
+    "duplicate-msgs": Interaction.duplicate_msgs,
     "forget-leader": Interaction.forget_leader,
     "process-append-thread": Interaction.process_append_thread,
     "process-apply-thread": Interaction.process_apply_thread,
@@ -207,6 +218,7 @@ _VERBS: Mapping[str, Verb] = {
     "read-index": Interaction.read_index,
     "report-snapshot": Interaction.report_snapshot,
     "report-unreachable": Interaction.report_unreachable,
+    "reverse-msgs": Interaction.reverse_msgs,
     "send-snapshot": Interaction.send_snapshot,
     "set-randomized-election-timeout": Interaction.set_randomized_election_timeout,
     "stabilize": Interaction.stabilize,

@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from itertools import count
 
-from clusterd.model.exclusive import release_of
+from clusterd.model.exclusive import is_unleased, release_of
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.resource import (
@@ -12,6 +12,7 @@ from clusterd.model.resource import (
     Clone,
     Group,
     Primitive,
+    Release,
     Resource,
     primitives_of,
 )
@@ -328,7 +329,14 @@ def _address(primitive: Primitive) -> str | None:
 
 
 def _release(primitive: Primitive, state: Replicated) -> ReleaseWord:
+    """Return its class; `node` for `fence` where the watchdog of each host ends it."""
     release = release_of(state.configuration, primitive.name)
+    if (
+        release is Release.FENCE
+        and all(each.watchdog for each in state.hosts)
+        and not is_unleased(state.configuration, primitive.name, None)
+    ):
+        return "node"
     return "none" if release is None else release.value
 
 

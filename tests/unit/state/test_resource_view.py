@@ -1,0 +1,32 @@
+"""What users see of one resource."""
+
+from dataclasses import replace
+
+import pytest
+
+from clusterd.model.names import ResourceName
+from clusterd.state.resource_view import resource_document
+from tests.fakes.door import CONFIGURATION, FakeDoor
+
+
+@pytest.mark.parametrize(
+    ("meta", "watchdogs", "word"),
+    [
+        ("release: fence", (5.0, 5.0), "node"),
+        ("release: fence", (5.0, 0.0), "fence"),
+        ("on-doubt: freeze", (5.0, 5.0), "fence"),
+        ("release: kernel", (5.0, 5.0), "kernel"),
+    ],
+)
+def test_the_release_class_says_who_ends_it(
+    meta: str, watchdogs: tuple[float, ...], word: str
+) -> None:
+    """CONSENSUS 2.4: `node` is the watchdog, fed only while the lease holds."""
+    text = CONFIGURATION.replace("release: kernel", meta)
+    state = FakeDoor.with_nodes("n1", "n2", text=text).state()
+    pairs = zip(state.members, watchdogs, strict=True)
+    state = replace(state, members=tuple(replace(m, watchdog=w) for m, w in pairs))
+    vip = state.configuration.resource(ResourceName("vip"))
+    assert vip is not None
+
+    assert resource_document(vip, state)["release"] == word

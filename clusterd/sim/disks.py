@@ -23,5 +23,7 @@ def full_disk(victim: Computer) -> Fault:
     def heal() -> None:
         victim.disk.is_full = False
         victim.start_daemon()
+        # One that has yet to hear of a failed save ends only then.
+        victim.world.after(victim.disk.habits.fastest, victim.start_daemon)
 
     return Fault(text=f"disk of {victim.name} is full", heal=heal)

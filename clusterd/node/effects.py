@@ -7,6 +7,7 @@ from typing import TypeAlias
 from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent, Unwatch
 from clusterd.fencing import effects as fencing
 from clusterd.membership.heartbeat import LinkMessage
+from clusterd.membership.machine import Outgoing
 from clusterd.model.agent import AgentName
 from clusterd.model.cluster import ClusterState
 from clusterd.model.names import InstanceName, NodeName
@@ -139,3 +140,8 @@ Effect: TypeAlias = (
     | Tell
     | Stop
 )
+
+
+def sending(outgoing: list[Outgoing]) -> list[Effect]:
+    """Return the effects that send what the membership has to say."""
+    return [SendLink(to=each.to, message=each.message) for each in outgoing]

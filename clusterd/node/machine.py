@@ -19,7 +19,6 @@ from clusterd.executor.inputs import (
 )
 from clusterd.executor.inputs import Input as ExecutorInput
 from clusterd.membership.heartbeat import RenewAck
-from clusterd.membership.machine import Outgoing
 from clusterd.model.note import Level, Note
 from clusterd.node import fences
 from clusterd.node.consensus import Step
@@ -31,10 +30,11 @@ from clusterd.node.effects import (
     Effect,
     KillFenceAgent,
     RequestPlan,
-    SendLink,
     Stop,
     Tell,
+    sending,
 )
+from clusterd.node.headcount import too_few_after
 from clusterd.node.inputs import (
     Asked,
     AskedAlone,
@@ -120,7 +120,7 @@ class NodeMachine(NodeParts):
             case LinkReceived(sender=sender, message=message):
                 out = self._membership.receive(sender, message, self._now)
                 told = isinstance(message, RenewAck)
-                return [*_links(out), *(self._prolong() if told else ())]
+                return [*sending(out), *(self._prolong() if told else ())]
             case Persisted(ticket=ticket):
                 self._stopwatch.end(ticket)
                 return self._settle(self._consensus.persisted(ticket))
@@ -176,7 +176,7 @@ class NodeMachine(NodeParts):
             # It may have to lead for a moment: when only it has the newest entries.
             self._consensus.hand_over()
         self._membership.saved = self._consensus.saved
-        effects.extend(_links(self._membership.tick(self._now)))
+        effects.extend(sending(self._membership.tick(self._now)))
         effects.extend(self._prolong())
         if self._executor_at is not None and self._executor_at <= self._now:
             effects.extend(self._execute(Wake()))
@@ -194,6 +194,8 @@ class NodeMachine(NodeParts):
     def _ask(self, asked: Asked) -> list[Effect]:
         """Propose what a user wants; attributes that shall rest first are held."""
         command, ticket = asked.command, asked.ticket
+        if refused := too_few_after(command, self._situation()):
+            return [Answer(ticket=ticket, reply=refused)]
         if isinstance(command, SetAttributes):
             at_once = self._dampening.take(command, self.state, self._now)
             if at_once is None:
@@ -394,7 +396,3 @@ class NodeMachine(NodeParts):
                 case _:
                     self._desk.duty(each, self._now)
         return effects
-
-
-def _links(outgoing: list[Outgoing]) -> list[Effect]:
-    return [SendLink(to=each.to, message=each.message) for each in outgoing]

@@ -23,7 +23,8 @@ class Temper(Enum):
     """Does its work, then never returns: it is killed at its limit."""
     LYING = "lying"
     """Says that it started what it did not, and that all is well. One that says
-    "stopped" of what runs is not played: its word is the only proof there is."""
+    "stopped" of what runs, or "unpromoted" of what is promoted, is not played: its word
+    is the only proof there is."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -38,7 +39,7 @@ class Script:
     ends_at: float | None
     fails: bool = False
     lies: bool = False
-    """A monitor that says "running", whatever is true."""
+    """A monitor that says "running" of what does not run."""
 
 
 class Agents:

@@ -53,6 +53,7 @@ class Court:
         self, place: Place, machine: NodeMachine, effects: list[Effect]
     ) -> None:
         """Look at one step of a node. Raises LawBroken."""
+        unsaved = 0
         for effect in effects:
             match effect:
                 case SendLink(to=to, message=message):
@@ -63,6 +64,7 @@ class Court:
                     # One of two that goes on alone has its proof here, in no entry.
                     state = self._codec.state_from_bytes(data)
                     self._proof.vouched(state)
+                    unsaved = state.index
                 case Persist(entries=entries):
                     self._saved(place, machine, entries)
                 case _:
@@ -74,6 +76,8 @@ class Court:
             self._seen[place.name] = (machine, index)
         if machine.state.index != index:
             self._applied(place, machine, index)
+            if machine.state.index != unsaved:  # A crash may take that one back.
+                self.log.reached(place.name, machine.state)
 
     def planner_failed(self, place: Place, fault: Exception) -> None:
         """Hear that a plan could not be made: a bug by definition."""
@@ -115,7 +119,6 @@ class Court:
             entry = place.disk.entry(index)
             if entry is not None and self.log.applied(place.name, entry):
                 self._committed(entry)
-        self.log.reached(place.name, state)
 
     def _committed(self, entry: Entry) -> None:
         if entry.kind is EntryKind.NORMAL and entry.data:

@@ -125,6 +125,7 @@ class Run:
             scenario.witness,
         )
         self._workload.on_removed = self._swaps.removed
+        self._swaps.applied = lambda: self._court.log.last
         self._ballots = Ballots(scenario, self._world, self._workload, self._swaps)
         targets = Targets(
             swaps=self._swaps,

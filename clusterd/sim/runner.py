@@ -150,8 +150,9 @@ class Runner:
                 status[0] = max(status[0], self._act(order, name))
 
         def leave() -> None:
-            seen = 0 if script.lies else self._last_look(order, name, status[0])
-            self._end(run, status=seen)
+            seen = self._last_look(order, name, status[0])
+            is_lie = script.lies and seen != ExitCode.PROMOTED.value
+            self._end(run, status=0 if is_lie else seen)
 
         world = around.world
         begun = around.clock.boot_time(run.begun)

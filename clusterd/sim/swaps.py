@@ -55,6 +55,8 @@ class Swaps:
         self._busy: set[NodeName] = set()
         self._generation = 0
         self._backups: dict[Computer, Restored] = {}
+        self.applied: Callable[[], int] = lambda: 0
+        """The last index ever applied: a daemon that began anew may not know it yet."""
         self.are_all_needed = False
         """One of them has no vote for now (`ballots`)."""
 
@@ -129,7 +131,7 @@ class Swaps:
         """
         if not self.can_spare:
             return None
-        newest = self._newest().index
+        newest = max(self._newest().index, self.applied())
         heirs = [
             name
             for name, each in self._computers.items()
@@ -137,7 +139,7 @@ class Swaps:
             and each.machine.state.index == newest
             and not each.settings.is_witness
         ]
-        if not heirs:  # Only a witness has the newest.
+        if not heirs:  # No host has the newest, or knows that it has.
             return None
         last = heirs[0]
         lost = [each for each in self._computers if each != last]

@@ -158,11 +158,17 @@ class Workload:
 
         def ask_again() -> None:
             if not done[0] and not self._is_hushed:
-                self.ask(self._luck.pick(list(self._computers)), command, heard)
+                self.ask(self._reachable(), command, heard)
                 self._world.after(self._impatience, ask_again)
 
         self._unheard += 1
         ask_again()
+
+    def _reachable(self) -> NodeName:
+        """Return any node; once all is healed, none whose machine was taken away."""
+        nodes = list(self._computers)
+        there = [each for each in nodes if not self._computers[each].is_scrapped]
+        return self._luck.pick(there if self._is_over and there else nodes)
 
     def unrest(self) -> list[str]:
         """Return what is not done yet, as `rest.unrest` does: maybe nobody leads."""

@@ -57,7 +57,7 @@ from clusterd.raft.message import Message
 from clusterd.safety.timing import Timing, timing_named
 from clusterd.state.command import Command
 from clusterd.state.replicated import Replicated
-from clusterd.state.reply import Reply
+from clusterd.state.reply import Accepted, Reply
 from clusterd.state.usage import Usage
 
 
@@ -196,7 +196,11 @@ class Engine:
 
     async def go_alone(self, author: str) -> Reply:
         """Go on without all other members: `author` says that they are gone."""
-        return await self._reply(lambda t: AskedAlone(ticket=t, author=author))
+        reply = await self._reply(lambda t: AskedAlone(ticket=t, author=author))
+        if isinstance(reply, Accepted):
+            # It is on disk once something behind it is committed.
+            await self.runtime.changed(reply.index)
+        return reply
 
     async def _reply(self, ask: Callable[[int], Input]) -> Reply:
         """Feed what `ask` makes of a ticket, and return what is answered to it."""

@@ -1,13 +1,14 @@
 """Three real daemons: one is asked to coordinate, then two are lost for good."""
 
 import json
+import resource
 import shutil
 import signal
 
 import pytest
 
 from clusterd.daemon.main import CANNOT_RUN
-from tests.process.lone_daemon import LoneDaemon, machines
+from tests.process.lone_daemon import UNREACHABLE, LoneDaemon, machines
 
 pytestmark = pytest.mark.process
 
@@ -58,3 +59,23 @@ def test_the_last_of_three_goes_on_with_what_was_configured() -> None:
             "the resource runs here", lambda: first.resource("thing")["nodes"] == ["n1"]
         )
         assert [each["name"] for each in first.status()["nodes"]] == ["n1"]
+
+
+def test_a_recovery_that_cannot_be_saved_is_not_confirmed() -> None:
+    """After its next start the node would wait for the others again."""
+    with machines("n1", "n2") as (first, second):
+        first.found()
+        assert second.join(first.token()).returncode == 0
+        first.wait("two votes", lambda: first.status()["quorum"]["votes"] == 2)
+        first.must("cluster", "hand-over", "n2")
+        second.stop(signal.SIGKILL)
+        first.wait("no quorum", lambda: not first.status()["quorum"]["has"])
+        assert first._process is not None
+        resource.prlimit(first._process.pid, resource.RLIMIT_FSIZE, (0, 0))
+
+        def has_ended() -> bool:
+            code = first.ctl("cluster", "recover", "--yes").returncode
+            assert code != 0
+            return code == UNREACHABLE
+
+        first.wait("the end of the daemon", has_ended)

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from clusterd.membership.machine import MembershipMachine
 from clusterd.model.membership import Member, MemberState, machine_of
 from clusterd.model.names import InstanceName, NodeName, ResourceName, instance_name
-from clusterd.model.resource import Clone
+from clusterd.model.resource import Clone, Release
 from clusterd.model.status import NodeHistory
 from clusterd.node.effects import HoldLease
 from clusterd.node.inputs import GuardAttached
@@ -158,6 +158,10 @@ class Tenure:
             return []
         until = base + self._timing.lease
         exclusive = self._exclusive
+        if self._boot and not self._is_boot_known:
+            # The reboot has ended these, and none begins yet. Told of them, the guard
+            # would have the machine reset at the end of this session, for nothing.
+            exclusive = {n: r for n, r in exclusive.items() if r != Release.FENCE.value}
         if until <= self.until and exclusive == self._told:
             return []
         self.until = max(until, self.until)

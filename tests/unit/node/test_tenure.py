@@ -346,3 +346,19 @@ def test_nothing_begins_after_a_reboot_that_the_log_has_not_heard_of() -> None:
         found.append((tenure.is_valid(10.1), tenure.may_begin(10.1)))
 
     assert found == [(True, True), (True, False)]
+
+
+def test_the_watchdog_does_not_guard_what_a_reboot_has_ended() -> None:
+    """Else a machine that was just admitted anew would be reset for its old session."""
+    disk = replace(WEB, meta=Meta(release=Release.FENCE))
+    state = replace(_state(), configuration=Configuration(resources=(disk,)))
+    membership, tenure = _membership(state), _tenure()
+    _ack(membership, 10.0, N2)
+    told = []
+
+    for boot in ("another", "boot"):  # Unknown to the log, and known.
+        membership.boot = boot
+        (lease,) = tenure.renew(membership, VOTERS, state, 10.1)
+        told.append(list(lease.exclusive.values()))
+
+    assert told == [[], ["fence"]]

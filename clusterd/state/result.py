@@ -91,6 +91,10 @@ def forget(state: Replicated, command: Forget) -> tuple[Replicated, Reply]:
 
 
 def _is_awaited(history: NodeHistory, result: OperationResult) -> bool:
+    is_ordered = any(p.operation_id == result.operation_id for p in history.pending)
+    if history.failure is not None and history.failure.operation == "stop":
+        # What a monitor says late would take the place of that, and end the block.
+        return is_ordered
     if result.interval:
         key = monitor_key(result.operation, result.interval)
         known = history.recurring.get(key)
@@ -101,9 +105,7 @@ def _is_awaited(history: NodeHistory, result: OperationResult) -> bool:
             and known.operation_id == result.operation_id
             and history.monitors.get(key) != result
         )
-    if any(p.operation_id == result.operation_id for p in history.pending):
-        return True
-    return _is_event(history, result) and history.failure != result
+    return is_ordered or (_is_event(history, result) and history.failure != result)
 
 
 def _is_event(history: NodeHistory, result: OperationResult) -> bool:

@@ -184,3 +184,18 @@ def test_failures_and_changes_are_told(log: Log) -> None:
     entry = log.state.history[-1]
     assert (entry.kind, entry.node, entry.resource) == ("failed", N1, VIP)
     assert entry.cause == "no such interface"
+
+
+def test_a_late_monitor_does_not_hide_a_failed_stop(log: Log) -> None:
+    """Else the resource would count as recovered, while it runs as it did."""
+    log.do(N1, "start", VIP)
+    stop = log.order(N1, "stop", VIP)
+    monitor = log.order(N1, "monitor", VIP, interval=10.0)
+    log.answer(stop, ExitCode.GENERIC_ERROR)
+    assert log.history(N1, VIP).recurring
+
+    log.answer(monitor, ExitCode.GENERIC_ERROR)
+
+    failure = log.history(N1, VIP).failure
+    assert failure is not None
+    assert failure.operation == "stop"

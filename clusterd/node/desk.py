@@ -73,7 +73,8 @@ class Desk:
         It judges by what is committed. So a duty is dropped that contradicts what is
         on its way there; if it is still due afterwards, it is wanted again.
         """
-        under_way = self._petitions.commands()
+        # A petition that was given up may still be in the log, and be committed.
+        under_way = self._petitions.commands() + self._ledger.commands()
         if not any(_clash(command, e) or _clash(e, command) for e in under_way):
             self._petitions.file(command, None, now, is_duty=True)
 

@@ -82,6 +82,10 @@ class Ledger:
         """Return the requests that are appended but not applied."""
         return frozenset(each.request for each in self._tail.values())
 
+    def commands(self) -> list[Command]:
+        """Return the commands that are appended but not applied."""
+        return [each.command for each in self._tail.values()]
+
     def evicted(self) -> dict[Session, int]:
         """Return the sessions whose eviction is appended but not applied.
 

@@ -206,16 +206,25 @@ def admission(at: Situation, member: Member) -> Admit | None:
 
 
 def rebirth(at: Situation, member: Member) -> Admit | None:
-    """Have a node probed whose runner began anew before the node was missed."""
+    """Have a node probed whose runner began anew before the node was missed.
+
+    And note a watchdog that it had yet to hear of when it was admitted: else it would
+    be let in again after the end of its lease, just before that resets it.
+    """
     if member.name == at.node:
         boot = at.membership.boot
     else:
         peer = at.membership.peers.get(member.name)
         is_heard = peer.ever_heard and at.now - peer.heard_at <= at.timing.loss
         boot = peer.boot if is_heard else ""
-    if not boot or boot == member.boot:
+    if not boot:
         return None
-    return _admit(at, member, boot)
+    anew = _admit(at, member, boot)
+    if boot != member.boot:
+        return anew
+    if anew.watchdog and not member.watchdog:
+        return replace(anew, has_filter=member.has_filter)
+    return None
 
 
 def condemnation(at: Situation, action: Action) -> StartFencing | None:

@@ -33,6 +33,13 @@ def test_a_cluster_keeps_every_law_and_comes_to_rest(seed: int) -> None:
     assert verdict.acknowledged > 10
 
 
+@pytest.mark.sim
+@pytest.mark.parametrize("seed", [16643, 17063])
+def test_a_node_that_is_back_keeps_its_power(seed: int) -> None:
+    """A fencing was committed two minutes late; a watchdog was unknown to the log."""
+    assert _play(seed).broken is None
+
+
 def test_the_same_seed_is_the_same_run() -> None:
     """A failure that cannot be repeated cannot be understood."""
     first, second = _play(4), _play(4)

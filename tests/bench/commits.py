@@ -3,11 +3,13 @@
 Three members each, on loopback. One client changes 800 bytes again and again
 through the leader; then `CLIENTS` do so at once. Both fsync on a majority before
 they answer. clusterd is asked as its users ask: a new connection to the socket each
-time, and the answer comes after the change is applied.
+time, and the answer comes after the change is applied. `bare` is the same way
+over gRPC and the disk with nothing of the cluster on it.
 """
 
 import contextlib
 import re
+import socket
 import subprocess
 import sys
 import tempfile
@@ -31,10 +33,11 @@ Change = Callable[[int], None]
 
 
 def main() -> None:
-    """Measure both in turn, twice, and print the figures."""
-    with _etcd() as theirs, _clusterd() as ours:
-        for clients in (1, CLIENTS):
-            for name, make in (("etcd", theirs), ("clusterd", ours)) * 2:
+    """Measure each in turn, twice, and print the figures."""
+    with _etcd() as theirs, _clusterd() as ours, _bare() as bare:
+        both = [("etcd", theirs), ("clusterd", ours)]
+        for clients, measured in ((1, [*both, ("bare", bare)]), (CLIENTS, both)):
+            for name, make in measured * 2:
                 times = _measure(make, clients)
                 _say(name, clients, times)
 
@@ -91,6 +94,36 @@ def _clusterd() -> Iterator[Callable[[], Change]]:
             return change
 
         yield make
+
+
+@contextlib.contextmanager
+def _bare() -> Iterator[Callable[[], Change]]:
+    ports = [str(free_port()) for _ in range(2)]
+    with contextlib.ExitStack() as stack:
+        folder = stack.enter_context(tempfile.TemporaryDirectory())
+
+        def start(*own: str) -> subprocess.Popen[bytes]:
+            words = [sys.executable, "-m", "tests.bench.bare", folder, *own]
+            process = subprocess.Popen(words, stdout=subprocess.PIPE)
+            stack.enter_context(process)
+            stack.callback(process.kill)
+            return process
+
+        for port in ports:
+            start(port)
+        leader = start(*ports)
+        assert leader.stdout is not None
+        leader.stdout.readline()  # It says when it listens.
+
+        def change(_: int) -> None:
+            with socket.socket(socket.AF_UNIX) as door:
+                door.settimeout(10.0)
+                door.connect(f"{folder}/bare.sock")
+                door.sendall(b"0" * SIZE + b"\n")
+                if not door.recv(1):
+                    raise ConnectionError("the bare leader gave no answer")
+
+        yield lambda: change
 
 
 @contextlib.contextmanager

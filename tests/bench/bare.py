@@ -1,0 +1,95 @@
+"""A commit with clusterd taken out: what gRPC, asyncio and the disk cost by themselves.
+
+`python -m tests.bench.bare FOLDER PORT` follows; with the ports of two followers it
+leads, at FOLDER/bare.sock. A line is answered when the leader and one follower have
+saved it. There is no Raft, no state, no encoding, no TLS and no heartbeat.
+"""
+
+import asyncio
+import sys
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import grpc
+
+from clusterd.host.log_store import LogStore, Record, Save
+from clusterd.host.log_writer import LogWriter
+from clusterd.host.realtime import become_punctual
+from clusterd.net.streams import Stream
+
+
+class _Disk:
+    """The daemon's own log, one entry at a time."""
+
+    def __init__(self, path: Path) -> None:
+        self._saved: asyncio.Queue[tuple[int, ...]] = asyncio.Queue()
+        self._writer = LogWriter(
+            LogStore(path), self._saved.put_nowait, lambda fault: sys.exit(str(fault))
+        )
+        self._index = 0
+
+    async def save(self, data: bytes) -> None:
+        self._index += 1
+        entry = Record(index=self._index, data=data)
+        self._writer.save(self._index, Save(entries=(entry,)))
+        await self._saved.get()
+
+
+async def _follow(folder: Path, port: str) -> None:
+    disk = _Disk(folder / f"{port}.db")
+
+    async def append(lines: AsyncIterator[bytes], stream: Stream) -> None:
+        async for line in lines:
+            await disk.save(line)
+            await stream.write(b"saved")
+
+    methods = {"Append": grpc.stream_stream_rpc_method_handler(append)}
+    server = grpc.aio.server(
+        handlers=[grpc.method_handlers_generic_handler("Bare", methods)]
+    )
+    server.add_insecure_port(f"127.0.0.1:{port}")
+    await server.start()
+    await server.wait_for_termination()
+
+
+async def _lead(folder: Path, ports: list[str]) -> None:
+    disk = _Disk(folder / "leader.db")
+    channels = [grpc.aio.insecure_channel(f"127.0.0.1:{port}") for port in ports]
+    for channel in channels:
+        await channel.channel_ready()
+    followers = [
+        (each.stream_stream("/Bare/Append", None, None)(None), asyncio.Lock())
+        for each in channels
+    ]
+
+    async def copy(line: bytes, stream: Stream, turn: asyncio.Lock) -> None:
+        async with turn:
+            await stream.write(line)
+            await stream.read()
+
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        line = await reader.readline()
+        copies = [asyncio.create_task(copy(line, *each)) for each in followers]
+        await disk.save(line)
+        await asyncio.wait(copies, return_when=asyncio.FIRST_COMPLETED)
+        writer.write(b"\n")
+        writer.close()
+        await asyncio.gather(*copies)
+
+    server = await asyncio.start_unix_server(serve, folder / "bare.sock")
+    sys.stdout.write("ready\n")
+    sys.stdout.flush()
+    await server.serve_forever()
+
+
+def main(folder: str, *ports: str) -> None:
+    """Be one of the three, until killed."""
+    become_punctual()
+    if len(ports) == 1:
+        asyncio.run(_follow(Path(folder), ports[0]))
+    else:
+        asyncio.run(_lead(Path(folder), list(ports)))
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -70,16 +70,30 @@ def _let_pass(inputs: Inputs, stop: Action, probe: Action) -> None:
     """Let nothing up to `stop` wait for `probe`, which has to come after it.
 
     The scheduler wants to know all of what is ordered after something before that is
-    stopped (ORD-76); here the probe would find what is being stopped.
+    stopped (ORD-76); here the probe would find what is being stopped. Where no stop is
+    planned, a monitor will tell whether one is needed: the stops and demotions that
+    come before that monitor do not wait either.
     """
-    seen, pending = {stop}, [stop]
+    is_planned = stop in inputs
+    pending = [stop] if is_planned else _monitors_instead(stop)
+    seen = set(pending)
     while pending:
         action = pending.pop()
         firsts = tuple(e for e in inputs.get(action, ()) if e is not probe)
-        if action in inputs:
+        if action in inputs and (is_planned or action.task in {"stop", "demote"}):
             inputs[action] = firsts
         pending.extend(each for each in firsts if each not in seen)
         seen.update(firsts)
+
+
+def _monitors_instead(stop: Action) -> list[Action]:
+    """Return the recurring monitors of what `stop` would end."""
+    actions = stop.resource.actions if stop.resource is not None else []
+    return [
+        each
+        for each in actions
+        if each.task == "monitor" and each.interval and each.node is stop.node
+    ]
 
 
 def is_point(action: Action) -> bool:

@@ -6,6 +6,7 @@ import pytest
 
 from clusterd.model.agent import AgentName
 from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName
 from clusterd.model.resource import Meta, Primitive, Resource
 from clusterd.model.result import ExitCode
 from clusterd.model.status import Operation
@@ -16,6 +17,7 @@ from tests.unit.policy.cluster import (
     cluster,
     lines,
     location,
+    monitor,
     order,
     primitive,
     shared_names,
@@ -162,3 +164,26 @@ def test_copies_wait_for_what_is_on_their_own_node() -> None:
         "probe new:0 n2 after 2",
         "start new:0 n2 after 3",
     ]
+
+
+def test_a_probe_does_not_hold_up_the_monitor_that_it_waits_for() -> None:
+    """A copy that was found and demoted is not restarted: its monitor will tell."""
+
+    def databases(mark: str) -> Resource:
+        copies = clone("dbs", primitive("db", monitor(), mark=mark))
+        return replace(copies, promotable=True, notify=True)
+
+    told = cluster(["n1", "n2"], [databases("1")])
+    told.running.add((NodeName("n1"), "db"))
+    told.promoted.add((NodeName("n1"), "db"))
+    told.settle()
+    reconfigure(told, databases("0"), primitive("app", mark="1"))
+    told.configuration = replace(told.configuration, constraints=(order("dbs", "app"),))
+
+    first = {(each.instance, each.node) for each in told.plan().actions}
+    assert ("app", "n2") in first
+    assert ("app", "n1") not in first, "it would take the copy for its own"
+    told.settle()
+
+    assert len(told.places("app")) == 1
+    assert told.places("db") == ["n1", "n2"]

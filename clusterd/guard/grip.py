@@ -4,6 +4,9 @@ Two clocks in the kernel run for each address: its lifetime (whole seconds) and
 the timeout of its element in the nftables set `leased` (milliseconds). Renewing
 winds up both. Letting go deletes the address first, then the elements, so that
 there is no moment in which it is there and unguarded.
+
+An address that a foreign agent is about to add is *expected*: the filter has it before
+any interface does. It stays guarded after the lease, for the agent may add it late.
 """
 
 import contextlib
@@ -11,7 +14,7 @@ import math
 from collections.abc import Callable, Iterable, Mapping
 from typing import Protocol
 
-from clusterd.host.guard_protocol import Hold
+from clusterd.host.guard_protocol import Expect, Hold
 from clusterd.host.netlink import Address, Lifetime, Removal
 
 USEFUL = 0.050
@@ -70,14 +73,23 @@ class Grip:
         self._filter = lease_filter
         self._clock = clock
         self._held: dict[str, Hold] = {}
+        self._expected: dict[str, str] = {}
 
     @property
     def held(self) -> tuple[Hold, ...]:
         """What is held, oldest first."""
         return tuple(self._held.values())
 
-    def adopt(self, held: Iterable[Hold], until: float) -> None:
+    @property
+    def expected(self) -> Mapping[str, str]:
+        """The addresses that foreign agents may add now, each with its instance."""
+        return dict(self._expected)
+
+    def adopt(
+        self, held: Iterable[Hold], expected: Mapping[str, str], until: float
+    ) -> None:
         """Go on holding what an earlier guard brought up and is still there."""
+        self._expected = dict(expected)
         present = self._present()
         for each in held:
             if (each.address.ip, each.address.nic) in present:
@@ -86,13 +98,7 @@ class Grip:
 
     def check(self, wanted: Hold, until: float) -> None:
         """Raise Refused when `wanted` may not be held now."""
-        remaining = until - self._clock()
-        if remaining < USEFUL:
-            raise Refused(
-                f"this node has no valid lease (it ended {-remaining:.2f} s ago)"
-                if until
-                else "this node has no lease yet"
-            )
+        self._check_lease(until)
         known = self._held.get(wanted.address.ip)
         if known is not None and known.address != wanted.address:
             raise Refused(
@@ -100,10 +106,27 @@ class Grip:
                 f" {known.address.nic} for `{known.resource}`"
             )
 
+    def expect(self, coming: Expect, until: float) -> None:
+        """Let an address pass until `until`, whoever adds it; raises Refused."""
+        self._check_lease(until)
+        self._expected[coming.ip] = coming.resource
+        try:
+            self._wind([], until)
+        except OSError as error:
+            del self._expected[coming.ip]
+            raise Refused(f"cannot guard {coming.ip}: {error.strerror}") from None
+
+    def expect_nothing(self) -> None:
+        """Release what was expected: the agents that could add it are gone."""
+        for ip in self.expected:
+            with contextlib.suppress(OSError):
+                self.release(ip)
+
     def hold(self, wanted: Hold, until: float) -> None:
         """Bring `wanted` up until `until`; raises Refused, with nothing left behind."""
         ip = wanted.address.ip
         self._held[ip] = wanted
+        self._expected.pop(ip, None)
         try:
             self._wind([wanted], until)
         except OSError as error:
@@ -119,10 +142,9 @@ class Grip:
     def release(self, ip: str) -> None:
         """Take `ip` away, from whatever interface has it; fine when none has."""
         self._held.pop(ip, None)
+        self._expected.pop(ip, None)
         try:
-            for each in self._addresses.all():
-                if each.address.ip == ip:
-                    self._addresses.delete(each.address)
+            self._delete(ip)
         finally:
             if self._filter is not None:
                 self._filter.withdraw([ip])
@@ -161,6 +183,7 @@ class Grip:
             gone = [ip for ip, each in held.items() if each not in stuck]
             with contextlib.suppress(OSError):  # Guarded and not leased: silent.
                 self._filter.withdraw(gone)
+        self._silence_expected()
         return tuple(stuck)
 
     def notice(self, removals: Iterable[Removal] | None) -> tuple[Hold, ...]:
@@ -179,6 +202,29 @@ class Grip:
         )
         self._forget(lost)
         return lost
+
+    def _check_lease(self, until: float) -> None:
+        remaining = until - self._clock()
+        if remaining < USEFUL:
+            raise Refused(
+                f"this node has no valid lease (it ended {-remaining:.2f} s ago)"
+                if until
+                else "this node has no lease yet"
+            )
+
+    def _delete(self, ip: str) -> None:
+        for each in self._addresses.all():
+            if each.address.ip == ip:
+                self._addresses.delete(each.address)
+
+    def _silence_expected(self) -> None:
+        """Do at once what can be done; who kills their agents looks again."""
+        if self._filter is not None and self._expected:
+            with contextlib.suppress(OSError):
+                self._filter.admit(self._expected, 0.0)
+        for ip in self._expected:
+            with contextlib.suppress(OSError):
+                self._delete(ip)
 
     def _concern_us(self, removals: Iterable[Removal] | None) -> bool:
         return removals is None or any(
@@ -218,7 +264,7 @@ class Grip:
         wanted = list(held)
         remaining = until - self._clock()
         if self._filter is not None:
-            ips = [each.address.ip for each in wanted]
+            ips = {*self._expected, *(each.address.ip for each in wanted)}
             if not self._filter.admit(ips, remaining):
                 self._install(until)
         for each in wanted:
@@ -237,4 +283,5 @@ class Grip:
     def _install(self, until: float) -> None:
         if self._filter is not None:
             remaining = until - self._clock()
-            self._filter.install(dict.fromkeys(self._held, remaining))
+            ips = (*self._held, *self._expected)
+            self._filter.install(dict.fromkeys(ips, remaining))

@@ -9,6 +9,7 @@ import contextlib
 import json
 import os
 import struct
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -30,10 +31,11 @@ class Memory:
     """What was in force: addresses by resource, exclusive instances, deadline.
 
     `forfeited`: the newest session that gets nothing any more; `released`: the
-    newest one of which certainly nothing is left.
+    newest one of which certainly nothing is left. `expected`: as of `Grip`.
     """
 
     held: tuple[Hold, ...] = ()
+    expected: Mapping[str, str] = field(default_factory=dict)
     lease: Lease = field(default_factory=lambda: Lease(until=0.0, session=0))
     forfeited: int = 0
     released: int = 0
@@ -68,6 +70,7 @@ class MemoryFile:
         content = {
             "boot": self._boot,
             "held": [hold_object(each) for each in memory.held],
+            "expected": dict(memory.expected),
             "exclusive": dict(memory.lease.exclusive),
             "session": memory.lease.session,
             "forfeited": memory.forfeited,
@@ -92,6 +95,7 @@ class MemoryFile:
                     held.append(request)
         return Memory(
             held=tuple(held),
+            expected=dict(content.get("expected", {})),
             lease=Lease(
                 until=until,
                 session=int(content["session"]),

@@ -15,6 +15,7 @@ from clusterd.host.guard_protocol import (
     Attach,
     End,
     Enforcement,
+    Expect,
     Hold,
     Lease,
     Object,
@@ -88,11 +89,11 @@ class Switch:
 
     def resume(self, memory: Memory) -> None:
         """Take over from an earlier guard, with the deadline it had."""
-        self._grip.adopt(memory.held, memory.lease.until)
         self._lease = memory.lease
         self._forfeited, self._released = memory.forfeited, memory.released
         self._in_force = memory.lease.session > memory.forfeited
         self._leased = memory.lease.exclusive if self._in_force else {}
+        self._grip.adopt(memory.held, memory.expected, self._until)
         self.keep_time()
 
     def deadline(self) -> float | None:
@@ -136,11 +137,13 @@ class Switch:
                 return self.introduce()
             case End():
                 self._let_go()
+                self._grip.expect_nothing()
+                self._try_to_note(self._note)
                 return None
             case Lease():
                 self._renew(request)
                 return None
-            case Hold():
+            case Hold() | Expect():
                 return self._hold(request)
             case Release():
                 return self._release(request)
@@ -171,6 +174,10 @@ class Switch:
         if gone:
             self._try_to_note(self._note)
 
+    @property
+    def _until(self) -> float:
+        return self._lease.until if self._in_force else 0.0
+
     def _keep_lease(self, now: float) -> None:
         if now >= self._lease.until:
             self._observe_delay(now - self._lease.until)
@@ -194,6 +201,8 @@ class Switch:
         if lease.session > self._lease.session and self._in_force:
             # What the former session held may belong to another node already.
             self._let_go()
+        if not self._in_force:
+            self._grip.expect_nothing()
         self.heed(lease)
         now = self._clock()
         changed = (lease.session, lease.exclusive) != (
@@ -221,7 +230,7 @@ class Switch:
         we stood still, or were still killing, we let go of less than there was.
         """
         stuck = [each.resource for each in self._grip.let_go()]
-        self._finish(dict.fromkeys([*self._surviving, *_killed(lease)]), stuck)
+        self._finish([*self._surviving, *_killed(lease)], stuck)
 
     def _wind(self) -> None:
         """Wind up what the kernel has of us; let go if that came too late."""
@@ -235,17 +244,20 @@ class Switch:
         else:
             self._trim = self._grip.trim_at(self._lease.until)
 
-    def _hold(self, wanted: Hold) -> Object:
-        until = self._lease.until if self._in_force else 0.0
+    def _hold(self, wanted: Hold | Expect) -> Object:
         if wanted.session is not None and wanted.session != self._lease.session:
             # An agent that hung since: by now the address may belong elsewhere.
             reason = f"it was ordered in session {wanted.session}, which is over"
             return {"ok": False, "reason": reason}
         try:
-            self._grip.check(wanted, until)
-            # Noted first: an address that is up and not noted would outlive us.
-            self._note(wanted)
-            self._grip.hold(wanted, until)
+            if isinstance(wanted, Expect):
+                self._grip.expect(wanted, self._until)
+                self._note()
+            else:
+                self._grip.check(wanted, self._until)
+                # Noted first: an address that is up and not noted would outlive us.
+                self._note(wanted)
+                self._grip.hold(wanted, self._until)
         except Refused as refusal:
             self._try_to_note(self._note)
             return {"ok": False, "reason": str(refusal)}
@@ -278,8 +290,9 @@ class Switch:
         self._try_to_note(self._note)
 
     def _finish(self, doomed: Iterable[str], stuck: Iterable[str] = ()) -> None:
-        """Kill, then say whether anything is left."""
-        self._surviving = tuple(self._kill(doomed))
+        """Kill, also agents that may yet add an address; say if anything is left."""
+        adding = self._grip.expected.values()
+        self._surviving = tuple(self._kill(dict.fromkeys([*doomed, *adding])))
         self._again = self._clock() + AGAIN
         left = [*stuck, *self._surviving]
         if left:
@@ -292,9 +305,12 @@ class Switch:
 
     def _note(self, *wanted: Hold) -> None:
         held = {each.address.ip: each for each in (*self._grip.held, *wanted)}
+        come = {each.address.ip for each in wanted}
+        expected = {ip: of for ip, of in self._grip.expected.items() if ip not in come}
         self._diary.note(
             Memory(
                 held=tuple(held.values()),
+                expected=expected,
                 lease=self._lease,
                 forfeited=self._forfeited,
                 released=self._released,

@@ -13,6 +13,7 @@ once; inside, only these types are seen. Times are boot-time seconds.
              and if they are not as usual: "scope": 253, "metric": 50,
               "preferred": false, "noprefixroute": true
              {"verb": "release", "resource": "vip", "address": "192.0.2.9"}
+    runner:  {"verb": "expect", "resource": "vip", "address": "192.0.2.9", "session": 3}
     anybody: {"verb": "status"}
 """
 
@@ -74,6 +75,18 @@ class Hold:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Expect:
+    """From the runner: an agent that knows of no lease is about to add this address.
+
+    `Hold` or `Release` follows when it has ended. `session`: as with `Hold`.
+    """
+
+    resource: str
+    ip: str
+    session: int | None = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Release:
     """From an agent: take this address away now; fine when it is not there."""
 
@@ -96,7 +109,7 @@ class AskStatus:
     """From anybody: what is held, until when, how punctual is the guard."""
 
 
-Request: TypeAlias = Attach | Lease | End | Hold | Release | AskStatus
+Request: TypeAlias = Attach | Lease | End | Hold | Expect | Release | AskStatus
 
 
 def parse_request(datagram: bytes) -> Request:
@@ -110,22 +123,14 @@ def parse_request(datagram: bytes) -> Request:
             return End()
         case "lease":
             return _lease(found)
-        case "hold":
-            return Hold(
-                resource=_text(found, "resource"),
-                address=_address(found),
-                session=_whole(found["session"], "session")
-                if "session" in found
-                else None,
-            )
-        case "release":
-            return Release(resource=_text(found, "resource"), ip=_ip(found))
+        case "hold" | "expect" | "release":
+            return _about_address(found)
         case "status":
             return AskStatus()
         case _:
             raise MalformedMessage(
                 f"unknown verb {json.dumps(verb)};"
-                " use attach, lease, end, hold, release or status"
+                " use attach, lease, end, hold, expect, release or status"
             )
 
 
@@ -175,6 +180,16 @@ def hold_object(hold: Hold) -> Object:
 def encode(message: Object) -> bytes:
     """Return `message` as a datagram."""
     return json.dumps(message, separators=(",", ":")).encode()
+
+
+def _about_address(found: Object) -> Hold | Expect | Release:
+    resource = _text(found, "resource")
+    if found["verb"] == "release":
+        return Release(resource=resource, ip=_ip(found))
+    session = _whole(found["session"], "session") if "session" in found else None
+    if found["verb"] == "expect":
+        return Expect(resource=resource, ip=_ip(found), session=session)
+    return Hold(resource=resource, address=_address(found), session=session)
 
 
 def _lease(found: Object) -> Lease:

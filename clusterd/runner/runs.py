@@ -118,9 +118,7 @@ class Runs:
             # A runner that was frozen must not bring up now what may by now run
             # on another node.
             late = Exited(run=order.run, too_late=True, wall=wall_time())
-            self._finish(order, late)
-            if worker is not None:
-                self._workers.keep(worker)
+            self._forgo(order, worker, late)
             return
         if order.forced:
             kill_now(order.instance, self._settings.cgroup, self._belongings)
@@ -128,6 +126,9 @@ class Runs:
             self._belongings.note(order.instance, order.argv, order.environment)
             if order.argv[-1] == "stop":
                 self._foreign.end(order)
+            if refused := self._foreign.expect(order):
+                self._forgo(order, worker, refused)
+                return
             started = self._spawn(job, worker)
         except OSError as fault:
             self._finish(order, _unstarted(order, fault))
@@ -142,6 +143,11 @@ class Runs:
         if active.worker is not None:
             answered = partial(self._answered, order.run)
             self._loop.on_readable(active.worker.channel.fileno(), answered)
+
+    def _forgo(self, order: Run, worker: Worker | None, result: Exited) -> None:
+        self._finish(order, result)
+        if worker is not None:
+            self._workers.keep(worker)
 
     def kill(self, run: str) -> None:
         """End a run at once, with all of its group; it still ends with `Exited`."""

@@ -1,25 +1,34 @@
 """A node that is cut off gives up what agents of others started there, or all wait."""
 
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator
+from functools import partial
 from signal import SIGSTOP
 
 import pytest
 
+from tests.lab.arp import ArpWitness
 from tests.lab.cluster import DAEMON, Cluster
-from tests.lab.demo.stage import boot_now
 from tests.lab.holders import Holders
 from tests.lab.host import Host, LabFault
+from tests.lab.storm.blows import BY_NAME, GUARD, RUNNER
 from tests.lab.topology import lab
 
 pytestmark = pytest.mark.lab
 
 IP = "203.0.113.20"
 PATIENCE = 30.0
+OURS = f"{DAEMON}|{GUARD}|{RUNNER}"
 FOREIGN = """\
 #!/bin/sh
 # Adds an address as agents do that know of no lease.
+slow() { while [ -e "/srv/slow-$1" ]; do touch /srv/waiting; sleep 0.05; done; }
 case "$1" in
-    start) ip address add "$OCF_RESKEY_ip/24" dev eth0 || exit 1 ;;
+    start)
+        slow before
+        ip address add "$OCF_RESKEY_ip/24" dev eth0 || exit 1
+        slow after
+        ;;
     stop) ip address del "$OCF_RESKEY_ip/24" dev eth0 2>/dev/null; exit 0 ;;
     monitor) ip address show eth0 | grep -qF " $OCF_RESKEY_ip/" || exit 7 ;;
     meta-data)
@@ -94,30 +103,126 @@ def holder(cluster: Cluster, name: str, besides: Host | None = None) -> Host | N
     return cluster.holder(cluster.status(avoid=besides), name)
 
 
-@pytest.mark.parametrize("frozen", [(), (DAEMON, "clusterd.guard", "clusterd.runner")])
-def test_an_address_of_a_foreign_agent_is_never_on_two_nodes(
-    cluster: Cluster, frozen: tuple[str, ...]
-) -> None:
-    """The guard gave it a lifetime: the kernel ends it, even if all of ours stands."""
-    node = holder(cluster, "address")
-    assert node is not None
-    holders, begun = Holders(IP), boot_now()
-    try:
-        for each in cluster.lab.nodes:
-            assert each.pid is not None
-            holders.watch(each.name, each.pid)
-        for program in frozen:
-            node.send_signal(SIGSTOP, program)
-        node.black_hole()
-        cluster.wait(
+class Watched:
+    """The cluster, who has its address in the kernel's list, and who answers for it."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        """Begin to watch."""
+        assert cluster.lab.client is not None
+        self.cluster = cluster
+        self.holders = Holders(IP)
+        self.arp = ArpWitness(cluster.lab.client, IP)
+        for node in cluster.lab.nodes:
+            self.watch(node)
+
+    def watch(self, node: Host) -> None:
+        """Observe the addresses of a node."""
+        assert node.pid is not None
+        self.holders.watch(node.name, node.pid)
+
+    def until(self, what: str, is_so: Callable[[], object]) -> None:
+        """Wait for it."""
+        self.cluster.wait(what, lambda: bool(is_so()), PATIENCE)
+
+    def heard_from_now_on(self) -> Callable[[], list[str]]:
+        """Wait for an answer; return what tells who answered since, in turns."""
+        heard = partial(self.arp.turns.since, time.monotonic())
+        self.until("an answer", heard)
+        return heard
+
+    def cut_off(self, node: Host) -> None:
+        """Part it from the others until one took over. It still hears ARP."""
+        BY_NAME["deaf"].strike(self, node)
+        self.until(
             "the address elsewhere",
-            lambda: holder(cluster, "address", node) not in (None, node),
-            PATIENCE,
+            lambda: holder(self.cluster, "address", node) not in (None, node),
         )
-        assert holders.double_seconds(begun) == 0.0
-        assert len(holders.now) == 1
-    finally:
-        holders.stop()
+        for _ in range(3):  # Two that answer need some questions to take turns.
+            self.heard_from_now_on()
+
+    def start_anew(self, trouble: str) -> Host:
+        """Move the address to a node whose agent has this trouble; return that."""
+        old = holder(self.cluster, "address")
+        node = next(each for each in self.cluster.lab.nodes if each is not old)
+        (node.disk / "srv" / trouble).touch()
+        self.cluster.ctl(node, "move", "address", node.name, "--yes", "--no-wait")
+        self.until("the start", (node.disk / "srv/waiting").exists)
+        return node
+
+
+@pytest.fixture
+def seen(cluster: Cluster) -> Iterator[Watched]:
+    """Watch the address."""
+    watched = Watched(cluster)
+    yield watched
+    watched.arp.stop()
+    watched.holders.stop()
+
+
+def test_an_address_of_a_foreign_agent_is_never_on_two_nodes(seen: Watched) -> None:
+    """The guard removes it with the lease."""
+    node = holder(seen.cluster, "address")
+    assert node is not None
+
+    seen.cut_off(node)
+
+    assert seen.holders.double_seconds(0.0) == 0.0
+    assert len(seen.holders.now) == 1
+
+
+@pytest.mark.parametrize("is_late", [False, True], ids=["as it is", "late kernel"])
+def test_the_kernel_ends_it_when_all_of_ours_stands(
+    seen: Watched, *, is_late: bool
+) -> None:
+    """The filter silences it in time; its lifetime removes it, maybe after that.
+
+    By itself the kernel is late now and then. Here it is made so: only the filter
+    stands between the two nodes.
+    """
+    node, heard = holder(seen.cluster, "address"), seen.heard_from_now_on()
+    assert node is not None
+
+    node.send_signal(SIGSTOP, OURS)
+    if is_late:
+        node.run(f"ip address replace {IP}/24 dev eth0".split())
+    seen.cut_off(node)
+
+    assert len(heard()) == 2, "two answered for one address"
+    listed = 2 if is_late else 1
+    seen.until(f"{listed} in the lists", lambda: len(seen.holders.now) == listed)
+
+
+@pytest.mark.parametrize("frozen", ["", OURS], ids=["awake", "frozen"])
+def test_it_ends_also_while_its_start_is_under_way(seen: Watched, frozen: str) -> None:
+    """An agent adds the address first, and may take long to announce it."""
+    node = seen.start_anew("slow-after")
+    heard = seen.heard_from_now_on()
+
+    if frozen:
+        node.send_signal(SIGSTOP, frozen)
+    seen.cut_off(node)
+
+    assert len(heard()) == 2, "two answered for one address"
+    if not frozen:
+        assert seen.holders.double_seconds(0.0) == 0.0
+
+
+@pytest.mark.parametrize("frozen", [RUNNER, OURS], ids=["runner", "all"])
+def test_a_start_that_outlasts_the_lease_brings_up_nothing(
+    seen: Watched, frozen: str
+) -> None:
+    """The agent hung, and goes on when the address is somebody else's."""
+    node = seen.start_anew("slow-before")
+    node.send_signal(SIGSTOP, frozen)
+    seen.cut_off(node)
+    heard = seen.heard_from_now_on()
+
+    (node.disk / "srv/slow-before").unlink()
+    seen.until("the end of the agent", lambda: not node.pids("IPaddr2 start"))
+    for _ in range(3):
+        seen.heard_from_now_on()
+
+    assert len(heard()) == 1, "two answered for one address"
 
 
 def test_a_process_in_disguise_ends_before_another_one_begins(cluster: Cluster) -> None:

@@ -32,6 +32,7 @@ def test_what_was_noted_is_recalled(tmp_path: Path) -> None:
     """Addresses with all their parts, the exclusive ones, and the deadline."""
     memory = Memory(
         held=(VIP,),
+        expected={"192.0.2.10": "foreign"},
         lease=Lease(until=812.25, session=4, exclusive={"db": "process"}),
         forfeited=3,
         released=2,

@@ -17,6 +17,8 @@ from clusterd.host.cgroups import mounted
 from clusterd.host.descent import Descent
 from clusterd.host.netlink import Addresses, canonical
 from clusterd.host.process import file_name
+from clusterd.host.unit_files import real_name
+from clusterd.host.unit_starts import UnitStart
 
 _ADDRESSES = {"IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ipv6addr"}
 """Agents that add the address in this parameter. With others it may be the node's own.
@@ -92,20 +94,22 @@ def _remove(ip: str) -> bool:
 
 def _kill(unit: str) -> bool:
     """Kill all processes of a unit; it was told not to start again by itself."""
-    found = [pid for group in _groups(mounted(), unit) for pid in _members(group)]
+    UnitStart(unit).call_off()
+    groups = _groups(mounted(), {unit, real_name(unit)})
+    found = [pid for group in groups for pid in _members(group)]
     for pid in found:
         with suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
     return not found
 
 
-def _groups(folder: Path, unit: str) -> Iterator[Path]:
+def _groups(folder: Path, names: set[str]) -> Iterator[Path]:
     """Yield the cgroup of a unit of the system. Source: systemd.slice(5)."""
     for each in folder.iterdir():
-        if each.name == unit:
+        if each.name in names:
             yield each
         elif each.name.endswith(".slice") and each.name not in _FOREIGN:
-            yield from _groups(each, unit)
+            yield from _groups(each, names)
 
 
 def _members(group: Path) -> Iterator[int]:

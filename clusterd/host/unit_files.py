@@ -33,6 +33,15 @@ def find_unit(name: str, running: Path = RUNNING) -> Path | None:
     return next((file for file in places if file.exists()), None)
 
 
+def real_name(unit: str) -> str:
+    """Return the unit of which `unit` is an alias, that is a link; else `unit`."""
+    file = find_unit(unit)
+    if file is None:
+        return unit
+    instance = unit.rpartition(".")[0].partition("@")[2]
+    return file.resolve().name.replace("@.", f"@{instance}.")
+
+
 def list_units(running: Path = RUNNING) -> tuple[str, ...]:
     """Return the services and sockets that can be resources, sorted."""
     if not running.is_dir():

@@ -14,6 +14,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from clusterd.agents.unit_name import full_name
+from clusterd.host.unit_starts import DROP_INS, UnitStart
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -27,17 +28,17 @@ DONE, FAILED, UNIMPLEMENTED, NOT_INSTALLED = 0, 1, 3, 5
 """Answers to all else."""
 
 _DROP_IN = "50-clusterd.conf"
-_DROP_INS = Path("/run/systemd/system")
 _OURS = """\
 [Unit]
 Description=%s (kept by clusterd)
-Before=clusterd.service
 """
+_ORDER = "Before=clusterd.service\n"
 _NO_RESTART = """\
 [Service]
 Restart=no
 """
 _UP = ("active", "reloading", "refreshing")
+_DOWN = ("inactive", "failed")
 _ON_ITS_WAY = ("activating", "deactivating", "maintenance")
 _ABSENT = ("not-found", "bad-setting", "error", "masked")
 _RESERVE = 0.3
@@ -111,13 +112,16 @@ def _status(bus: "Bus", unit: str, path: str) -> int:
     if state in _UP:
         _watch(bus, path)
         return RUNNING
+    if UnitStart(unit).is_called_off:
+        _stop(bus, unit, path)  # No stop follows a probe that finds nothing.
     return _tell(f"{unit} is {_described(bus, path, state)}", DEAD)
 
 
 def _start(bus: "Bus", unit: str, path: str) -> int:
     if _override(unit):
         bus.reload()
-    result = bus.job("StartUnit", unit)
+    with UnitStart(unit).pending():
+        result = bus.job("StartUnit", unit)
     state = bus.settled(path, _ON_ITS_WAY)
     if result == "done" and state in _UP:
         _watch(bus, path)
@@ -128,9 +132,22 @@ def _start(bus: "Bus", unit: str, path: str) -> int:
 
 
 def _stop(bus: "Bus", unit: str, path: str) -> int:
-    if _remove_override(unit):
+    """Stop it and give it back to systemd.
+
+    The order goes first, or at shutdown the job would wait for us. The rest of the
+    drop-in stays while it could come up: the lease may end before there is a job.
+    """
+    start = UnitStart(unit)
+    if _drop_in(unit).is_file():
+        if start.is_called_off or bus.unit_property(path, "ActiveState") not in _DOWN:
+            _override(unit, order="")
+        else:
+            _remove_override(unit)
         bus.reload()
     result = bus.job("StopUnit", unit)
+    start.forget()
+    if _remove_override(unit):
+        bus.reload()
     state = bus.settled(path, _ON_ITS_WAY)
     if state in _UP:
         return _tell(f"{unit}: the stop ended with `{result}`, it is {state}", FAILED)
@@ -166,13 +183,18 @@ def _watch(bus: "Bus", path: str) -> None:
         draft.replace(file)
 
 
-def _override(unit: str) -> bool:
+def _drop_in(unit: str) -> Path:
+    return DROP_INS / f"{unit}.d" / _DROP_IN
+
+
+def _override(unit: str, order: str = _ORDER) -> bool:
     """Take the unit into our hands; tell whether systemd has to read that.
 
     It must not be restarted behind our back, and at shutdown it must outlive us.
     """
-    text = _OURS % unit + (_NO_RESTART if unit.endswith(".service") else "")
-    file = _DROP_INS / f"{unit}.d" / _DROP_IN
+    text = _OURS % unit + order + UnitStart(unit).assertion
+    text += _NO_RESTART if unit.endswith(".service") else ""
+    file = _drop_in(unit)
     if file.is_file() and file.read_text(encoding="utf-8") == text:
         return False
     file.parent.mkdir(parents=True, exist_ok=True)
@@ -182,7 +204,7 @@ def _override(unit: str) -> bool:
 
 
 def _remove_override(unit: str) -> bool:
-    file = _DROP_INS / f"{unit}.d" / _DROP_IN
+    file = _drop_in(unit)
     if not file.is_file():
         return False
     file.unlink()

@@ -26,7 +26,19 @@ UNITS = {
     "api.service": "[Service]\nWorkingDirectory=/srv\nRestart=always\n"
     f"ExecStart={sys.executable} -m http.server 8081 --bind 127.0.0.1\n",
     "many@.service": "[Service]\nExecStart=/bin/sleep 10%i\n",
+    "gate.service": "[Service]\nType=oneshot\nExecStart=/bin/cat /run/gate\n",
+    "queued.service": "[Unit]\nWants=gate.service\nAfter=gate.service\n"
+    "[Service]\nExecStart=/bin/sleep 1000\n",
 }
+AS_THE_GUARD = """
+import sys
+from pathlib import Path
+from clusterd.host.belongings import Belongings
+from clusterd.host.killing import kill_all
+belongings = Belongings(Path("/run/belongings"))
+belongings.note("it", ["clusterd.runner.unit", sys.argv[1], "start"], {})
+assert kill_all(["it"], None, belongings) == ()
+"""
 
 
 @pytest.fixture(scope="module")
@@ -83,6 +95,53 @@ def test_a_start_without_end_is_a_timeout_and_withdrawn(host: SystemdHost) -> No
     assert host.run("systemctl", "list-jobs")[1].startswith("No jobs")
     assert host.clusterctl("run", "systemd:never", "stop")[0] == 0
     assert host.state("never") == "inactive"
+
+
+def _until(host: SystemdHost, condition: str) -> None:
+    loop = f"until {condition}; do sleep 0.02; done"
+    assert host.run("timeout", "20", "sh", "-c", loop)[0] == 0, condition
+
+
+@pytest.mark.parametrize("then", ["monitor", "start", "stop"])
+def test_a_start_that_is_queued_ends_with_the_lease(
+    host: SystemdHost, then: str
+) -> None:
+    """It has no process yet that could be killed. Afterwards nothing is in the way."""
+    start = "CLUSTERD_RESOURCE=it $0 -m clusterd.runner.unit queued start"
+    host.run("mkfifo", "/run/gate")
+    host.run(
+        "setsid", "-f", "sh", "-c", f"exec >/dev/null 2>&1; {start}", sys.executable
+    )
+    _until(host, "systemctl list-jobs | grep -q queued")
+
+    assert host.run(sys.executable, "-c", AS_THE_GUARD, "queued") == (0, "")
+    host.run("sh", "-c", "systemctl daemon-reload; echo >/run/gate")
+    _until(host, "! systemctl list-jobs | grep -q queued")
+
+    assert host.state("queued") == "inactive"
+    host.run("sh", "-c", "rm /run/gate; systemctl reset-failed")
+    code, text = host.clusterctl("run", "systemd:queued", then)
+    assert code == (2 if then == "monitor" else 0), text
+    assert host.run("systemctl", "restart", "queued") == (0, "")
+    host.clusterctl("run", "systemd:queued", "stop")
+
+
+@pytest.mark.parametrize(
+    ("name", "unit"), [("web", "web"), ("www", "web"), ("lots@7", "many@7")]
+)
+def test_a_unit_ends_with_the_lease_by_any_name(
+    host: SystemdHost, name: str, unit: str
+) -> None:
+    """As `mysql` is an alias of `mariadb`; only the latter has a cgroup."""
+    links = "ln -sf web.service www.service; ln -sf many@.service lots@.service"
+    host.run("sh", "-c", f"cd /etc/systemd/system; {links}; systemctl daemon-reload")
+    assert host.clusterctl("run", f"systemd:{name}", "start")[0] == 0
+
+    assert host.run(sys.executable, "-c", AS_THE_GUARD, name) == (0, "")
+
+    _until(host, f"systemctl is-failed {unit}")
+    assert host.run("systemctl", "restart", unit) == (0, ""), "an operator still may"
+    host.clusterctl("run", f"systemd:{name}", "stop")
 
 
 def test_a_failed_job_tells_why(host: SystemdHost) -> None:

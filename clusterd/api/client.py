@@ -27,6 +27,9 @@ LOOK_HERE = "systemctl status clusterd"
 GRACE = 1.0
 """Seconds a node may be late before it counts as unreachable."""
 _CHUNK = 65_536
+_WAKE = 0.5
+"""Seconds an endless stream blocks at a time. Python handles a signal that comes just
+before a system call only after it: without an end, that Ctrl-C would be lost."""
 
 
 class AnswerFault(Exception):
@@ -89,8 +92,8 @@ class Client(ABC):
             connection.close()
             raise AnswerFault(unreachable(self.place, reason(error))) from None
         if endless:
-            connection.settimeout(None)
-        return Stream(connection, self.place, timeout)
+            connection.settimeout(_WAKE)
+        return Stream(connection, self.place, None if endless else timeout)
 
 
 class LocalClient(Client):
@@ -140,7 +143,9 @@ def reason(error: OSError) -> str:
 class Stream:
     """The answer to one request: events to iterate over, then `result`."""
 
-    def __init__(self, connection: socket.socket, place: str, timeout: float) -> None:
+    def __init__(
+        self, connection: socket.socket, place: str, timeout: float | None
+    ) -> None:
         self._connection = connection
         self._place = place
         self._timeout = timeout
@@ -201,11 +206,15 @@ class Stream:
     def _receive(self) -> bytes:
         try:
             chunk = self._connection.recv(_CHUNK)
-        except TimeoutError:
-            text = f"the daemon on {self._place} did not answer in {self._timeout:g} s"
-            raise AnswerFault(_silent(text)) from None
         except OSError as error:
-            text = f"lost the daemon on {self._place} ({reason(error)})"
+            # A timeout with a number is the kernel's: the connection is dead.
+            if not isinstance(error, TimeoutError) or error.errno is not None:
+                text = f"lost the daemon on {self._place} ({reason(error)})"
+            elif self._timeout is None:
+                return b""
+            else:
+                limit = f"{self._timeout:g} s"
+                text = f"the daemon on {self._place} did not answer in {limit}"
             raise AnswerFault(_silent(text)) from None
         if not chunk:
             text = f"the daemon on {self._place} hung up before it answered"

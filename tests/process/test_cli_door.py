@@ -349,7 +349,10 @@ def test_followed_events_arrive_line_by_line(server: DoorServer) -> None:
         while kinds[-1] != "node-lost":
             kinds.append(json.loads(following.stdout.readline())["event"]["kind"])
         following.send_signal(signal.SIGINT)
-        following.wait(SECONDS)
+        try:
+            following.wait(SECONDS)
+        finally:
+            following.kill()  # Or `with` would wait for ever.
 
     assert first["kind"] == "founded"
     assert following.returncode == 130

@@ -33,6 +33,11 @@ def find_unit(name: str, running: Path = RUNNING) -> Path | None:
     return next((file for file in places if file.exists()), None)
 
 
+def drop_ins(unit: str) -> Path:
+    """Return the folder of what overrides a unit until the next boot."""
+    return RUNNING / f"{unit}.d"
+
+
 def real_name(unit: str) -> str:
     """Return the unit of which `unit` is an alias, that is a link; else `unit`."""
     file = find_unit(unit)

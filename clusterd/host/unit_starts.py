@@ -7,16 +7,15 @@ systemd checks when the job's turn has come (systemd.unit(5)), and the guard mak
 
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
-from pathlib import Path
 
-DROP_INS = Path("/run/systemd/system")
+from clusterd.host.unit_files import drop_ins
 
 
 class UnitStart:
     """Our start of one unit, as two files beside its drop-in."""
 
     def __init__(self, unit: str) -> None:
-        self._pending = DROP_INS / f"{unit}.d" / "clusterd-starts-it"
+        self._pending = drop_ins(unit) / "clusterd-starts-it"
         self._called_off = self._pending.with_name("clusterd-called-off-its-start")
 
     @property

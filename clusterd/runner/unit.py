@@ -11,10 +11,12 @@ import signal
 import sys
 import time
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from clusterd.agents.unit_name import full_name
-from clusterd.host.unit_starts import DROP_INS, UnitStart
+from clusterd.host.unit_files import drop_ins, is_systemd_running
+from clusterd.host.unit_starts import UnitStart
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -81,7 +83,7 @@ def main(arguments: Sequence[str]) -> int:
                 return _act(bus, unit, action)
         except Gone as fault:
             # After `daemon-reexec` or a restart of the bus it is there again soon.
-            if not Path("/run/systemd/system").is_dir():
+            if not is_systemd_running():
                 return _missing(action, "systemd does not run here")
             print(f"{unit}: {fault}; asking again", file=sys.stderr)  # noqa: T201  # A program.
             time.sleep(_AGAIN)
@@ -110,6 +112,10 @@ def _act(bus: "Bus", unit: str, action: str) -> int:
 def _status(bus: "Bus", unit: str, path: str) -> int:
     state = bus.settled(path, _ON_ITS_WAY)
     if state in _UP:
+        # One that we did not start would be restarted when the guard has killed it.
+        if os.environ.get("CLUSTERD_GUARD") and not _drop_in(unit).is_file():
+            _override(unit)
+            bus.reload()
         _watch(bus, path)
         return RUNNING
     if UnitStart(unit).is_called_off:
@@ -140,7 +146,8 @@ def _stop(bus: "Bus", unit: str, path: str) -> int:
     start = UnitStart(unit)
     if _drop_in(unit).is_file():
         if start.is_called_off or bus.unit_property(path, "ActiveState") not in _DOWN:
-            _override(unit, order="")
+            with suppress(OSError):  # A full disk must not fail a stop.
+                _override(unit, order="")
         else:
             _remove_override(unit)
         bus.reload()
@@ -184,7 +191,7 @@ def _watch(bus: "Bus", path: str) -> None:
 
 
 def _drop_in(unit: str) -> Path:
-    return DROP_INS / f"{unit}.d" / _DROP_IN
+    return drop_ins(unit) / _DROP_IN
 
 
 def _override(unit: str, order: str = _ORDER) -> bool:

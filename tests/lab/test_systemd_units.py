@@ -144,6 +144,20 @@ def test_a_unit_ends_with_the_lease_by_any_name(
     host.clusterctl("run", f"systemd:{name}", "stop")
 
 
+@pytest.mark.parametrize(("guard", "restart"), [("/run/g", "no"), ("", "always")])
+def test_a_unit_that_was_found_is_not_revived_after_the_lease(
+    host: SystemdHost, guard: str, restart: str
+) -> None:
+    """What the guard kills has to stay dead. Without a lease a look changes nothing."""
+    host.run("sh", "-c", "systemctl reset-failed; systemctl start web")
+    look = (sys.executable, "-m", "clusterd.runner.unit", "web", "status")
+
+    assert host.run("env", f"CLUSTERD_GUARD={guard}", *look) == (0, "")
+
+    assert host.run("systemctl", "show", "-P", "Restart", "web")[1].strip() == restart
+    host.clusterctl("run", "systemd:web", "stop")
+
+
 def test_a_failed_job_tells_why(host: SystemdHost) -> None:
     """The result of the job, not only that it failed."""
     code, text = host.clusterctl("run", "systemd:bad", "start")

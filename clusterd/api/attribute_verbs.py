@@ -30,7 +30,7 @@ from clusterd.state.attribute_view import (
 )
 from clusterd.state.command import ClearHold, SetAttributes
 from clusterd.state.documents import AttributeDocument
-from clusterd.state.formats import FORMAT
+from clusterd.state.formats import FORMAT_1
 from clusterd.state.live import Live
 from clusterd.state.replicated import Replicated
 
@@ -142,7 +142,7 @@ def _refuse_stranger(arguments: Arguments, state: Replicated) -> None:
     if _kind(arguments) is not AttributeKind.NEED:
         return
     known_resource(_name(arguments).partition("/")[0], state)
-    if state.format < FORMAT:
+    if state.format < FORMAT_1:
         text = "members of an older version may come back, and do not know of this"
         hint = "clusterctl cluster upgrade finalize"
         raise RequestRefused(

@@ -6,7 +6,7 @@ from clusterd.api.faults import RequestRefused
 from clusterd.api.protocol import Exit, Fault, Request
 from clusterd.model.membership import Member, MemberState
 from clusterd.state.command import RemoveMember, SetVote
-from clusterd.state.formats import FORMAT
+from clusterd.state.formats import FORMAT_1
 from clusterd.state.replicated import Replicated
 
 
@@ -29,7 +29,7 @@ def vote(request: Request, state: Replicated, now_wall: float) -> Change:
     word = "a vote" if wanted else "no vote"
     if member.has_vote is wanted:
         return Change(summary=(f"{member.name} has {word} already",))
-    if state.format < FORMAT:
+    if state.format < FORMAT_1:
         text = "members of an older version may come back, and do not know of this"
         raise _unsafe(text, "clusterctl cluster upgrade finalize")
     change = SetVote(

@@ -6,7 +6,7 @@ from clusterd.model.names import NodeName
 from clusterd.model.resource import Group, Primitive
 from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import SetHold
-from clusterd.state.formats import FORMAT
+from clusterd.state.formats import FORMAT_1
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_view import resource_document
 
@@ -18,7 +18,7 @@ def waits(
 
     Copies of clones do not wait: theirs are bound to their nodes anyway.
     """
-    if state.format < FORMAT:
+    if state.format < FORMAT_1:
         return
     limit = state.configuration.properties.shutdown_lock_limit
     for top in state.configuration.resources:

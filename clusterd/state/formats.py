@@ -13,9 +13,13 @@ from clusterd.state.command import Finalize
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 
-FORMAT = 1
-"""The newest that this version reads and writes. 1: `Primitive.unique`,
-`HoldKind.WAIT`, `Proposal.since`, `SetVote`, `AttributeKind.NEED`, `Clone.copies`."""
+FORMAT_1 = 1
+"""Adds `Primitive.unique`, `HoldKind.WAIT`, `Proposal.since`, `SetVote`,
+`AttributeKind.NEED` and `Clone.copies`."""
+FORMAT_2 = 2
+"""Adds everything that the format 1 schema fixture does not list."""
+FORMAT = FORMAT_2
+"""The newest format that this version reads and writes."""
 
 
 def finalize(state: Replicated, command: Finalize) -> tuple[Replicated, Reply]:
@@ -28,7 +32,7 @@ def finalize(state: Replicated, command: Finalize) -> tuple[Replicated, Reply]:
 
 def readable(configuration: Configuration, number: int) -> Configuration:
     """Return the configuration without what came after format `number`."""
-    if number >= FORMAT:
+    if number >= FORMAT_1:
         return configuration
     resources = tuple(_without_unique(_waiting(e)) for e in configuration.resources)
     return replace(configuration, resources=resources)

@@ -33,6 +33,8 @@ class Run:
     """Kill every process of the instance first."""
     stdin: str = field(default="", repr=False)
     """What the agent reads there: parameters of fence agents, passwords among them."""
+    inspect: bool = False
+    """This is a start or probe of an exclusive resource: report release evidence."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -103,6 +105,12 @@ class Exited:
     lost_bytes: int = 0
     duration: float = 0.0
     wall: float = 0.0
+    evidence: str = ""
+    """For `Run.inspect`: the release class that the host can enforce, as a value of
+    `model.resource.Release`. Empty: the resource is not running, or was not
+    inspected."""
+    evidence_detail: str = ""
+    """What was found, for operators: `unit web.service`, `192.0.2.9 on eth0`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

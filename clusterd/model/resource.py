@@ -164,6 +164,9 @@ class Primitive:
     unique: tuple[tuple[str, ...], ...] = field(default=(), compare=False)
     """Parameters whose values, taken together, only one resource should have: an
     address, a directory. The agent says so, too."""
+    declared_release: str = field(default="", compare=False)
+    """The release class that its agent declares in its metadata, as a value of
+    `Release`. Empty: it declares none."""
 
     def operation(self, name: str) -> OperationSpec | None:
         """Return the first enabled non-recurring entry called `name`, if any."""

@@ -4,10 +4,11 @@ An older version stops at a field it does not know. So a new one gets the next n
 here and keeps its default until a person has said that nobody goes back.
 """
 
+from collections.abc import Callable
 from dataclasses import replace
 
 from clusterd.model.configuration import Configuration
-from clusterd.model.resource import Clone, Group, Primitive, Resource
+from clusterd.model.resource import Bundle, Clone, Group, Primitive, Resource
 from clusterd.state.chronicle import entry, remember
 from clusterd.state.command import Finalize
 from clusterd.state.replicated import Replicated
@@ -31,10 +32,18 @@ def finalize(state: Replicated, command: Finalize) -> tuple[Replicated, Reply]:
 
 
 def readable(configuration: Configuration, number: int) -> Configuration:
-    """Return the configuration without what came after format `number`."""
-    if number >= FORMAT_1:
+    """Return the configuration without the fields added after format `number`."""
+    if number >= FORMAT_2:
         return configuration
-    resources = tuple(_without_unique(_waiting(e)) for e in configuration.resources)
+    resources = configuration.resources
+    if number < FORMAT_1:
+        resources = tuple(_waiting(each) for each in resources)
+
+    def downgrade(primitive: Primitive) -> Primitive:
+        unique = primitive.unique if number >= FORMAT_1 else ()
+        return replace(primitive, unique=unique, declared_release="")
+
+    resources = tuple(_map_primitives(each, downgrade) for each in resources)
     return replace(configuration, resources=resources)
 
 
@@ -45,16 +54,17 @@ def _waiting(resource: Resource) -> Resource:
     return resource
 
 
-def _without_unique(resource: Resource) -> Resource:
+def _map_primitives(
+    resource: Resource, change: Callable[[Primitive], Primitive]
+) -> Resource:
     match resource:
         case Primitive():
-            return replace(resource, unique=())
+            return change(resource)
         case Group(members=members):
-            plain = (replace(each, unique=()) for each in members)
-            return replace(resource, members=tuple(plain))
-        case Clone(child=child):
-            inner = _without_unique(child)
+            return replace(resource, members=tuple(map(change, members)))
+        case Clone(child=child, copies=copies):
+            inner = _map_primitives(child, change)
             assert isinstance(inner, Primitive | Group), "it stays what it is"
-            return replace(resource, child=inner)
-        case _:
-            return resource
+            return replace(resource, child=inner, copies=tuple(map(change, copies)))
+        case Bundle(child=child):
+            return replace(resource, child=child and change(child))

@@ -8,21 +8,17 @@ agent may bring it up, and whoever must end the resource by force reads that.
 import os
 import signal
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing, suppress
+from contextlib import suppress
 from pathlib import Path
 
 from clusterd.agents.unit_name import full_name
+from clusterd.host.agent_addresses import address_of, remove_address
 from clusterd.host.agent_files import UNIT_PROGRAM
 from clusterd.host.cgroups import mounted
 from clusterd.host.descent import Descent
-from clusterd.host.netlink import Addresses, canonical
 from clusterd.host.process import file_name
 from clusterd.host.unit_files import real_name
 from clusterd.host.unit_starts import UnitStart
-
-_ADDRESSES = {"IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ipv6addr"}
-"""Agents that add the address in this parameter. With others it may be the node's own.
-Our `VIP` has the guard add it."""
 
 _KEEPS_UNITS = "ApiService"
 _ADDRESS, _UNIT = "address ", "unit "
@@ -62,17 +58,8 @@ class Belongings:
         except FileNotFoundError:
             return True
         if told.startswith(_ADDRESS):
-            return _remove(told.removeprefix(_ADDRESS))
+            return remove_address(told.removeprefix(_ADDRESS))
         return _kill(told.removeprefix(_UNIT))
-
-
-def address_added_by(environment: Mapping[str, str]) -> str:
-    """Return the address that an agent with this environment adds; empty: none."""
-    name = _ADDRESSES.get(environment.get("OCF_RESOURCE_TYPE", ""), "")
-    ip = environment.get(f"OCF_RESKEY_{name}", "").partition("/")[0]
-    with suppress(ValueError):
-        return canonical(ip)
-    return ""
 
 
 def _told(argv: Sequence[str], environment: Mapping[str, str]) -> str:
@@ -80,16 +67,8 @@ def _told(argv: Sequence[str], environment: Mapping[str, str]) -> str:
     named = environment.get("OCF_RESKEY_unit", "") if kind == _KEEPS_UNITS else ""
     if unit := full_name(argv[-2] if UNIT_PROGRAM in argv else named):
         return f"{_UNIT}{unit}"
-    ip = address_added_by(environment)
-    return f"{_ADDRESS}{ip}" if ip else ""
-
-
-def _remove(ip: str) -> bool:
-    with closing(Addresses()) as addresses:
-        here = [each.address for each in addresses.all() if each.address.ip == ip]
-        for each in here:
-            addresses.delete(each)
-    return not here
+    address = address_of(environment)
+    return f"{_ADDRESS}{address}" if address else ""
 
 
 def _kill(unit: str) -> bool:

@@ -10,7 +10,8 @@ from contextlib import closing, suppress
 from dataclasses import replace
 from pathlib import Path
 
-from clusterd.host.belongings import Belongings, address_added_by
+from clusterd.host.agent_addresses import address_of
+from clusterd.host.belongings import Belongings
 from clusterd.host.clock import wall_time
 from clusterd.host.guard_protocol import Hold, Object, encode, hold_object, parse_object
 from clusterd.host.netlink import Addresses
@@ -73,7 +74,7 @@ class ForeignAddresses:
 
     def _leased_address(self, order: Run) -> str:
         is_leased = order.leased and self._guard
-        return address_added_by(order.environment) if is_leased else ""
+        return address_of(order.environment) if is_leased else ""
 
     def _hold(self, order: Run) -> str:
         """Return why the guard does not hold the address; empty if it does."""

@@ -47,6 +47,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         metavar="DIR",
         help="compare decisions with those of Pacemaker found in DIR",
     )
+    parser.addoption(
+        "--releases",
+        type=Path,
+        default=None,
+        metavar="DIR",
+        help="check compatibility with the released versions found in DIR",
+    )
 
 
 def pytest_collection_modifyitems(

@@ -62,7 +62,7 @@ class Performer:
         self._feed = feed
         self._plans: set[asyncio.Task[None]] = set()
 
-    def perform(self, effect: Effect) -> None:  # noqa: C901, PLR0912  # A table.
+    def perform(self, effect: Effect) -> None:  # A table.
         """Carry out one effect."""
         outside = self._outside
         match effect:

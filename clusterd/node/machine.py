@@ -103,7 +103,7 @@ class NodeMachine(NodeParts):
         self._stopwatch.begin(self._consensus.saves, now)
         return effects
 
-    def _take(self, what: Input) -> list[Effect]:  # noqa: C901, PLR0911, PLR0912
+    def _take(self, what: Input) -> list[Effect]:
         # The routing table: one line an input, no opinions.
         match what:
             case Tick():

@@ -119,7 +119,7 @@ class Integer(Parameter):
 
     kind = "integer"
 
-    def __init__(  # noqa: PLR0913  # A declaration reads best flat.
+    def __init__(  # A declaration reads best flat.
         self,
         default: int | None = None,
         *,

@@ -91,7 +91,7 @@ def skip(state: Replicated, index: int) -> Replicated:
     return replace(state, index=index)
 
 
-def _dispatch(  # noqa: C901, PLR0911, PLR0912  # A table, one line a command.
+def _dispatch(  # A table, one line a command.
     state: Replicated, command: Command
 ) -> tuple[Replicated, Reply]:
     match command:

@@ -24,7 +24,7 @@ _WORDS = {dict: "an object", list: "a list", type(None): "nothing"}
 
 
 @functools.cache
-def reader_of(  # noqa: PLR0911  # One return per shape.
+def reader_of(  # One return per shape.
     kind: object, *, tolerant: bool = False
 ) -> Read:
     """Return the function that builds a value of this type from JSON-able data."""

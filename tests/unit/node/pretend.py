@@ -421,7 +421,7 @@ class World:
         for each in effects:
             self._perform_one(name, each)
 
-    def _perform_one(self, name: NodeName, effect: Effect) -> None:  # noqa: C901, PLR0912  # A table.
+    def _perform_one(self, name: NodeName, effect: Effect) -> None:  # A table.
         computer = self.computers[name]
         match effect:
             case Persist(ticket=ticket):

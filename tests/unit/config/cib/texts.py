@@ -16,7 +16,7 @@ from clusterd.model.cib import (
 DUMMY = 'class="ocf" provider="pacemaker" type="Dummy"'
 
 
-def text_of(  # noqa: PLR0913  # One for each section.
+def text_of(  # One for each section.
     *,
     options: str = "",
     nodes: str = "",

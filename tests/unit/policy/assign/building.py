@@ -76,7 +76,7 @@ def a_clone(
     return clone
 
 
-def colocate(  # noqa: PLR0913  # what a colocation is made of
+def colocate(  # what a colocation is made of
     w: World,
     dependent: Resource,
     primary: Resource,

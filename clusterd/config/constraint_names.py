@@ -25,7 +25,7 @@ def derived_name(constraint: Constraint) -> ConstraintName:
     return ConstraintName("-".join(_parts(constraint)))
 
 
-def _parts(  # One case for each kind.
+def _parts(
     constraint: Constraint,
 ) -> list[str]:
     match constraint:

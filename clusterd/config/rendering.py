@@ -119,7 +119,7 @@ def extra_params(operation: OperationSpec) -> Pairs:
     ]
 
 
-def constraint_text(  # One case for each kind.
+def constraint_text(
     constraint: Constraint,
 ) -> Pairs:
     """Return the keys and values of one entry, without its name."""

@@ -62,7 +62,7 @@ class Performer:
         self._feed = feed
         self._plans: set[asyncio.Task[None]] = set()
 
-    def perform(self, effect: Effect) -> None:  # A table.
+    def perform(self, effect: Effect) -> None:
         """Carry out one effect."""
         outside = self._outside
         match effect:

@@ -60,7 +60,7 @@ class GuardClient:
     `on_note`: what else happened, for the journal.
     """
 
-    def __init__(  # One callback per kind of news.
+    def __init__(
         self,
         socket_path: Path,
         *,

@@ -41,7 +41,7 @@ class PeerNetwork:
     fails: what cannot be sent soon is lost and counted.
     """
 
-    def __init__(  # One callback per kind of message.
+    def __init__(
         self,
         name: NodeName,
         credentials: Credentials,

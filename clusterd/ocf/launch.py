@@ -49,7 +49,7 @@ class Launch:
     daemon writes the pid of that into `pidfile`.
     """
 
-    def __init__(  # A declaration reads best flat.
+    def __init__(
         self,
         argv: "Sequence[str]",
         *,

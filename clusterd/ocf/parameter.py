@@ -119,7 +119,7 @@ class Integer(Parameter):
 
     kind = "integer"
 
-    def __init__(  # A declaration reads best flat.
+    def __init__(
         self,
         default: int | None = None,
         *,

@@ -93,7 +93,7 @@ class Address:
     The rest is for adding one. `preferred` off keeps it from being a source.
     """
 
-    def __init__(  # What the kernel wants to know of it.
+    def __init__(
         self,
         ip: bytes,
         prefix: int,

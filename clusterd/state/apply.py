@@ -91,9 +91,7 @@ def skip(state: Replicated, index: int) -> Replicated:
     return replace(state, index=index)
 
 
-def _dispatch(  # A table, one line a command.
-    state: Replicated, command: Command
-) -> tuple[Replicated, Reply]:
+def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
     match command:
         case Intend():
             return intend(state, command)

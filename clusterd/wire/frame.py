@@ -81,7 +81,7 @@ def frame_to_bytes(frame: Frame) -> bytes:
     return _to_wire(frame).SerializeToString()
 
 
-def _to_wire(frame: Frame) -> peers_pb2.Frame:  # One per kind.
+def _to_wire(frame: Frame) -> peers_pb2.Frame:
     match frame:
         case Renew():
             return peers_pb2.Frame(renew=renew_to_wire(frame))
@@ -126,7 +126,7 @@ def frame_from_bytes(data: bytes) -> Frame:
     return _from_wire(wire)
 
 
-def _from_wire(wire: peers_pb2.Frame) -> Frame:  # One per kind.
+def _from_wire(wire: peers_pb2.Frame) -> Frame:
     match wire.WhichOneof("kind"):
         case "renew":
             return renew_from_wire(wire.renew)

@@ -24,9 +24,7 @@ _WORDS = {dict: "an object", list: "a list", type(None): "nothing"}
 
 
 @functools.cache
-def reader_of(  # One return per shape.
-    kind: object, *, tolerant: bool = False
-) -> Read:
+def reader_of(kind: object, *, tolerant: bool = False) -> Read:
     """Return the function that builds a value of this type from JSON-able data."""
     shape = shape_of(kind)
     part = functools.partial(reader_of, tolerant=tolerant)

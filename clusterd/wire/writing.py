@@ -21,7 +21,7 @@ TAG = "@"
 
 
 @functools.cache
-def writer_of(kind: object) -> Write:  # One per shape.
+def writer_of(kind: object) -> Write:
     """Return the function that turns a value of this type into JSON-able data."""
     shape = shape_of(kind)
     match shape:

@@ -40,9 +40,7 @@ WILD_TEXTS = st.text(st.characters(), max_size=8)  # Lone surrogates too.
 FLOATS = st.floats(allow_nan=False, allow_infinity=False)
 
 
-def values_of(  # One return per shape.
-    kind: object, texts: st.SearchStrategy[str] = WILD_TEXTS
-) -> Any:
+def values_of(kind: object, texts: st.SearchStrategy[str] = WILD_TEXTS) -> Any:
     """Return a strategy for every value the type allows."""
     shape = reflect.shape_of(kind)
     match shape:

@@ -29,7 +29,7 @@ from clusterd.cli.verb import Verb
 @message_option
 @changing_options
 @session_options()
-def maintenance(  # One for each option.
+def maintenance(
     session: Session,
     state: str,
     node: str | None,

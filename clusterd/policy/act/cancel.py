@@ -26,7 +26,7 @@ def cancel(
     return action
 
 
-def cancel_recorded(  # the operation, as history names it
+def cancel_recorded(
     w: World,
     resource: Resource,
     task: str,

@@ -12,7 +12,7 @@ _Side = tuple[Resource | None, Action | None, str]
 """One side of an ordering: its resource and key, or an action."""
 
 
-def order(  # two sides, each of three parts
+def order(
     w: World,
     rsc1: Resource | None,
     action1: Action | None,
@@ -47,7 +47,7 @@ def order_actions(
     order(w, None, first, "", None, then, "", flags, origin)
 
 
-def order_resources(  # two sides, each of two parts
+def order_resources(
     w: World,
     rsc1: Resource,
     task1: str,

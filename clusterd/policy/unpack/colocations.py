@@ -10,7 +10,7 @@ from clusterd.policy.world.role import Role
 from clusterd.policy.world.world import World
 
 
-def add_colocation(  # The eight parts of PLC-42, all named.
+def add_colocation(
     w: World,
     *,
     id: str,  # noqa: A002  # The field's own word, as in the XML.

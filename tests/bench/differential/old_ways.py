@@ -1,5 +1,4 @@
 """How 2.1.5 did what the scheduler does otherwise today; see `old_rules`."""
-# `old_rules` says what each is.
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -341,7 +341,7 @@ def _do(story: Story, name: str, deeds: list[str]) -> None:
             _do_one(story, made, " ".join(words[:at]), node, codes, key, words)
 
 
-def _do_one(  # A row of the table of deeds.
+def _do_one(
     story: Story,
     made: Primitive,
     deed: str,

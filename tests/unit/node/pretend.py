@@ -421,7 +421,7 @@ class World:
         for each in effects:
             self._perform_one(name, each)
 
-    def _perform_one(self, name: NodeName, effect: Effect) -> None:  # A table.
+    def _perform_one(self, name: NodeName, effect: Effect) -> None:
         computer = self.computers[name]
         match effect:
             case Persist(ticket=ticket):

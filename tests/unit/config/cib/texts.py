@@ -16,7 +16,7 @@ from clusterd.model.cib import (
 DUMMY = 'class="ocf" provider="pacemaker" type="Dummy"'
 
 
-def text_of(  # One for each section.
+def text_of(
     *,
     options: str = "",
     nodes: str = "",

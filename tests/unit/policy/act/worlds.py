@@ -30,7 +30,7 @@ def add_node(w: World, name: str, *, connection: Resource | None = None) -> Node
     return node
 
 
-def primitive(  # what tests vary, by name
+def primitive(
     w: World,
     name: str,
     *,

@@ -76,7 +76,7 @@ def a_clone(
     return clone
 
 
-def colocate(  # what a colocation is made of
+def colocate(
     w: World,
     dependent: Resource,
     primary: Resource,

@@ -9,6 +9,7 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -29,6 +30,12 @@ if [ ! -d /var/lib/clusterd ]; then
     mount --rbind /var/lib /run/real-var-lib
     mount -t tmpfs tmpfs /var/lib
     ln -s /run/real-var-lib/* /var/lib/
+fi
+if [ -n "$KEEP_IN_SRV" ]; then
+    # The disk is about to cover /srv, where this tree or its Python lives.
+    mkdir /run/real-srv
+    mount --rbind /srv /run/real-srv
+    for name in $KEEP_IN_SRV; do ln -sfn "/run/real-srv/$name" "$DISK/srv/$name"; done
 fi
 for pair in lib:/var/lib/clusterd etc:/etc/haproxy srv:/srv; do
     target="${pair#*:}"
@@ -91,7 +98,12 @@ class Host:
                 *("--mount", "--net", "--uts", "--ipc"),
                 *("sh", "-c", _INIT),
             ],
-            env={**os.environ, "DISK": str(self.disk), "NAME": self.name},
+            env={
+                **os.environ,
+                "DISK": str(self.disk),
+                "NAME": self.name,
+                "KEEP_IN_SRV": " ".join(_needed_in_srv()),
+            },
             stdin=subprocess.DEVNULL,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
@@ -221,6 +233,12 @@ class Host:
     def _bridge_state(self, state: str, port: str) -> None:
         command = ("bridge", "link", "set", "dev", port, "state", state)
         _inside_net(self.switch_pid, *command)
+
+
+def _needed_in_srv() -> set[str]:
+    """Return the entries of /srv that hold this checkout or its Python."""
+    paths = (Path(__file__).resolve(), Path(sys.prefix), Path(sys.base_prefix))
+    return {path.parts[2] for path in paths if path.parent.is_relative_to("/srv")}
 
 
 def _first_child(pid: int) -> int:

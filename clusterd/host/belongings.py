@@ -7,7 +7,7 @@ agent may bring it up, and whoever must end the resource by force reads that.
 
 import os
 import signal
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -52,14 +52,43 @@ class Belongings:
             draft.replace(file)
 
     def end(self, instance: str) -> bool:
-        """Take them away by force; return whether nothing was left to be taken."""
+        """Remove them by force; return True if nothing was left. Raises OSError."""
+        record = self._record(instance)
+        if record.startswith(_ADDRESS):
+            return remove_address(record.removeprefix(_ADDRESS))
+        return not record or _kill(record.removeprefix(_UNIT))
+
+    def end_all(self, instances: Iterable[str]) -> set[str]:
+        """Call `end` for each instance; return those that had something, or failed."""
+        remaining = set()
+        for instance in instances:
+            try:
+                if not self.end(instance):
+                    remaining.add(instance)
+            except OSError:
+                remaining.add(instance)
+        return remaining
+
+    def block(self, instance: str) -> None:
+        """Forbid starts of the instance's unit, without killing. Raises OSError."""
+        if unit := self.unit(instance):
+            UnitStart(unit).call_off()
+
+    def unblock(self, instance: str) -> None:
+        """Allow starts of the instance's unit again. Raises OSError."""
+        if (unit := self.unit(instance)) and UnitStart(unit).is_called_off:
+            UnitStart(unit).forget()
+
+    def unit(self, instance: str) -> str:
+        """Return the systemd unit recorded for an instance, or an empty string."""
+        record = self._record(instance)
+        return record.removeprefix(_UNIT) if record.startswith(_UNIT) else ""
+
+    def _record(self, instance: str) -> str:
         try:
-            told = (self._folder / file_name(instance)).read_text(encoding="utf-8")
+            return (self._folder / file_name(instance)).read_text(encoding="utf-8")
         except FileNotFoundError:
-            return True
-        if told.startswith(_ADDRESS):
-            return remove_address(told.removeprefix(_ADDRESS))
-        return _kill(told.removeprefix(_UNIT))
+            return ""
 
 
 def _told(argv: Sequence[str], environment: Mapping[str, str]) -> str:

@@ -5,6 +5,8 @@ and then systemd could not start the daemon anew in the cgroup that it gave us.
 """
 
 import contextlib
+import os
+import signal
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -39,6 +41,37 @@ def visit_cgroup(folder: Path) -> Iterator[None]:
         yield
     finally:
         enter_cgroup(home)
+
+
+def cgroup_members(folder: Path) -> list[int]:
+    """Return the processes in a cgroup and below it; none if it does not exist."""
+    members: list[int] = []
+    for directory, _, _ in os.walk(folder):
+        with contextlib.suppress(OSError):  # It has just been removed.
+            members += map(int, Path(directory, "cgroup.procs").read_bytes().split())
+    return [pid for pid in members if pid]  # 0: in another PID namespace.
+
+
+def kill_cgroup(folder: Path) -> None:
+    """Send SIGKILL to every process in a cgroup and below it, if it exists."""
+    try:
+        descriptor = os.open(folder / "cgroup.kill", os.O_WRONLY)
+        try:
+            os.write(descriptor, b"1")
+        finally:
+            os.close(descriptor)
+    except OSError:  # `cgroup.kill` needs Linux 5.14.
+        for pid in cgroup_members(folder):
+            with contextlib.suppress(OSError):
+                os.kill(pid, signal.SIGKILL)
+
+
+def is_populated(folder: Path) -> bool:
+    """Return whether a cgroup exists and has a live process in or below it."""
+    try:
+        return b"populated 1" in (folder / "cgroup.events").read_bytes()
+    except OSError:
+        return False
 
 
 def own_cgroup(other: Path) -> Path:

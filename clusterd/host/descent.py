@@ -10,15 +10,18 @@ Source: prctl(2), PR_SET_TIMERSLACK; proc(5).
 import contextlib
 import ctypes
 import os
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from pathlib import Path
 from urllib.parse import unquote
 from zlib import crc32
 
+from clusterd.host import procfs
 from clusterd.host.process import file_name
 
 _USUAL, _LARGEST = 50_000, 100_000
 _PR_SET_TIMERSLACK = 29
+_MARKER = b"\0CLUSTERD_RESOURCE="
+_TEARDOWN = b"\0CLUSTERD_TEARDOWN=1\0"
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
@@ -74,9 +77,36 @@ class Descent:
         return slack
 
 
-def slack_of(process: int) -> int | None:
-    """Return the slack of a process; None if nobody can say."""
-    try:
-        return int(Path(f"/proc/{process}/timerslack_ns").read_bytes())
-    except (OSError, ValueError):
-        return None
+class Owners:
+    """Attribute processes to some instances, by timer slack or environment marker."""
+
+    def __init__(self, instances: Collection[str], descent: Descent) -> None:
+        self._instances = frozenset(instances)
+        self._slacks = {
+            slack: name for name in instances if (slack := descent.of(name)) is not None
+        }
+
+    def of(self, pid: int) -> str:
+        """Return the instance of a process; empty for others and teardown agents."""
+        environment = b"\0" + procfs.read(pid, "environ")
+        if _TEARDOWN in environment:
+            return ""
+        if (marked := _marker_in(environment)) in self._instances:
+            return marked
+        return self._slacks.get(slack_of(pid) or 0, "") if self._slacks else ""
+
+
+def marker_of(pid: int) -> str:
+    """Return the value of CLUSTERD_RESOURCE that a process inherited, or nothing."""
+    return _marker_in(b"\0" + procfs.read(pid, "environ"))
+
+
+def _marker_in(environment: bytes) -> str:
+    value = environment.partition(_MARKER)[2]
+    return os.fsdecode(value.partition(b"\0")[0]) if value else ""
+
+
+def slack_of(pid: int) -> int | None:
+    """Return the timer slack of a process; None if it cannot be read."""
+    content = procfs.read(pid, "timerslack_ns")
+    return int(content) if content else None

@@ -1,21 +1,23 @@
-"""End every process of a resource, whatever it does to stay alive, and its belongings.
+"""Kill the processes of resources and remove their belongings, without blocking.
 
-Processes are found by their cgroup where the runner could make one (one write
-kills all, forks included), by the marker `CLUSTERD_RESOURCE=<instance>` in the
-environment that they inherited from their agent, and by their descent (`descent`): one
-may have been moved elsewhere, or begun with an environment of its own.
+A process belongs to an instance if it is in the instance's cgroup, has the marker
+`CLUSTERD_RESOURCE=<instance>` in its environment, or has the instance's timer slack
+(`descent`). All three are checked, because a process may have been moved to another
+cgroup or started with an empty environment.
 """
 
 import contextlib
 import os
+import select
 import signal
 import time
-from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from collections.abc import Collection, Iterable
 from pathlib import Path
 
+from clusterd.host import procfs
 from clusterd.host.belongings import Belongings
-from clusterd.host.descent import slack_of
+from clusterd.host.cgroups import is_populated, kill_cgroup
+from clusterd.host.descent import Owners
 from clusterd.host.process import file_name
 
 PATIENCE = 1.0
@@ -23,7 +25,30 @@ PATIENCE = 1.0
 What is left then sleeps in the kernel (state D), and only fencing ends it."""
 
 _PAUSE = 0.005
-_MARKER = "CLUSTERD_RESOURCE"
+_MAX_LISTINGS = 4
+"""Listings of /proc per pass; each after the first only yields new processes."""
+
+
+def kill_pass(
+    instances: Iterable[str], cgroups: Path | None, belongings: Belongings
+) -> tuple[str, ...]:
+    """Kill everything these instances have; return those that still had something.
+
+    Never sleeps: the caller repeats the pass until it returns nothing. Cgroups, units
+    and addresses come first, then one scan of /proc serves all instances. The scan
+    spares the teardown's stop agents (`CLUSTERD_TEARDOWN=1`); `cgroup.kill` cannot,
+    so they must run outside the resource's cgroup.
+    """
+    names = tuple(instances)
+    if not names:
+        return ()
+    groups = {name: cgroups / file_name(name) for name in names} if cgroups else {}
+    for group in groups.values():
+        kill_cgroup(group)
+    remaining = belongings.end_all(names)
+    remaining |= _kill_processes(names, belongings)
+    remaining |= {name for name, group in groups.items() if is_populated(group)}
+    return tuple(name for name in names if name in remaining)
 
 
 def kill_all(
@@ -33,82 +58,45 @@ def kill_all(
     left = tuple(instances)
     give_up = time.monotonic() + PATIENCE
     while True:
-        left = tuple(each for each in left if not _kill_once(each, cgroups, belongings))
+        left = kill_pass(left, cgroups, belongings)
         if not left or time.monotonic() > give_up:
             return left
         time.sleep(_PAUSE)
 
 
-def kill_now(instance: str, cgroups: Path | None, belongings: Belongings) -> None:
-    """Kill every process of this instance that is there now; wait for nothing."""
-    _kill_once(instance, cgroups, belongings)
+def _kill_processes(instances: Collection[str], belongings: Belongings) -> set[str]:
+    """Kill by marker and timer slack; return the instances that had a process."""
+    owners = Owners(instances, belongings.descent)
+    found: set[str] = set()
+    seen = {os.getpid()}
+    # A process that forks and exits during the scan leaves a child that the listing
+    # lacks, so list again.
+    for _ in range(_MAX_LISTINGS):
+        new = [pid for pid in procfs.pids() if pid not in seen]
+        if not new:
+            break
+        seen.update(new)
+        for pid in new:
+            if (instance := owners.of(pid)) and _kill(pid, instance, owners):
+                found.add(instance)
+    return found
 
 
-def _kill_once(instance: str, cgroups: Path | None, belongings: Belongings) -> bool:
-    """Kill what is there now; True when nothing was."""
-    is_empty = cgroups is None or _kill_group(cgroups / file_name(instance))
-    is_empty = _kill_marked(instance, belongings.descent.of(instance)) and is_empty
+def _kill(pid: int, instance: str, owners: Owners) -> bool:
+    """Send SIGKILL; return False if the process is known to have exited already."""
     try:
-        return belongings.end(instance) and is_empty
-    except OSError:  # The kernel will not: it is asked again.
-        return False
-
-
-def _kill_group(group: Path) -> bool:
-    with contextlib.suppress(OSError):  # No such cgroup, or before Linux 5.14.
-        (group / "cgroup.kill").write_text("1", encoding="ascii")
-        return "populated 0" in (group / "cgroup.events").read_text("ascii")
-    return True
-
-
-def _kill_marked(instance: str, slack: int | None) -> bool:
-    mark = _Mark(f"{_MARKER}={instance}".encode(), slack)
-    none = True
-    for process in _processes():
-        none = not _kill_if_marked(process, mark) and none
-    return none
-
-
-def _processes() -> Iterator[int]:
-    for entry in os.scandir("/proc"):
-        if entry.name.isdecimal() and int(entry.name) != os.getpid():
-            yield int(entry.name)
-
-
-def _kill_if_marked(process: int, mark: "_Mark") -> bool:
-    """Kill `process` if it carries the mark; True when it does."""
-    if not mark.is_on(process):
-        return False
-    try:
-        handle = os.pidfd_open(process)
+        pidfd = os.pidfd_open(pid)
     except OSError:
-        return True  # Gone in between; look once more in the next round.
+        return True  # It may have left a child: the next pass decides.
     try:
-        # Asked again through the handle: the number may have been reused.
-        if mark.is_on(process):
-            with contextlib.suppress(ProcessLookupError):
-                signal.pidfd_send_signal(handle, signal.SIGKILL)
+        # Unlike state Z in /proc, a readable pidfd means that all threads are gone.
+        poller = select.poll()
+        poller.register(pidfd, select.POLLIN)
+        if poller.poll(0):
+            return False
+        if owners.of(pid) == instance:  # The pid may have been reused meanwhile.
+            with contextlib.suppress(ProcessLookupError, PermissionError):
+                signal.pidfd_send_signal(pidfd, signal.SIGKILL)
     finally:
-        os.close(handle)
+        os.close(pidfd)
     return True
-
-
-@dataclass(frozen=True, slots=True)
-class _Mark:
-    """By what the processes of one instance are known."""
-
-    marker: bytes
-    slack: int | None
-
-    def is_on(self, process: int) -> bool:
-        """Tell it; one that has ended (a zombie) has neither name nor environment."""
-        if self.slack is not None and slack_of(process) == self.slack:
-            return bool(_read(process, "cmdline"))
-        return self.marker in _read(process, "environ").split(b"\0")
-
-
-def _read(process: int, name: str) -> bytes:
-    try:
-        return Path(f"/proc/{process}/{name}").read_bytes()
-    except OSError:
-        return b""

@@ -9,7 +9,7 @@ from pathlib import Path
 from clusterd.host.belongings import Belongings
 from clusterd.host.cgroups import enter_cgroup, own_cgroup, visit_cgroup
 from clusterd.host.clock import boot_time, wall_time
-from clusterd.host.killing import kill_now
+from clusterd.host.killing import kill_pass
 from clusterd.host.process import file_name, fork, kill_group, launch
 from clusterd.host.runner_protocol import Answer, Exited, Run, Trouble
 from clusterd.host.secret_files import NoSecret
@@ -121,7 +121,7 @@ class Runs:
             self._forgo(order, worker, late)
             return
         if order.forced:
-            kill_now(order.instance, self._settings.cgroup, self._belongings)
+            kill_pass([order.instance], self._settings.cgroup, self._belongings)
         try:
             self._belongings.note(order.instance, order.argv, order.environment)
             if order.argv[-1] == "stop":

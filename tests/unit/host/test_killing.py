@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from clusterd.host.belongings import Belongings
-from clusterd.host.killing import kill_all
+from clusterd.host.killing import kill_all, kill_pass
 
 pytestmark = pytest.mark.process
 
@@ -62,3 +62,27 @@ def test_descent_tells_whose_a_process_is(tmp_path: Path) -> None:
         finally:
             sibling.kill()
             foreign.kill()
+
+
+def test_one_pass_kills_all_instances_and_returns_those_it_found(tmp_path):
+    one, two, idle = (f"{name}-{os.getpid()}" for name in ("one", "two", "idle"))
+    belongings = Belongings(tmp_path / "notes")
+    with _sleeper(one) as first, _sleeper(two) as second:
+        assert kill_pass([one, idle, two], None, belongings) == (one, two)
+
+        assert first.wait(5) == second.wait(5) == -9
+        assert kill_pass([one, idle, two], None, belongings) == ()
+
+
+def test_pass_spares_the_stop_agents_of_the_teardown(tmp_path):
+    belongings, name = Belongings(tmp_path / "notes"), f"db-{os.getpid()}"
+    environment = {"CLUSTERD_TEARDOWN": "1", "CLUSTERD_RESOURCE": name}
+    with belongings.descent.handed_down(name):
+        agent = subprocess.Popen(["/bin/cat"], env=environment, stdin=-1, stdout=-1)
+    with agent:
+        agent.stdin.write(b"\n")
+        agent.stdin.flush()
+        agent.stdout.readline()  # Its exec is complete.
+
+        assert kill_pass([name], None, belongings) == ()
+    assert agent.returncode == 0

@@ -1,0 +1,234 @@
+"""Enforce the lease on a systemd unit without talking to systemd.
+
+The guard must not wait for D-Bus. So the unit program (`clusterd.runner.unit`) prepares
+everything while the lease is valid, in `/run/systemd/system/UNIT.d`:
+
+- a drop-in that makes the unit and its worker units assert that a *block file* is
+  absent. systemd checks assertions when a start job runs, whoever queued it;
+- a *record* of the cgroups to kill.
+
+The names of the block file and of the file that is renamed to it are frozen: guards
+and unit programs of different versions work together during an upgrade.
+"""
+
+import json
+import os
+import signal
+import time
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import asdict, dataclass
+from functools import lru_cache
+from pathlib import Path
+
+from clusterd.agents.unit_name import full_name, template
+from clusterd.host.agent_files import UNIT_PROGRAM
+from clusterd.host.cgroups import mounted
+from clusterd.host.unit_files import drop_ins, real_name
+
+_BLOCK_FILE = "clusterd-called-off-its-start"
+_ARMED_FILE = "clusterd-starts-it"
+_RECORD_FILE = "clusterd-record.json"
+_UNIT_AGENT = "ApiService"
+"""The OCF agent that runs the unit named by its parameter `unit`."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UnitFacts:
+    """What the unit program recorded at the last start or status of a unit."""
+
+    name: str
+    cgroups: tuple[Path, ...] = ()
+    """The `ControlGroup` of the unit and of its worker units."""
+    has_processes: bool = False
+    """Killing these cgroups ends the resource; no part of it needs its stop action."""
+    paths: tuple[str, ...] = ()
+    """Absolute paths in the `Exec` lines; `What` and `Where` of mount units."""
+    units: tuple[str, ...] = ()
+    """The real names of the unit and its workers. A template means all instances."""
+    running: tuple[str, ...] = ()
+    """The workers that have been seen running since the start."""
+    is_starting: bool = False
+    """A start was requested and has not been seen to finish."""
+
+
+class UnitLease:
+    """The block file and the record of one unit, under its configured full name."""
+
+    def __init__(self, unit: str) -> None:
+        self.unit = unit
+        self._directory = drop_ins(unit)
+        self.block_file = self._directory / _BLOCK_FILE
+        self._armed = self._directory / _ARMED_FILE
+        self._record = self._directory / _RECORD_FILE
+
+    def facts(self) -> UnitFacts | None:
+        """Return the record; None if there is none or it is unreadable."""
+        try:
+            return self._read()
+        except (OSError, ValueError):
+            return None
+
+    def record(self, facts: UnitFacts) -> None:
+        """Replace the record atomically. Raises OSError."""
+        if facts == self.facts():
+            return
+        self._directory.mkdir(exist_ok=True)
+        draft = self._record.with_suffix(f".{os.getpid()}")
+        draft.write_text(json.dumps(asdict(facts), default=str), encoding="utf-8")
+        draft.replace(self._record)
+
+    @property
+    def is_blocked(self) -> bool:
+        """Whether the block file exists."""
+        return self.block_file.exists()
+
+    def arm(self) -> None:
+        """Prepare the block file, so that blocking is a rename. Raises OSError.
+
+        A rename works on a full `/run`, and older guards block in no other way.
+        """
+        if not self._armed.exists():
+            self._directory.mkdir(exist_ok=True)
+            self._armed.touch()
+
+    def block(self) -> None:
+        """Make every start of the unit and its workers fail. Idempotent, never raises.
+
+        `is_blocked` tells whether it worked.
+        """
+        if self.is_blocked:
+            return
+        with suppress(OSError):
+            self.arm()
+            self._armed.replace(self.block_file)
+
+    def unblock(self) -> None:
+        """Allow starts again. Idempotent, never raises."""
+        with suppress(OSError):
+            self.block_file.replace(self._armed)
+
+    def forget(self) -> None:
+        """Remove the block and the record: the unit is no longer under a lease."""
+        for file in (self.block_file, self._armed, self._record):
+            file.unlink(missing_ok=True)
+
+    def kill(self) -> bool:
+        """Block the unit and send SIGKILL once; return True if nothing was left.
+
+        Does not wait and never raises. If the record or the cgroups cannot be read,
+        it kills what it finds and returns False.
+        """
+        self.block()
+        is_certain = self.is_blocked
+        facts = None
+        try:
+            facts = self._read()
+        except (OSError, ValueError):
+            is_certain = False
+        try:
+            # Without a record an older version started the unit, or nothing did.
+            names = facts.units if facts else (real_name(self.unit),)
+            recorded = facts.cgroups if facts else ()
+            groups = {
+                *find_cgroups({self.unit, *names}),
+                *filter(Path.is_dir, recorded),
+            }
+        except OSError:
+            return False
+        for group in groups:
+            try:
+                is_certain &= not kill_cgroup(group)
+            except OSError:
+                is_certain = False
+        if facts and facts.is_starting and groups:
+            # The cgroup is empty between two commands of a start that has passed its
+            # assertions. systemd removes the cgroup when it gives up.
+            return False
+        return is_certain
+
+    def _read(self) -> UnitFacts | None:
+        """Return the record, if any. Raises OSError or ValueError if unreadable."""
+        try:
+            fields = json.loads(self._record.read_bytes())
+        except FileNotFoundError:
+            return None
+        try:
+            return UnitFacts(
+                name=fields["name"],
+                cgroups=tuple(map(Path, fields["cgroups"])),
+                has_processes=fields["has_processes"],
+                paths=tuple(fields["paths"]),
+                units=tuple(map(str, fields["units"])),
+                running=tuple(fields["running"]),
+                is_starting=fields["is_starting"],
+            )
+        except (KeyError, TypeError) as error:
+            raise ValueError(f"{self._record} is not a unit record") from error
+
+
+def unit_of(argv: Sequence[str], environment: Mapping[str, str]) -> str:
+    """Return the full name of the unit behind an agent call; empty if there is none."""
+    if UNIT_PROGRAM in argv:
+        return full_name(argv[-2]) or ""
+    if environment.get("OCF_RESOURCE_TYPE") == _UNIT_AGENT:
+        return full_name(environment.get("OCF_RESKEY_unit", "")) or ""
+    return ""
+
+
+def find_cgroups(units: Iterable[str]) -> Iterator[Path]:
+    """Yield the cgroups of these system units, in any slice. Raises OSError.
+
+    Only slices are searched, so units of the same name that belong to a user's or a
+    container's own systemd are not found. Source: systemd.slice(5).
+    """
+    slices = _slices(int(time.monotonic()))  # noqa: TID251  # Only ages a cache.
+    for unit in units:
+        for parent in slices:
+            if "@." in unit:
+                instances = parent.glob(unit.replace("@.", "@*."))
+                yield from (e for e in instances if template(e.name) == unit)
+            else:
+                # systemd prefixes `_` to names that could clash with a kernel file.
+                names = (unit, f"_{unit}")
+                yield from (parent / e for e in names if os.path.isdir(f"{parent}/{e}"))  # noqa: PTH112  # pathlib is slow for 500 units.
+
+
+def is_populated(group: Path) -> bool:
+    """Tell whether a cgroup or one below it has a process. Raises OSError."""
+    try:
+        return "populated 1" in (group / "cgroup.events").read_text(encoding="ascii")
+    except OSError:
+        if group.exists():
+            raise
+        return False
+
+
+def kill_cgroup(group: Path) -> bool:
+    """Send SIGKILL to a cgroup tree; tell whether it had processes. Raises OSError."""
+    if not is_populated(group):
+        return False
+    try:
+        (group / "cgroup.kill").write_text("1", encoding="ascii")
+    except OSError:  # Before Linux 5.14, or the cgroup has just been removed.
+        for pid in _pids(group):
+            with suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+    return True
+
+
+def _pids(group: Path) -> Iterator[int]:
+    for file in group.rglob("cgroup.procs"):
+        with suppress(OSError):
+            # A process of another PID namespace is listed as 0.
+            yield from filter(None, map(int, file.read_text(encoding="ascii").split()))
+
+
+@lru_cache(maxsize=1)
+def _slices(_second: int) -> tuple[Path, ...]:
+    """Return the cgroups of all slices; cached so that one walk serves many units."""
+    found = [mounted()]
+    for parent in found:
+        with suppress(FileNotFoundError), os.scandir(parent) as entries:
+            found += [Path(e.path) for e in entries if e.name.endswith(".slice")]
+    return tuple(found)

@@ -182,7 +182,7 @@ def find_cgroups(units: Iterable[str]) -> Iterator[Path]:
     Only slices are searched, so units of the same name that belong to a user's or a
     container's own systemd are not found. Source: systemd.slice(5).
     """
-    slices = _slices(int(time.monotonic()))  # noqa: TID251  # Only ages a cache.
+    slices = _slices(int(time.monotonic()))
     for unit in units:
         for parent in slices:
             if "@." in unit:

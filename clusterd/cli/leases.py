@@ -3,8 +3,8 @@
 from clusterd.model.fencing import FencingState
 from clusterd.model.names import NodeName
 from clusterd.safety.lease import wait
-from clusterd.safety.timing import BOUNDS, timing_named
-from clusterd.state.holdings import leased
+from clusterd.safety.timing import timing_named
+from clusterd.state.holdings import leased, release_bound
 from clusterd.state.replicated import Replicated
 
 
@@ -23,9 +23,7 @@ def lease_waits(state: Replicated, timing: str) -> dict[tuple[str, str], float |
         fenced = _fenced(state, member.name)
         known = [] if fenced is None else [profile.loss + fenced]
         for name, release in leased(state, member.name).items():
-            bound = BOUNDS.of(
-                release, has_filter=member.has_filter, watchdog=member.watchdog
-            )
+            bound = release_bound(state, member, release)
             by_lease = [] if bound is None else [wait(profile, bound)]
             found[member.name, name] = min((*known, *by_lease), default=None)
     return found

@@ -93,11 +93,12 @@ META = Shape(
         Field(
             "release",
             Kind.WORD,
-            "Who takes it away from a node that lost its lease: the kernel "
-            "(addresses), the guard (processes), or only fencing.",
+            "Release class: what ends it on a node that lost its lease. `kernel`: the "
+            "address lifetime. `process`: the guard kills it at once. `stop`: its "
+            "agent, within the stop timeout. `fence`: only fencing or a watchdog.",
             words=words_of(Release),
-            unset="by its agent: `kernel` for addresses, `fence` for disks and "
-            "machines, else `process`",
+            unset="the more cautious of what its agent declares and what the node "
+            "finds after the start",
         ),
         Field(
             "events",

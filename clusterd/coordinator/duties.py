@@ -13,9 +13,9 @@ from clusterd.model.names import NodeName
 from clusterd.model.resource import Release as ReleaseClass
 from clusterd.model.transition import Action
 from clusterd.safety.lease import Voters, has_majority, released_at
-from clusterd.safety.timing import BOUNDS, Timing
+from clusterd.safety.timing import Timing
 from clusterd.state.command import Admit, Clear, Command, Evict, Release, StartFencing
-from clusterd.state.holdings import holdings, unleased
+from clusterd.state.holdings import effective_watchdog, holdings, release_bound
 from clusterd.state.replicated import Replicated
 
 
@@ -92,16 +92,29 @@ def releasing(at: Situation, member: Member) -> Release | Clear | Admit | None:
     has to kill. Of class `fence` a guard knows nothing, so its word is not enough,
     unless the machine was started anew since: it comes back with what it runs. A
     watchdog would end that first; if it has not by its time, there was nothing.
+
+    Class `stop` is treated alike on a node without a watchdog, where the guard reports
+    the release even if a stop failed: the node is admitted again, and probes tell.
     """
     ends = endings(at, member)
     if _released(at, member) >= member.session:
         held = set(holdings(at.state, member.name).values())
-        if ReleaseClass.FENCE not in held or was_booted(at, member):
+        unproven = held & {ReleaseClass.FENCE}
+        if not member.watchdog and ReleaseClass.STOP not in member.cleared:
+            unproven |= held & {ReleaseClass.STOP}
+        if not unproven or was_booted(at, member):
             return _release(at, member, Proof.RELEASED)
-        if not _watchdog(at, member) and (back := admission(at, member)) is not None:
+        is_reset = effective_watchdog(at.state, member)
+        if not is_reset and (back := admission(at, member)) is not None:
             return replace(back, resumes=True)
-        reset = ends.get(ReleaseClass.FENCE) if ends else None
-        ends = dict.fromkeys(held, at.now) | {ReleaseClass.FENCE: reset}
+        ends = {
+            each: (ends or {}).get(each) if each in unproven else at.now
+            for each in ReleaseClass
+            if each in held
+        }
+    elif ends is not None and ReleaseClass.STOP in ends and is_heard(at, member):
+        # The node is up and has not finished its stops: waiting proves nothing.
+        ends[ReleaseClass.STOP] = None
     if ends is None:
         return None
     if all(end is not None and at.now >= end for end in ends.values()):
@@ -115,6 +128,14 @@ def releasing(at: Situation, member: Member) -> Release | Clear | Admit | None:
                 wall=at.wall,
             )
     return None
+
+
+def is_heard(at: Situation, member: Member) -> bool:
+    """Tell whether a heartbeat of `member` arrived within the loss timeout."""
+    if member.name == at.node:
+        return True
+    peer = at.membership.peers.get(member.name)
+    return peer.ever_heard and at.now - peer.heard_at <= at.timing.loss
 
 
 def _released(at: Situation, member: Member) -> int:
@@ -157,20 +178,13 @@ def endings(at: Situation, member: Member) -> dict[ReleaseClass, float | None] |
     ends: dict[ReleaseClass, float | None] = {}
     for release in ReleaseClass:
         if release in held:
-            bound = BOUNDS.of(
-                release, has_filter=member.has_filter, watchdog=_watchdog(at, member)
-            )
+            bound = release_bound(at.state, member, release)
             ends[release] = (
                 None
                 if bound is None
                 else released_at(at.voters, known, at.timing, bound)
             )
     return ends
-
-
-def _watchdog(at: Situation, member: Member) -> float:
-    """Return within how long the watchdog of a lost node ends all it runs; 0: never."""
-    return 0.0 if unleased(at.state, member.name) else member.watchdog
 
 
 def next_ending(at: Situation, member: Member) -> float | None:
@@ -197,8 +211,7 @@ def admission(at: Situation, member: Member) -> Admit | None:
         return _admit(at, member, at.membership.boot) if at.membership.boot else None
     peer = at.membership.peers.get(member.name)
     steady = 0.0 if member.state is MemberState.PENDING else at.timing.loss
-    is_heard = peer.ever_heard and at.now - peer.heard_at <= at.timing.loss
-    if not is_heard or at.now - peer.heard_since < steady:
+    if not is_heard(at, member) or at.now - peer.heard_since < steady:
         return None
     if _is_missed(at, member):
         return None  # It would be evicted at once: the others have yet to hear it.
@@ -215,8 +228,7 @@ def rebirth(at: Situation, member: Member) -> Admit | None:
         boot = at.membership.boot
     else:
         peer = at.membership.peers.get(member.name)
-        is_heard = peer.ever_heard and at.now - peer.heard_at <= at.timing.loss
-        boot = peer.boot if is_heard else ""
+        boot = peer.boot if is_heard(at, member) else ""
     if not boot:
         return None
     anew = _admit(at, member, boot)

@@ -35,6 +35,7 @@ from clusterd.state.command import (
     TakeOver,
 )
 from clusterd.state.intent import why_not
+from clusterd.state.protection import verifications
 from clusterd.state.replicated import Replicated
 
 PROPOSAL_PATIENCE = 1.0
@@ -163,9 +164,19 @@ class CoordinatorMachine:
             progress.finish(action)
         if progress.is_finished:
             self._progress = None
+            if probes := self._verify(at):
+                return probes
             return [] if _is_under_way(at.state) else self._tidy(at)
         self._progress = progress
-        return [self._mention(transition), *self._order(progress, at)]
+        mention = self._mention(transition)
+        return [mention, *self._verify(at), *self._order(progress, at)]
+
+    def _verify(self, at: Situation) -> list[Effect]:
+        """Order probes for resources whose release protection is out of date."""
+        probes = tuple(self._identified(each, at) for each in verifications(at.state))
+        if not probes:
+            return []
+        return [Propose(command=Intend(operations=probes, wall=at.wall))]
 
     def plan_failed(self, ticket: int, fault: str) -> list[Effect]:
         """Note that the planner failed: the next tick plans what is true then."""

@@ -39,6 +39,8 @@ def result_of(
         output="" if is_expected else _last_words(exited),
         finished_wall=exited.wall,
         duration=exited.duration,
+        evidence=exited.evidence,
+        evidence_detail=exited.evidence_detail,
         digest=operation.digest,
         peer=operation.peer,
     )

@@ -38,6 +38,8 @@ class RunAgent:
     """Before it begins, every process of the resource is killed."""
     stdin: str = field(default="", repr=False)
     """What the agent reads there; fence agents take their parameters so."""
+    inspect: bool = False
+    """If the resource runs afterwards, report what the node can enforce for it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

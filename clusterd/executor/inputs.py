@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from typing import TypeAlias
 
 from clusterd.model.names import InstanceName
+from clusterd.model.resource import Release
 from clusterd.model.result import OperationResult
 from clusterd.model.status import Operation
 
@@ -79,6 +80,9 @@ class AgentExited:
     stderr: str = ""
     duration: float = 0.0
     wall: float = 0.0
+    evidence: Release | None = None
+    """For `RunAgent.inspect`: the release class that this node can enforce."""
+    evidence_detail: str = ""
 
     @property
     def is_begun(self) -> bool:

@@ -75,4 +75,7 @@ class Job:
             forced=bool(self.forced_by),
             exclusive=operation.exclusive and operation.operation in BRINGS_UP,
             leased=operation.exclusive,
+            inspect=operation.exclusive
+            and operation.finds_evidence
+            and self.recurrence is None,
         )

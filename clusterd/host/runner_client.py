@@ -31,6 +31,7 @@ from clusterd.host.clock import wall_time
 from clusterd.model.agent import AgentName
 from clusterd.model.names import InstanceName
 from clusterd.model.note import Level, Note
+from clusterd.model.resource import Release
 
 Effect: TypeAlias = RunAgent | KillAgent | CollectedAgent | Unwatch
 
@@ -97,6 +98,8 @@ class RunnerClient:
         self._pid: int | None = None
         self._spawn_not_before = 0.0
         self._is_ending = False
+        self.is_outdated = False
+        """The runner is of a version that neither inspects nor records resources."""
         self._used: list[lines.Used] = []
         self._measured: asyncio.Future[tuple[lines.Used, ...]] | None = None
 
@@ -170,6 +173,7 @@ class RunnerClient:
             not_after=effect.not_after,
             forced=effect.forced,
             stdin=effect.stdin,
+            inspect=effect.inspect,
         )
         self._say(order)
 
@@ -224,6 +228,7 @@ class RunnerClient:
     def _hear(self, message: lines.Message) -> None:
         match message:
             case lines.Hello():
+                self.is_outdated = message.version < lines.VERSION
                 self._on_input(
                     RunnerAttached(
                         boot=message.boot,
@@ -294,6 +299,8 @@ def _exited(message: lines.Exited) -> AgentExited:
         stderr=lost + message.stderr,
         duration=message.duration,
         wall=message.wall,
+        evidence=Release(message.evidence) if message.evidence else None,
+        evidence_detail=message.evidence_detail,
     )
 
 

@@ -14,7 +14,8 @@ from typing import Any, TypeAlias
 LINE_MAX = 1 << 20
 """Longest line either end accepts, in bytes."""
 
-VERSION = 1
+VERSION = 2
+"""2: release evidence and stop records."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,11 +1,11 @@
 """Which resources may exist only once, and who takes them from a lost node."""
 
 from dataclasses import dataclass
-from typing import Self
 
 from clusterd.model.configuration import Configuration, NoQuorumPolicy
 from clusterd.model.names import ResourceName
-from clusterd.model.release_class import release_by
+from clusterd.model.protection import Suspension
+from clusterd.model.release_class import configured_release
 from clusterd.model.resource import (
     Bundle,
     Clone,
@@ -35,15 +35,6 @@ class Farewell:
 
     on_doubt: OnDoubt
     release: Release
-
-    @classmethod
-    def of(
-        cls, policy: NoQuorumPolicy, on_doubt: OnDoubt | None, release: Release
-    ) -> Self:
-        """Read what is written of one resource, and the policy for all."""
-        if policy is NoQuorumPolicy.FENCE:
-            release = Release.FENCE
-        return cls(on_doubt or _DOUBTS[policy], release)
 
     @property
     def is_leased(self) -> bool:
@@ -76,7 +67,11 @@ def farewells(configuration: Configuration) -> dict[ResourceName, Farewell | Non
 
 
 def release_of(configuration: Configuration, name: ResourceName) -> Release | None:
-    """Return how primitive `name` leaves a node whose lease ended; None: it stays."""
+    """Return how primitive `name` leaves a node whose lease ended; None: it stays.
+
+    This is the class by the configuration alone. It applies to a node that was never
+    told to start or probe the resource; for others see `release_in_force`.
+    """
     farewell = _farewell(configuration, configuration.top_of(name), name)
     return None if farewell is None else farewell.proof
 
@@ -91,8 +86,8 @@ def _farewell(
     so does an only copy, which is to be the only one, and one with something of its
     own, such as an address.
     """
-    agents = {each.name: each.agent for each in primitives_of(top)} if top else {}
-    if top is None or name not in agents:  # Perhaps a copy from before they had names.
+    primitive = _primitive(top, name)
+    if top is None or primitive is None:  # Perhaps a copy from before they had names.
         return ORPHAN
     if isinstance(top, Clone) and not (
         top.promotable or top.maximum == 1 or top.copies
@@ -102,9 +97,35 @@ def _farewell(
         return None  # Every node may call a device; to run it is to look after it.
     metas = _metas(top, name, configuration.resource_defaults)
     on_doubt = next((each.on_doubt for each in metas if each.on_doubt), None)
-    release = next((each.release for each in metas if each.release), None)
+    release, _ = _setting(configuration, primitive, metas)
     policy = configuration.properties.no_quorum_policy
-    return Farewell.of(policy, on_doubt, release_by(agents[name], release))
+    return Farewell(on_doubt or _DOUBTS[policy], release or Release.PROCESS)
+
+
+def release_setting(
+    configuration: Configuration, name: ResourceName
+) -> tuple[Release | None, bool]:
+    """Return the explicit or declared class of a primitive, and if it is explicit."""
+    top = configuration.top_of(name)
+    primitive = _primitive(top, name)
+    if top is None or primitive is None:
+        return None, False
+    metas = _metas(top, name, configuration.resource_defaults)
+    return _setting(configuration, primitive, metas)
+
+
+def _setting(
+    configuration: Configuration, primitive: Primitive, metas: list[Meta]
+) -> tuple[Release | None, bool]:
+    if configuration.properties.no_quorum_policy is NoQuorumPolicy.FENCE:
+        return Release.FENCE, True
+    explicit = next((each.release for each in metas if each.release), None)
+    return configured_release(primitive, explicit), explicit is not None
+
+
+def _primitive(top: Resource | None, name: ResourceName) -> Primitive | None:
+    parts = () if top is None else primitives_of(top)
+    return next((each for each in parts if each.name == name), None)
 
 
 def release_in_force(
@@ -115,6 +136,9 @@ def release_in_force(
     What counts is how it was started there: a configuration that changed since
     cannot change what its guard was told.
     """
+    if history is not None and (protection := history.protection) is not None:
+        is_leased = protection.suspension is Suspension.NONE
+        return protection.release if is_leased else Release.FENCE
     order = bringing_up(history)
     if order is None:
         return release_of(configuration, name)
@@ -132,6 +156,8 @@ def is_unleased(
 
     Not even a watchdog ends it: the guard of that node was never told of it.
     """
+    if history is not None and history.protection is not None:
+        return history.protection.suspension is not Suspension.NONE
     order = bringing_up(history)
     if order is not None:
         return not order.exclusive

@@ -1,43 +1,63 @@
-"""Who on a node can take a resource away by force: that depends on its agent."""
+"""The release class of a resource before the node has inspected it.
+
+The class comes from an explicit `release:`, or from the agent's declaration. Some
+widespread agents cannot declare one, so this module declares it for them. A
+declaration is a lower bound: evidence from the node can only make it more cautious.
+"""
 
 from clusterd.model.agent import AgentName
-from clusterd.model.resource import Release
+from clusterd.model.resource import Primitive, Release
 
-_LEASED = frozenset({"VIP", "IPaddr", "IPaddr2", "IPv6addr"})
-"""Agents whose addresses the kernel ends: the guard gives them a lifetime."""
+_CAUTION = (Release.KERNEL, Release.PROCESS, Release.STOP, Release.FENCE)
 
-_BEYOND = frozenset(
+_ADDRESS_AGENTS = frozenset({"VIP", "IPaddr", "IPaddr2", "IPv6addr"})
+"""The runner puts their address under the lease before the agent adds it."""
+
+_FENCE_AGENTS = frozenset(
     {
-        # Disks and what is on them: another node would write to the same blocks.
+        # Storage that the kernel holds without a mount or an open file.
         *("Filesystem", "LVM", "LVM-activate", "ZFS", "drbd", "crypt", "vdo-vol"),
         *("Raid1", "mdraid", "ManageRAID", "ServeRAID", "EvmsSCC", "gcp-pd-move"),
         *("iscsi", "iSCSILogicalUnit", "iSCSITarget", "LinuxSCSI", "ICP"),
         *("nvmet-namespace", "nvmet-port", "nvmet-subsystem"),
         *("exportfs", "nfsserver", "smb-share"),
-        # Machines and containers whose processes belong to a service of their own.
+        # Virtual machines and containers whose disks belong to another service.
         *("VirtualDomain", "Xen", "ManageVE", "lxc", "vmware"),
         *("docker", "docker-compose", "rkt"),
     }
 )
-"""Agents, of whatever provider, whose resources no killed process would end."""
 
-_WITHOUT_PROCESSES = (".socket", ".mount", ".timer", ".path", ".target")
+_FENCE_UNITS = (".socket", ".mount", ".timer", ".path", ".target")
 
 
-def release_by(agent: AgentName, wanted: Release | None) -> Release:
-    """Return the class of a resource of this agent; `wanted` is what its user says.
+def most_cautious(*classes: Release) -> Release:
+    """Return the class that makes a successor wait longest."""
+    return max(classes, key=_CAUTION.index)
 
-    The kernel ends only what was added with a lifetime.
+
+def declared_release(primitive: Primitive) -> Release | None:
+    """Return the class that its agent declares; None if it declares none."""
+    if primitive.declared_release:
+        return Release(primitive.declared_release)
+    return _built_in(primitive.agent)
+
+
+def configured_release(
+    primitive: Primitive, explicit: Release | None
+) -> Release | None:
+    """Return the explicit or else the declared class; None if there is neither.
+
+    `kernel` becomes `process` for an agent that has no address under the lease.
     """
-    if agent.standard == "ocf" and agent.type in _LEASED:
-        return wanted or Release.KERNEL
-    if wanted is Release.KERNEL:
+    declared = declared_release(primitive)
+    if explicit is Release.KERNEL and declared is not Release.KERNEL:
         return Release.PROCESS
-    return wanted or (Release.FENCE if _is_beyond(agent) else Release.PROCESS)
+    return explicit or declared
 
 
-def _is_beyond(agent: AgentName) -> bool:
-    """Tell whether nobody on its node could end it in time."""
+def _built_in(agent: AgentName) -> Release | None:
+    if agent.standard == "ocf" and agent.type in _ADDRESS_AGENTS:
+        return Release.KERNEL
     if agent.standard in ("systemd", "service"):
-        return agent.type.endswith(_WITHOUT_PROCESSES)
-    return agent.type in _BEYOND
+        return Release.FENCE if agent.type.endswith(_FENCE_UNITS) else None
+    return Release.FENCE if agent.type in _FENCE_AGENTS else None

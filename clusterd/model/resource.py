@@ -61,6 +61,8 @@ class Release(Enum):
     """The kernel: an address whose lifetime ends."""
     PROCESS = "process"
     """The guard: it kills every process of the resource."""
+    STOP = "stop"
+    """The agent: the node runs its `stop`, and the others wait for its timeout."""
     FENCE = "fence"
     """Nobody on the node: wait for fencing or the operator's confirmation."""
 

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from enum import Enum, IntEnum
 
 from clusterd.model.names import InstanceName, NodeName
+from clusterd.model.resource import Release
 
 
 class ExitCode(IntEnum):
@@ -68,6 +69,10 @@ class OperationResult:
     digest: str = ""
     peer: str = ""
     """The other node of a live migration."""
+    evidence: Release | None = None
+    """After a start or probe of an exclusive resource: the release class that the node
+    can enforce (log format 2)."""
+    evidence_detail: str = ""
 
     @property
     def is_failure(self) -> bool:

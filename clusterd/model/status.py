@@ -6,6 +6,7 @@ from enum import Enum
 
 from clusterd.model.attribute import NodeAttribute
 from clusterd.model.names import InstanceName, NodeName, ResourceName
+from clusterd.model.protection import Protection
 from clusterd.model.result import FailCount, OperationResult
 
 
@@ -84,6 +85,14 @@ class Operation:
     """Watch its process, addresses (D7) after a successful start."""
     digest: str = ""
     transition: str = ""
+    verifies: bool = False
+    """A probe of a running resource that only renews its `Protection` (format 2)."""
+
+    @property
+    def finds_evidence(self) -> bool:
+        """Whether this is a start or a probe, after which the node inspects it."""
+        is_probe = self.operation == "monitor" and not self.interval
+        return is_probe or self.operation in ("start", "migrate_from")
 
     @property
     def peer(self) -> str:
@@ -130,6 +139,8 @@ class NodeHistory:
     recurring: Mapping[str, Operation] = field(default_factory=dict)
     """The recurring operations in force as they were ordered, by `monitor_key`."""
     pending: tuple[Operation, ...] = ()
+    protection: Protection | None = None
+    """Of an exclusive resource that may be active here; None in log format 1."""
 
     @property
     def is_in_question(self) -> bool:

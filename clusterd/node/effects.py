@@ -1,7 +1,7 @@
 """The closed list of what a node can want."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TypeAlias
 
 from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent, Unwatch
@@ -10,8 +10,9 @@ from clusterd.membership.heartbeat import LinkMessage
 from clusterd.membership.machine import Outgoing
 from clusterd.model.agent import AgentName
 from clusterd.model.cluster import ClusterState
-from clusterd.model.names import InstanceName, NodeName
+from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.note import Note
+from clusterd.model.protection import StopStep
 from clusterd.raft.entry import Entry, HardState, Snapshot
 from clusterd.raft.message import Message
 from clusterd.state.reply import Reply
@@ -63,8 +64,8 @@ class HoldLease:
     """Tell the guard that the lease is valid until `until` (boot-time seconds).
 
     `session`: whose lease it is. `exclusive`: the resources to be released at
-    its end, each with the value of its `Release` class. An `until` in the past
-    releases at once.
+    its end, each with the value of its `GuardRule`. `stops`: their order and
+    timeouts. An `until` in the past releases at once.
     `asked`: not 0 when this node begins nothing more in this session and wants to
     hear that all of it is gone; `GuardReleased` says it again. An instant of the
     boot-time clock, so that it is new in each life of a daemon.
@@ -74,6 +75,7 @@ class HoldLease:
     session: int
     exclusive: Mapping[InstanceName, str]
     asked: float = 0.0
+    stops: Mapping[ResourceName, StopStep] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -27,8 +27,9 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.note import Level, Note
 from clusterd.state.activity import is_active
 from clusterd.state.command import Admit, Command, EndFencing, Evict, StartFencing
-from clusterd.state.holdings import holdings
+from clusterd.state.holdings import holdings, stop_wait
 from clusterd.state.importance import importance
+from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
 
 PATIENCE = 1.0
@@ -214,7 +215,8 @@ class Fences:
             if member.state is not MemberState.LOST or at.state.fencing_of(member.name):
                 continue
             since = self._lost.setdefault((member.name, member.session), at.now)
-            if _is_heard(member, at) and at.now - since < 2 * at.timing.lease:
+            grace = 2 * at.timing.lease + stop_wait(at.state, member.name)
+            if _is_heard(member, at) and at.now - since < grace:
                 continue
             if _is_back(member, at):
                 continue
@@ -222,6 +224,8 @@ class Fences:
                 name
                 for name, release in holdings(at.state, member.name).items()
                 if release not in member.cleared
+                # Nobody would start it elsewhere, so fencing would only end it.
+                and not _is_suspended(at.state, member, name)
             ]
             if not held or not self.can_fence(member.name, configuration):
                 continue
@@ -364,6 +368,12 @@ def _is_back(member: Member, at: Situation) -> bool:
     """Tell whether a lost node would be let in again if nobody had it fenced."""
     spared = replace(at, state=replace(at.state, fencings=()))
     return isinstance(releasing(spared, member), Admit)
+
+
+def _is_suspended(state: Replicated, member: Member, name: ResourceName) -> bool:
+    history = state.status.of(member.name, name)
+    is_recorded = history is not None and history.protection is not None
+    return is_recorded and is_in_maintenance(state, name)
 
 
 def _is_online(member: Member) -> bool:

@@ -59,6 +59,7 @@ from clusterd.node.parts import NodeParts
 from clusterd.node.recollection import hear, recollect
 from clusterd.node.recovery import NOT_ALONE, without_others
 from clusterd.state.command import EndFencing, Release, SetAttributes
+from clusterd.state.formats import FORMAT_2
 from clusterd.state.reply import Accepted
 
 
@@ -327,20 +328,29 @@ class NodeMachine(NodeParts):
                     # Without a run of an agent nobody has looked at the wall clock.
                     at = result.finished_wall or self._orders.date(self._wall)
                     result = replace(result, finished_wall=at)
+                    if self.state.format < FORMAT_2:
+                        result = replace(result, evidence=None, evidence_detail="")
                     self._desk.record(result, self._now, self._executor.under_way)
                 case deeds.Mention(note=note):
                     effects.append(Tell(note=note))
-                case deeds.RunAgent() if each.exclusive:
-                    session = {"CLUSTERD_SESSION": str(self._membership.session)}
-                    order = replace(
-                        each,
-                        not_after=self._tenure.order(),
-                        environment={**each.environment, **session},
-                    )
-                    effects.append(order)
+                case deeds.RunAgent():
+                    effects.append(self._bind_to_lease(each))
                 case _:
                     effects.append(each)
         return effects
+
+    def _bind_to_lease(self, run: deeds.RunAgent) -> deeds.RunAgent:
+        """Limit a start to the present lease; keep maintenance out of the lease."""
+        if run.exclusive:
+            session = {"CLUSTERD_SESSION": str(self._membership.session)}
+            return replace(
+                run,
+                not_after=self._tenure.order(),
+                environment={**run.environment, **session},
+            )
+        if run.action == "monitor" and self._tenure.is_suspended(run.instance):
+            return replace(run, leased=False, inspect=False)
+        return run
 
     def _wish(self, wanted: list[wishes.Effect]) -> list[Effect]:
         effects: list[Effect] = []

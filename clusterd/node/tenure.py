@@ -1,27 +1,45 @@
 """This node's own lease: how long it may hold what must exist only once."""
 
 from collections.abc import Mapping
+from dataclasses import replace
 
 from clusterd.membership.machine import MembershipMachine
 from clusterd.model.membership import Member, MemberState, machine_of
 from clusterd.model.names import InstanceName, NodeName, ResourceName, instance_name
-from clusterd.model.resource import Clone, Release
+from clusterd.model.protection import GuardRule, StopStep
+from clusterd.model.resource import Clone
 from clusterd.model.status import NodeHistory
+from clusterd.model.stop_plan import stop_plan
 from clusterd.node.effects import HoldLease
 from clusterd.node.inputs import GuardAttached
 from clusterd.safety.lease import Voters, lease_base
 from clusterd.safety.timing import Timing
-from clusterd.state.holdings import leased
+from clusterd.state.holdings import guard_rules
 from clusterd.state.replicated import Replicated
 
 
 def exclusive_on(state: Replicated, node: NodeName) -> dict[InstanceName, str]:
-    """Return what lives by the lease of `node`, each with its release class."""
+    """Return the guard's rule for every exclusive instance that may be on `node`."""
     return {
-        instance: release.value
-        for name, release in leased(state, node).items()
+        instance: rule.value
+        for name, rule in guard_rules(state, node).items()
         for instance in _instances(state, node, name)
     }
+
+
+def stops_on(state: Replicated, node: NodeName) -> dict[ResourceName, StopStep]:
+    """Return how `node` stops its exclusive resources when it loses its lease.
+
+    The recorded time limit overrides the configured one: the coordinator waits for it.
+    """
+    plan = stop_plan(state.configuration)
+    steps: dict[ResourceName, StopStep] = {}
+    for name in guard_rules(state, node):
+        steps[name] = plan.get(name, StopStep())
+        history = state.status.of(node, name)
+        if history is not None and history.protection is not None:
+            steps[name] = replace(steps[name], within=history.protection.stop_within)
+    return steps
 
 
 def _instances(
@@ -71,6 +89,8 @@ class Tenure:
         that the session is over."""
         self._told: Mapping[InstanceName, str] = {}
         self._exclusive: Mapping[InstanceName, str] = {}
+        self._stops: Mapping[ResourceName, StopStep] = {}
+        self._told_stops: Mapping[ResourceName, StopStep] = self._stops
         self._ids: Mapping[NodeName, int] = {}
         self._seen: Replicated | None = None
         self._own: list[NodeHistory] = []
@@ -161,12 +181,24 @@ class Tenure:
         if self._boot and not self._is_boot_known:
             # The reboot has ended these, and none begins yet. Told of them, the guard
             # would have the machine reset at the end of this session, for nothing.
-            exclusive = {n: r for n, r in exclusive.items() if r != Release.FENCE.value}
-        if until <= self.until and exclusive == self._told:
+            exclusive = {n: r for n, r in exclusive.items() if r != GuardRule.FENCE}
+        is_same = exclusive == self._told and self._stops is self._told_stops
+        if until <= self.until and is_same:
             return []
         self.until = max(until, self.until)
-        self._told = exclusive
-        return [HoldLease(until=self.until, session=self._session, exclusive=exclusive)]
+        self._told, self._told_stops = exclusive, self._stops
+        return [
+            HoldLease(
+                until=self.until,
+                session=self._session,
+                exclusive=exclusive,
+                stops=self._stops,
+            )
+        ]
+
+    def is_suspended(self, instance: InstanceName) -> bool:
+        """Tell whether maintenance has taken this instance out of the lease."""
+        return self._exclusive.get(instance) == GuardRule.SUSPENDED
 
     def hear(self, session: int, asked: float) -> None:
         """Take in the guard's word that everything of `session` is gone."""
@@ -200,6 +232,7 @@ class Tenure:
                 until=now - 1.0,
                 session=self._session,
                 exclusive=self._exclusive,
+                stops=self._stops,
                 asked=now if is_last else 0.0,
             )
         ]
@@ -226,3 +259,5 @@ class Tenure:
         ):
             self._own = own
             self._exclusive = exclusive_on(state, self._node)
+            if (stops := stops_on(state, self._node)) != self._stops:
+                self._stops = stops

@@ -87,20 +87,30 @@ class ReleaseBounds:
     `watchdog_margin`: what a watchdog may be late. It is fed just before the lease
     ends at the latest, by a guard that may have stood still for one timeout between
     its look at the clock and that; so it bites within two.
+    `stop_startup`: what the guard allows for starting the process that runs the stops.
     """
 
     kernel_filter: float = 0.1
     kernel_lifetime: float = 1.25
     process: float = 1.0
     watchdog_margin: float = 1.0
+    stop_startup: float = 1.0
 
     def of(
-        self, release: Release, *, has_filter: bool, watchdog: float = 0.0
+        self,
+        release: Release,
+        *,
+        has_filter: bool,
+        watchdog: float = 0.0,
+        stop: float = 0.0,
     ) -> float | None:
         """Return the bound of a class; None: there is none, so never by lease.
 
         `watchdog`: its timeout on that node, in seconds; 0: it has none.
+        `stop`: for class `stop`, the seconds that the agents may take. After those the
+        guard kills the resource and starves the watchdog.
         """
+        reset = 2 * watchdog + self.watchdog_margin if watchdog else None
         match release:
             case Release.KERNEL:
                 return self.kernel_filter if has_filter else self.kernel_lifetime
@@ -108,8 +118,11 @@ class ReleaseBounds:
                 return self.process
             case Release.PROCESS:  # A container may have an address, too.
                 return max(self.process, self.kernel_lifetime)
+            case Release.STOP:
+                killed = self.process if has_filter else self.kernel_lifetime
+                return self.stop_startup + stop + max(killed, reset or 0.0)
             case Release.FENCE:
-                return 2 * watchdog + self.watchdog_margin if watchdog else None
+                return reset
 
 
 BOUNDS = ReleaseBounds()

@@ -42,7 +42,12 @@ def in_question(history: NodeHistory) -> NodeHistory | None:
     order = bringing_up(history)
     if order is None or not may_be_active(history):
         return None
-    return NodeHistory(node=history.node, instance=history.instance, started=order)
+    return NodeHistory(
+        node=history.node,
+        instance=history.instance,
+        started=order,
+        protection=history.protection,
+    )
 
 
 def is_active(history: NodeHistory | None) -> bool:

@@ -16,7 +16,9 @@ from clusterd.state.command import (
     SetHold,
     StartMove,
 )
+from clusterd.state.formats import FORMAT_2, uses_release_stop
 from clusterd.state.presence import in_standby, parts_of
+from clusterd.state.protection import suspend_for_maintenance
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply
 
@@ -32,6 +34,12 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
             f" you based your change on v{command.base}",
             hint=f"clusterctl config diff --version {command.base}",
         )
+    if state.format < FORMAT_2 and uses_release_stop(command.configuration):
+        return state, Refused(
+            why=Refusal.NOT_SAFE,
+            text="`release: stop` is not available until the upgrade is finalized",
+            hint="clusterctl cluster upgrade finalize",
+        )
     version = ConfigVersion(
         version=state.version + 1,
         text=command.text,
@@ -46,7 +54,7 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
         configuration=command.configuration,
         versions=(*state.versions, version)[-VERSIONS_KEPT:],
     )
-    changed = forget_needs(changed)
+    changed = suspend_for_maintenance(forget_needs(changed))
     told = entry(
         "configured",
         f"configuration v{version.version}",
@@ -75,6 +83,8 @@ def set_hold(state: Replicated, command: SetHold) -> tuple[Replicated, Reply]:
         cause=hold.message,
     )
     changed = _with_status(state, replace(state.status, holds=(*kept, hold)))
+    if hold.kind is HoldKind.MAINTENANCE:
+        changed = suspend_for_maintenance(changed)
     return remember(changed, told), Accepted(index=state.index)
 
 

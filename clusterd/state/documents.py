@@ -24,7 +24,7 @@ ResourceWord = Literal[
 KindWord = Literal["primitive", "group", "clone", "bundle"]
 RoleWord = Literal["", "promoted", "unpromoted"]
 """Empty for what cannot be promoted, and for what does not run."""
-ReleaseWord = Literal["kernel", "process", "node", "fence", "none"]
+ReleaseWord = Literal["kernel", "process", "stop", "node", "fence", "none"]
 Severity = Literal["error", "warning"]
 
 

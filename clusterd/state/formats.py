@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from clusterd.model.configuration import Configuration
-from clusterd.model.resource import Bundle, Clone, Group, Primitive, Resource
+from clusterd.model.resource import Bundle, Clone, Group, Primitive, Release, Resource
 from clusterd.state.chronicle import entry, remember
 from clusterd.state.command import Finalize
 from clusterd.state.replicated import Replicated
@@ -45,6 +45,14 @@ def readable(configuration: Configuration, number: int) -> Configuration:
 
     resources = tuple(_map_primitives(each, downgrade) for each in resources)
     return replace(configuration, resources=resources)
+
+
+def uses_release_stop(configuration: Configuration) -> bool:
+    """Tell whether `release: stop`, which needs format 2, is set anywhere."""
+    parts: list[Resource] = [*configuration.resources, *configuration.primitives()]
+    parts += [each.child for each in parts if isinstance(each, Clone)]
+    metas = (configuration.resource_defaults, *(each.meta for each in parts))
+    return any(each.release is Release.STOP for each in metas)
 
 
 def _waiting(resource: Resource) -> Resource:

@@ -22,6 +22,7 @@ from clusterd.model.status import (
 from clusterd.state.activity import elsewhere, promoted_elsewhere
 from clusterd.state.chronicle import entry, remember
 from clusterd.state.command import Intend
+from clusterd.state.protection import after_order
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 
@@ -129,7 +130,10 @@ def _expect(state: Replicated, operation: Operation) -> Replicated:
         )
     else:
         new = replace(
-            old, instance=operation.instance, pending=(*old.pending, operation)
+            old,
+            instance=operation.instance,
+            pending=(*old.pending, operation),
+            protection=after_order(state, old.protection, operation),
         )
         if operation.operation in CHANGES:
             # The executor ends its recurring operations before any change.

@@ -95,12 +95,20 @@ def wish(resource: Resource, replicated: Replicated) -> Wish:
     """Work out what is wanted of a top-level resource."""
     configuration = replicated.configuration
     chain = [resource.meta, configuration.resource_defaults]
-    why = _why_unmanaged(resource, chain, replicated)
+    why = _why_unmanaged(names_within(resource), chain, replicated)
     return Wish(
         why_stopped=_why_stopped(resource, chain, replicated),
         is_managed=not why,
         why_unmanaged=why,
     )
+
+
+def is_managed(top: Resource, name: ResourceName, replicated: Replicated) -> bool:
+    """Tell whether the cluster may start and stop primitive `name` of `top`."""
+    own = [each.meta for each in primitives_of(top) if each.name == name]
+    chain = [*own, top.meta, replicated.configuration.resource_defaults]
+    siblings = {each.name for each in primitives_of(top)} - {name}
+    return not _why_unmanaged(names_within(top) - siblings, chain, replicated)
 
 
 def _why_stopped(resource: Resource, chain: list[Meta], replicated: Replicated) -> str:
@@ -114,13 +122,13 @@ def _why_stopped(resource: Resource, chain: list[Meta], replicated: Replicated) 
 
 
 def _why_unmanaged(
-    resource: Resource, chain: list[Meta], replicated: Replicated
+    names: frozenset[ResourceName], chain: list[Meta], replicated: Replicated
 ) -> str:
     for hold in replicated.status.holds:
         if hold.kind is HoldKind.MAINTENANCE and hold.node is None:
             if hold.resource is None:
                 return f"cluster maintenance{by(hold)}"
-            if hold.resource in names_within(resource):
+            if hold.resource in names:
                 return f"maintenance{by(hold)}"
     if replicated.configuration.properties.maintenance:
         return "cluster maintenance (configured)"

@@ -6,7 +6,7 @@ from clusterd.model.agent import RELOAD
 from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.resource import primitives_of
-from clusterd.model.result import FailCount, OperationResult, Outcome
+from clusterd.model.result import ExitCode, FailCount, OperationResult, Outcome
 from clusterd.model.score import INFINITY
 from clusterd.model.status import NodeHistory, Status, monitor_key
 from clusterd.state.activity import is_active
@@ -14,6 +14,7 @@ from clusterd.state.chronicle import entry, remember
 from clusterd.state.command import CleanUp, Forget, Record
 from clusterd.state.configuring import finish_moves
 from clusterd.state.intent import with_history
+from clusterd.state.protection import after_result
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 
@@ -126,6 +127,8 @@ def _take(
         new = _take_recurring(history, result)
     else:
         new = _take_one_off(history, result)
+        if new.protection is not None:
+            new = replace(new, protection=after_result(new, result))
     status = with_history(state.status, new)
     if _is_same_failure(history, result):
         return replace(state, status=status)
@@ -175,6 +178,8 @@ def _take_one_off(history: NodeHistory, result: OperationResult) -> NodeHistory:
     new = replace(history, pending=pending, last=result)
     if result.outcome is Outcome.CANCELLED or result.operation == NOTIFY:
         return replace(history, pending=pending)  # Nothing has changed.
+    if _only_verifies(history, result):
+        return replace(history, pending=pending)
     if result.is_failure and not _is_discovery(result):
         return replace(new, failure=result, last_failure=result)
     if result.operation == RELOAD:
@@ -183,6 +188,17 @@ def _take_one_off(history: NodeHistory, result: OperationResult) -> NodeHistory:
     if not is_active(new):
         return replace(new, started=None)
     return _brought_up(new, result, history)
+
+
+def _only_verifies(history: NodeHistory, result: OperationResult) -> bool:
+    """Tell whether a probe for release evidence found the resource still running."""
+    return (
+        _is_discovery(result)
+        and result.code is not ExitCode.NOT_RUNNING
+        and any(
+            p.verifies for p in history.pending if p.operation_id == result.operation_id
+        )
+    )
 
 
 def _brought_up(

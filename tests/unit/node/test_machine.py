@@ -1,5 +1,6 @@
 """Whole stories of a few node machines: forming, losing, taking over, coming back."""
 
+from dataclasses import replace
 from typing import cast
 
 from clusterd.model.configuration import Configuration
@@ -361,7 +362,7 @@ def test_a_leaving_node_lets_its_lease_end_at_once() -> None:
     told = list(leases)
     world.run(0.5)
 
-    assert told == [
+    assert [replace(each, stops={}) for each in told] == [
         HoldLease(
             until=world.now - 0.5 - 1.0, session=session, exclusive={VIP_COPY: "kernel"}
         )

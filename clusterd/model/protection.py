@@ -1,0 +1,78 @@
+"""How one running exclusive resource is protected, and what its guard is told.
+
+The coordinator reads `Protection` to know how long to wait for a lost node. The node
+derives a `GuardRule` from the same record. The node may lag behind the log, so the
+record changes in two steps: ordering a start or probe makes the node apply the
+strictest rule, and only the result, which the node sends afterwards, lets the
+coordinator wait less.
+"""
+
+from dataclasses import dataclass
+from enum import Enum, StrEnum
+
+from clusterd.model.resource import Release
+
+
+class Suspension(Enum):
+    """Whether maintenance has taken a resource out of the lease."""
+
+    NONE = "none"
+    ACTIVE = "active"
+    """The guard leaves it alone, and nobody starts it elsewhere."""
+    ENDING = "ending"
+    """The node was told to put it under the lease, and has not confirmed that."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Protection:
+    """The release class of a resource on one node, and its basis (log format 2)."""
+
+    release: Release
+    """The class that the coordinator waits for."""
+    configured: Release | None = None
+    """The explicit or declared class when it was last started or probed."""
+    is_explicit: bool = False
+    """`configured` was set by the administrator, so evidence does not change it."""
+    evidence: Release | None = None
+    """What the node found that it can enforce. None: it has not reported any."""
+    detail: str = ""
+    """The evidence in words: `unit web.service`."""
+    awaits: str = ""
+    """The ID of the start or probe whose result is outstanding."""
+    stop_within: float = 0.0
+    """Seconds that the node has for stopping it and everything that stops before it."""
+    stop_wait: float = 0.0
+    """Seconds that the coordinator allows for that; at least `stop_within`."""
+    suspension: Suspension = Suspension.NONE
+
+
+class GuardRule(StrEnum):
+    """What the guard does with an instance when the lease ends.
+
+    Under every rule but SUSPENDED the agent's `stop` runs as well.
+    """
+
+    KERNEL = "kernel"
+    """Remove its address."""
+    PROCESS = "process"
+    """Kill it at once."""
+    STOP = "stop"
+    """Kill it after its stop timeout. A failed stop starves the watchdog."""
+    FENCE = "fence"
+    """Starve the watchdog."""
+    UNKNOWN = "unknown"
+    """Satisfy every class: kill it, and starve the watchdog until it has stopped."""
+    SUSPENDED = "suspended"
+    """Nothing: it is in maintenance."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class StopStep:
+    """When and how long a node stops one resource after losing its lease (seconds)."""
+
+    level: int = 0
+    """It stops after the resources of lower levels; those include its dependents."""
+    stop_timeout: float = 20.0
+    demote_timeout: float = 0.0
+    within: float = 20.0
+    """Its own timeouts plus the longest chain of those of its dependents."""

@@ -1,0 +1,141 @@
+"""The order in which a node without a lease stops its exclusive resources.
+
+The node cannot ask the scheduler then, so the order is derived from groups and order
+constraints alone.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import pairwise
+from typing import TypeAlias
+
+from clusterd.model.configuration import Configuration
+from clusterd.model.constraint import Order, OrderKind, SetOrder
+from clusterd.model.exclusive import farewells
+from clusterd.model.names import ResourceName
+from clusterd.model.protection import StopStep
+from clusterd.model.resource import Clone, Group, Primitive, Resource, primitives_of
+
+StopPlan: TypeAlias = Mapping[ResourceName, StopStep]
+_Edge: TypeAlias = tuple[Sequence[ResourceName], Sequence[ResourceName]]
+"""The resources on the left stop before those on the right."""
+
+_DEFAULT_TIMEOUT = StopStep().stop_timeout
+_STOPPING = ("stop", "demote")
+
+_recent: list[tuple[Configuration, StopPlan]] = []
+"""The last few results: the plan is needed for every operation that is ordered."""
+
+
+def stop_plan(configuration: Configuration) -> StopPlan:
+    """Return the step of every primitive that ends with the lease."""
+    for known, plan in _recent:
+        if known is configuration:
+            return plan
+    plan = _plan(configuration)
+    _recent[:] = [(configuration, plan), *_recent[:3]]
+    return plan
+
+
+def _plan(configuration: Configuration) -> StopPlan:
+    leased = {n for n, f in farewells(configuration).items() if f and f.is_leased}
+    timeouts = {
+        each.name: (_timeout(each, "stop"), _demote_timeout(top, each))
+        for top in configuration.resources
+        for each in primitives_of(top)
+        if each.name in leased
+    }
+    # Each edge is a vertex too, so that two sets of size n cost 2n links and not n².
+    before: dict[str, list[str]] = defaultdict(list)
+    for number, (earlier, later) in enumerate(_edges(configuration)):
+        before[f"#{number}"] = _primitives(configuration, earlier)
+        for name in _primitives(configuration, later):
+            before[name].append(f"#{number}")
+    done: dict[str, tuple[int, float]] = {}
+    plan: dict[ResourceName, StopStep] = {}
+    for vertex in _depth_first(timeouts, before):
+        known = [done[each] for each in before.get(vertex, ()) if each in done]
+        level = max((each for each, _ in known), default=0)
+        within = max((each for _, each in known), default=0.0)
+        if (name := ResourceName(vertex)) in timeouts:
+            stop, demote = timeouts[name]
+            within += stop + demote
+            plan[name] = StopStep(
+                level=level, stop_timeout=stop, demote_timeout=demote, within=within
+            )
+            level += 1
+        done[vertex] = level, within
+    return plan
+
+
+def _depth_first(
+    roots: Iterable[str], before: Mapping[str, Sequence[str]]
+) -> Iterator[str]:
+    """Yield each vertex after its predecessors; an edge that closes a cycle is lost."""
+    seen: set[str] = set()
+    stack = [("", iter(roots))]
+    while stack:
+        vertex, predecessors = stack[-1]
+        following = next((each for each in predecessors if each not in seen), None)
+        if following is not None:
+            seen.add(following)
+            stack.append((following, iter(before.get(following, ()))))
+            continue
+        stack.pop()
+        if stack:
+            yield vertex
+
+
+def _timeout(primitive: Primitive, action: str) -> float:
+    spec = primitive.operation(action)
+    return spec.timeout if spec is not None and spec.timeout > 0 else _DEFAULT_TIMEOUT
+
+
+def _demote_timeout(top: Resource, primitive: Primitive) -> float:
+    is_promotable = isinstance(top, Clone) and top.promotable
+    return _timeout(primitive, "demote") if is_promotable else 0.0
+
+
+def _edges(configuration: Configuration) -> Iterator[_Edge]:
+    for top in configuration.resources:
+        group = top.child if isinstance(top, Clone) else top
+        if isinstance(group, Group) and group.ordered:
+            for first, then in pairwise(group.members):
+                yield [then.name], [first.name]
+    for each in configuration.constraints:
+        if isinstance(each, Order):
+            yield from _ordered(each, [each.first], [each.then], each.then_action)
+        elif isinstance(each, SetOrder):
+            yield from _set_edges(each)
+
+
+def _set_edges(order: SetOrder) -> Iterator[_Edge]:
+    for each in order.sets:
+        if each.sequential is not False:
+            for first, then in pairwise(each.members):
+                yield from _ordered(order, [first], [then], each.action)
+    for earlier, later in pairwise(order.sets):
+        yield from _ordered(order, earlier.members, later.members, later.action)
+
+
+def _ordered(
+    order: Order | SetOrder,
+    first: Sequence[ResourceName],
+    then: Sequence[ResourceName],
+    then_action: str | None,
+) -> Iterator[_Edge]:
+    if then_action in _STOPPING:
+        yield first, then
+    elif order.symmetrical and order.kind is not OrderKind.SERIALIZE:
+        yield then, first
+
+
+def _primitives(configuration: Configuration, names: Iterable[str]) -> list[str]:
+    """Return the primitives that resource or tag names stand for."""
+    tags = {each.name: each.members for each in configuration.tags}
+    found: list[str] = []
+    for name in (member for each in names for member in tags.get(each, (each,))):
+        top = configuration.top_of(ResourceName(name))
+        parts = [] if top is None else [each.name for each in primitives_of(top)]
+        found += [name] if name in parts else parts
+    return found

@@ -1,0 +1,153 @@
+"""Transitions of the `Protection` record of an exclusive resource on a node.
+
+A start or probe opens it, the result brings the evidence, and a stop removes it. When
+its class, its stop timeouts or its maintenance changes, the coordinator orders a probe
+(`verifications`), so every change is confirmed by the node. Logs of format 1 have no
+such records: there the class is the one in the operation.
+"""
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from clusterd.model.exclusive import release_setting
+from clusterd.model.membership import MemberState
+from clusterd.model.names import ResourceName, history_name
+from clusterd.model.protection import Protection, StopStep, Suspension
+from clusterd.model.release_class import most_cautious
+from clusterd.model.resource import Release
+from clusterd.model.result import ExitCode, OperationResult, Outcome
+from clusterd.model.status import NodeHistory, Operation
+from clusterd.model.stop_plan import stop_plan
+from clusterd.state.activity import is_active, may_be_active
+from clusterd.state.formats import FORMAT_2
+from clusterd.state.presence import in_maintenance, is_managed
+from clusterd.state.replicated import Replicated
+
+_OF_A_START = ("name", "on_fail", "start_delay", "migrate_source", "migrate_target")
+"""Meta attributes of a start that a probe does not get."""
+
+
+def after_order(
+    state: Replicated, old: Protection | None, operation: Operation
+) -> Protection | None:
+    """Return the record once `operation` is ordered."""
+    if state.format < FORMAT_2 or not operation.finds_evidence:
+        return old
+    if not operation.exclusive:
+        return None
+    name = history_name(operation.instance)
+    configured, is_explicit = release_setting(state.configuration, name)
+    within = _stop_within(state, name)
+    release = configured or Release.STOP
+    suspension = Suspension.NONE
+    if is_in_maintenance(state, name):
+        suspension = Suspension.ACTIVE
+    elif old is not None and old.suspension is not Suspension.NONE:
+        suspension = Suspension.ENDING
+    return Protection(
+        release=release if old is None else most_cautious(old.release, release),
+        configured=configured,
+        is_explicit=is_explicit,
+        awaits=operation.operation_id,
+        stop_within=within,
+        stop_wait=within if old is None else max(old.stop_wait, within),
+        suspension=suspension,
+    )
+
+
+def after_result(history: NodeHistory, result: OperationResult) -> Protection | None:
+    """Return the record of `history`, which has just taken in `result`."""
+    old = history.protection
+    if old is None or not may_be_active(history):
+        return None
+    if old.awaits != result.operation_id:
+        return old
+    has_failed = result.outcome is not Outcome.DONE or history.failure is not None
+    if has_failed or not is_active(history):
+        return replace(old, awaits="")  # Nothing is confirmed.
+    release = old.configured or result.evidence or Release.STOP
+    if result.evidence is not None and not old.is_explicit:
+        release = most_cautious(release, result.evidence)
+    is_ending = old.suspension is Suspension.ENDING
+    return replace(
+        old,
+        release=release,
+        evidence=result.evidence,
+        detail=result.evidence_detail,
+        awaits="",
+        stop_wait=old.stop_within,
+        suspension=Suspension.NONE if is_ending else old.suspension,
+    )
+
+
+def suspend_for_maintenance(state: Replicated) -> Replicated:
+    """Take the resources that are now in maintenance out of the lease.
+
+    Nobody starts them elsewhere, so ending them would turn a short network fault into
+    an outage that lasts until the maintenance is over.
+    """
+    online = {m.name for m in state.members if m.state is MemberState.ONLINE}
+    suspended = {
+        key: replace(each, protection=replace(old, suspension=Suspension.ACTIVE))
+        for key, each in state.status.history.items()
+        if (old := each.protection) is not None
+        and old.suspension is not Suspension.ACTIVE
+        and each.node in online
+        # A runner that reports no evidence cannot put it under the lease again.
+        and (old.evidence is not None or old.awaits)
+        and is_in_maintenance(state, history_name(each.instance))
+    }
+    if not suspended:
+        return state
+    history = {**state.status.history, **suspended}
+    return replace(state, status=replace(state.status, history=history))
+
+
+def is_in_maintenance(state: Replicated, name: ResourceName) -> bool:
+    """Tell whether no node may start or stop this primitive."""
+    top = state.configuration.top_of(name)
+    if top is None:
+        return False
+    return not is_managed(top, name, state) or all(
+        in_maintenance(each.name, state) for each in state.hosts
+    )
+
+
+def verifications(state: Replicated) -> Iterator[Operation]:
+    """Yield a probe, without an ID, for each record that is out of date."""
+    if state.format < FORMAT_2:
+        return
+    online = {m.name for m in state.members if m.state is MemberState.ONLINE}
+    for history in state.status.history.values():
+        started = history.started
+        if started is None or not started.exclusive or history.node not in online:
+            continue
+        if _is_outdated(state, history):
+            yield replace(
+                started,
+                operation="monitor",
+                start_delay=0.0,
+                expected=ExitCode.NOT_RUNNING.value,
+                meta={k: v for k, v in started.meta.items() if k not in _OF_A_START},
+                transition="",
+                verifies=True,
+            )
+
+
+def _is_outdated(state: Replicated, history: NodeHistory) -> bool:
+    name = history_name(history.instance)
+    is_settled = is_active(history) and not history.pending and not history.failure
+    if not is_settled or name not in stop_plan(state.configuration):
+        return False
+    old = history.protection
+    if old is None:
+        return True
+    if old.suspension is not Suspension.NONE:
+        return not is_in_maintenance(state, name)
+    if (old.configured, old.is_explicit) != release_setting(state.configuration, name):
+        return True
+    return old.release is Release.STOP and old.stop_within != _stop_within(state, name)
+
+
+def _stop_within(state: Replicated, name: ResourceName) -> float:
+    return stop_plan(state.configuration).get(name, StopStep()).within

@@ -73,8 +73,8 @@ class Performer:
             case Persist():
                 outside.disk.save(effect)
             case HoldLease(until=until, session=session, exclusive=exclusive):
-                asked = effect.asked
-                outside.guard.hold_lease(until, session, exclusive, asked)
+                asked, stops = effect.asked, effect.stops
+                outside.guard.hold_lease(until, session, exclusive, asked, stops)
             case RunAgent() | KillAgent() | CollectedAgent() | Unwatch():
                 outside.runner.perform(effect)
             case RequestPlan():

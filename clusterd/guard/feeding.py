@@ -24,33 +24,46 @@ class Dog(Protocol):
 
 
 class Feeding:
-    """Feeds one watchdog, or none. Instants: the boot-time clock."""
+    """Feeds one watchdog, or none. Times are on the boot-time clock.
 
-    def __init__(self, dog: Dog | None, clock: Callable[[], float]) -> None:
-        self._dog = dog
+    Opening the device feeds it, so it is opened at the first feeding: a guard that
+    replaces one that was starving the watchdog leaves it closed. `timeout` applies
+    until then.
+    """
+
+    def __init__(
+        self,
+        open_dog: Callable[[], Dog | None],
+        clock: Callable[[], float],
+        timeout: float = 0.0,
+    ) -> None:
+        self._open: Callable[[], Dog | None] | None = open_dog
+        self._dog: Dog | None = None
         self._clock = clock
         self._next = clock()
-
-    @property
-    def timeout(self) -> float:
+        self._is_starving = False
+        self.timeout = timeout
         """Seconds until the machine resets when nobody feeds; 0: it never does."""
-        return float(self._dog.timeout) if self._dog is not None else 0.0
 
     def deadline(self) -> float | None:
         """Return when to call `keep_time` at the latest."""
-        return self._next if self._dog is not None else None
+        return None if self._dog is None or self._is_starving else self._next
 
     def keep_time(self, *, is_overdue: bool) -> None:
         """Feed if it is time, and nothing should be gone that is still there."""
-        now = self._clock()
-        if self._dog is None or now < self._next:
+        self._is_starving = is_overdue
+        if is_overdue:
             return
-        self._next = now + self._dog.timeout / MEALS
-        if not is_overdue:
+        if self._open is not None:
+            self._dog, self._open = self._open(), None
+            self.timeout = float(self._dog.timeout) if self._dog is not None else 0.0
+        now = self._clock()
+        if self._dog is not None and now >= self._next:
+            self._next = now + self._dog.timeout / MEALS
             self._dog.feed()
 
     def end(self, *, is_holding: bool) -> None:
-        """Stop feeding for good. Who still holds something leaves the dog awake.
+        """Stop feeding. The watchdog stays armed if anything is still held.
 
         The next guard feeds it again; if none comes, the machine resets.
         """

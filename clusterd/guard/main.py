@@ -6,19 +6,18 @@ import os
 import signal
 import socket
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 
 from clusterd.guard.feeding import Feeding
 from clusterd.guard.grip import Grip
+from clusterd.guard.host import LocalHost
 from clusterd.guard.memory import MemoryFile
 from clusterd.guard.server import PATIENCE, Server, listen
 from clusterd.guard.switch import Switch
-from clusterd.host.belongings import Belongings
 from clusterd.host.clock import boot_time
 from clusterd.host.guard_protocol import Enforcement
-from clusterd.host.killing import kill_all
 from clusterd.host.netlink import Addresses, AddressEvents
 from clusterd.host.nft import LeaseFilter
 from clusterd.host.realtime import become_punctual
@@ -45,15 +44,8 @@ def main(arguments: Sequence[str]) -> int:
         return ANOTHER_RUNS
     stop = _stop_socket()
     lease_filter = None if options.without_nft else _filter()
-    feeding = Feeding(_watchdog(options.watchdog, options.timeout), boot_time)
-    server = _assemble(
-        path,
-        options.cgroup,
-        Belongings.beside(path),
-        lease_filter,
-        feeding,
-        options.patience,
-    )
+    open_dog = partial(_watchdog, options.watchdog, options.timeout)
+    server = _assemble(path, options.cgroup, lease_filter, open_dog, options.patience)
     for sentence in become_punctual():
         _say(sentence)
     server.run(stop)
@@ -63,9 +55,8 @@ def main(arguments: Sequence[str]) -> int:
 def _assemble(
     path: Path,
     cgroups: Path | None,
-    belongings: Belongings,
     lease_filter: LeaseFilter | None,
-    feeding: Feeding,
+    open_dog: Callable[[], Watchdog | None],
     patience: float,
 ) -> Server:
     """Wire everything, and take over what an earlier guard held."""
@@ -75,15 +66,19 @@ def _assemble(
     )
     grip = Grip(Addresses(), lease_filter, boot_time)
     diary = MemoryFile(path)
+    memory = diary.recall()
+    feeding = Feeding(open_dog, boot_time, memory.watchdog)
     switch = Switch(
         grip=grip,
         diary=diary,
         enforcement=enforcement,
-        kill=partial(kill_all, cgroups=cgroups, belongings=belongings),
+        host=LocalHost(path, cgroups),
         clock=boot_time,
         watchdog=feeding.timeout,
     )
-    switch.resume(diary.recall())
+    switch.resume(memory)
+    feeding.keep_time(is_overdue=switch.is_overdue)
+    switch.watchdog = feeding.timeout
     return Server(
         listener=listen(path),
         switch=switch,

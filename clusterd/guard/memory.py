@@ -13,6 +13,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from clusterd.guard.release import Unreleased
 from clusterd.host.files import write_whole
 from clusterd.host.guard_protocol import (
     Hold,
@@ -20,6 +21,8 @@ from clusterd.host.guard_protocol import (
     MalformedMessage,
     hold_object,
     parse_request,
+    parse_stops,
+    stops_object,
 )
 
 _DEADLINE = struct.Struct("=d")
@@ -39,6 +42,12 @@ class Memory:
     lease: Lease = field(default_factory=lambda: Lease(until=0.0, session=0))
     forfeited: int = 0
     released: int = 0
+    unreleased: Unreleased | None = None
+    """A release that has not finished."""
+    needs_reset: bool = False
+    """The watchdog must starve until the machine resets."""
+    watchdog: float = 0.0
+    """The timeout of the watchdog, for a guard that must not open it."""
 
 
 class MemoryFile:
@@ -75,8 +84,17 @@ class MemoryFile:
             "session": memory.lease.session,
             "forfeited": memory.forfeited,
             "released": memory.released,
+            "stops": stops_object(memory.lease.stops),
+            "needs_reset": memory.needs_reset,
+            "watchdog": memory.watchdog,
         }
-        write_whole(self._held, json.dumps(content).encode())
+        if (left := memory.unreleased) is not None:
+            content["unreleased"] = {
+                "ended": left.ended,
+                "exclusive": dict(left.exclusive),
+                "stops": stops_object(left.stops),
+            }
+        write_whole(self._held, json.dumps(content).encode(), durable=False)
 
     def close(self) -> None:
         """Close the files; they stay."""
@@ -93,6 +111,7 @@ class MemoryFile:
                 request = parse_request(json.dumps(each).encode())
                 if isinstance(request, Hold):
                     held.append(request)
+        left = content.get("unreleased")
         return Memory(
             held=tuple(held),
             expected=dict(content.get("expected", {})),
@@ -100,7 +119,17 @@ class MemoryFile:
                 until=until,
                 session=int(content["session"]),
                 exclusive=dict(content["exclusive"]),
+                stops=parse_stops(content.get("stops", {})),
             ),
             forfeited=int(content["forfeited"]),
             released=int(content["released"]),
+            unreleased=None
+            if left is None
+            else Unreleased(
+                ended=float(left["ended"]),
+                exclusive=dict(left["exclusive"]),
+                stops=parse_stops(left["stops"]),
+            ),
+            needs_reset=bool(content.get("needs_reset")),
+            watchdog=float(content.get("watchdog", 0.0)),
         )

@@ -18,7 +18,6 @@ from clusterd.guard.grip import Grip
 from clusterd.guard.switch import Switch
 from clusterd.host.clock import boot_time
 from clusterd.host.guard_protocol import (
-    LARGEST,
     Attach,
     End,
     Lease,
@@ -27,6 +26,8 @@ from clusterd.host.guard_protocol import (
     Request,
     encode,
     parse_request,
+    receive_message,
+    send_message,
 )
 from clusterd.host.netlink import AddressEvents
 from clusterd.host.realtime import BootTimer
@@ -83,6 +84,8 @@ class Server:
         self._peers: set[socket.socket] = set()
         self._daemon: socket.socket | None = None
         self._former: set[socket.socket] = set()
+        self._leases: dict[socket.socket, Lease] = {}
+        """The last lease of each connection: the next one may refer to it."""
         self._unheard: list[Object] = []
         self._is_over = False
         self._selector = selectors.DefaultSelector()
@@ -92,7 +95,7 @@ class Server:
     def run(self, stop: socket.socket) -> None:
         """Serve until `stop` becomes readable."""
         self._selector.register(stop, selectors.EVENT_READ)
-        while not self._is_over and self._step(stop):
+        while (not self._is_over or self._switch.is_releasing) and self._step(stop):
             pass
         self._feeding.end(is_holding=self._switch.is_holding or self._switch.is_overdue)
 
@@ -113,6 +116,7 @@ class Server:
                 self._hear(source)
         self._switch.keep_time()
         self._feeding.keep_time(is_overdue=self._switch.is_overdue)
+        self._switch.watchdog = self._feeding.timeout
         self._tell_daemon()
         return self._forsaken_at is None or boot_time() < self._forsaken_at
 
@@ -152,19 +156,21 @@ class Server:
         lease: Lease | None = None
         for datagram in self._read(peer):
             try:
-                request = parse_request(datagram)
+                request = parse_request(datagram, self._leases.get(peer))
             except MalformedMessage as error:
                 _send(peer, {"ok": False, "reason": str(error)})
                 continue
             if isinstance(request, Lease):
                 if lease is not None:
                     self._switch.heed(lease)
-                lease = request
+                lease = self._leases[peer] = request
                 continue
             self._renew(peer, lease)
             lease = None
             self._serve(peer, request)
         self._renew(peer, lease)
+        if peer not in self._peers:
+            self._leases.pop(peer, None)
 
     def _serve(self, peer: socket.socket, request: Request) -> None:
         if isinstance(request, Attach):
@@ -197,7 +203,7 @@ class Server:
         found: list[bytes] = []
         try:
             while len(found) < _BATCH_MAX:
-                datagram = peer.recv(LARGEST)
+                datagram = receive_message(peer)
                 if not datagram:
                     self._drop(peer)
                     break
@@ -232,7 +238,7 @@ class Server:
 def _send(peer: socket.socket, message: Object) -> bool:
     """Send without waiting; False when the peer does not read or is gone."""
     try:
-        peer.send(encode(message))
+        send_message(peer, encode(message))
     except OSError:
         return False
     return True

@@ -1,6 +1,6 @@
-"""The dead man's switch itself: one lease, what lives by it, and its end.
+"""The guard's decision logic: one lease, the resources under it, and its end.
 
-It knows no sockets: requests come in as types, answers go out as objects, and
+It does no I/O of its own: requests come in as types, answers go out as objects, and
 what the daemon must hear without asking is collected in `events`.
 """
 
@@ -10,7 +10,9 @@ from typing import Protocol
 
 from clusterd.guard.grip import Grip, Refused
 from clusterd.guard.memory import Memory
+from clusterd.guard.release import RETRY, Host, SessionRelease, Unreleased
 from clusterd.host.guard_protocol import (
+    PROTOCOL,
     AskStatus,
     Attach,
     End,
@@ -21,10 +23,12 @@ from clusterd.host.guard_protocol import (
     Object,
     Release,
     Request,
+    has_same_resources,
 )
+from clusterd.model.protection import GuardRule
 
-AGAIN = 0.5
-"""Seconds until processes that survived being killed are killed once more."""
+_NAMES_MAX = 20
+"""Resource names in one event."""
 
 _OK: Object = {"ok": True}
 
@@ -62,28 +66,35 @@ class Switch:
         grip: Grip,
         diary: Diary,
         enforcement: Enforcement,
-        kill: Callable[[Iterable[str]], Sequence[str]],
+        host: Host,
         clock: Callable[[], float],
         watchdog: float = 0.0,
     ) -> None:
         self._grip = grip
         self._diary = diary
         self._enforcement = enforcement
-        self._kill = kill
+        self._host = host
         self._clock = clock
-        self._watchdog = watchdog
+        self.watchdog = watchdog
+        """Its timeout in seconds; 0: there is none."""
         self._leased: Mapping[str, str] = {}
         """What the last lease named that was in force when it was sent: only that can
         have been begun."""
-        self._is_beyond_us = False
+        self._needs_reset = False
+        """A lease ended over class `fence`: the watchdog starves until the reset."""
         self._lease = Lease(until=0.0, session=0)
         self._forfeited = 0
         self._released = 0
         self._asked = 0.0
         self._in_force = False
         self._trim: float | None = None
-        self._surviving: tuple[str, ...] = ()
-        self._again = 0.0
+        self._release: SessionRelease | None = None
+        """Of the last session, until a new one begins."""
+        self._is_answered = True
+        """The daemon was told of the end of the release since it last asked."""
+        self._stuck_addresses: Sequence[str] = ()
+        self._reported: Sequence[str] = ()
+        self._retry_at = 0.0
         self._statistics = Statistics()
         self.events: list[Object] = []
 
@@ -93,32 +104,48 @@ class Switch:
         self._forfeited, self._released = memory.forfeited, memory.released
         self._in_force = memory.lease.session > memory.forfeited
         self._leased = memory.lease.exclusive if self._in_force else {}
+        self._needs_reset = memory.needs_reset
         self._grip.adopt(memory.held, memory.expected, self._until)
+        if memory.unreleased is not None and not self._in_force:
+            self._release_more(memory.unreleased)
         self.keep_time()
 
     def deadline(self) -> float | None:
         """Return when `keep_time` must be called next (boot-time seconds)."""
         if self._in_force:
             return self._trim if self._trim is not None else self._lease.until
-        return self._again if self._surviving else None
+        due = None if self._release is None else self._release.deadline()
+        if self._stuck_addresses:
+            return min(due or self._retry_at, self._retry_at)
+        return due
 
     def keep_time(self) -> None:
-        """Do what is due by now: let go, wind up once more, kill once more."""
+        """Do what is due by now: end the lease, renew lifetimes, or go on releasing."""
         now = self._clock()
         if self._in_force:
             self._keep_lease(now)
-        elif self._surviving and now >= self._again:
-            self._finish(self._surviving)
+        elif (due := self.deadline()) is not None and now >= due:
+            if self._stuck_addresses and now >= self._retry_at:
+                self._remove_addresses()
+            self._advance()
 
     @property
     def is_overdue(self) -> bool:
-        """Tell whether something may be left of an ended lease that we cannot end."""
-        return self._is_beyond_us or bool(self._surviving)
+        """Tell whether something is left for which the watchdog must starve."""
+        release = self._release
+        return self._needs_reset or (release is not None and release.is_overdue)
 
     @property
     def is_holding(self) -> bool:
-        """Tell whether anything lives by the lease now."""
-        return self._in_force and bool(self._lease.exclusive)
+        """Tell whether anything runs under the lease, or is still being released."""
+        if not self._in_force:
+            return not self._is_answered
+        return any(r != GuardRule.SUSPENDED for r in self._lease.exclusive.values())
+
+    @property
+    def is_releasing(self) -> bool:
+        """Tell whether a release is in progress and has not got stuck."""
+        return not self._is_answered and not self._reported
 
     def introduce(self) -> Object:
         """Return what a daemon that just connected must know."""
@@ -127,7 +154,8 @@ class Switch:
             "enforcement": self._enforcement.value,
             "forfeited": self._forfeited,
             "released": self._released,
-            "watchdog": self._watchdog,
+            "watchdog": self.watchdog,
+            "protocol": PROTOCOL,
         }
 
     def answer(self, request: Request) -> Object | None:
@@ -146,9 +174,9 @@ class Switch:
             case Hold() | Expect():
                 return self._hold(request)
             case Release():
-                return self._release(request)
+                return self._release_address(request)
             case AskStatus():
-                return self._status()
+                return self._status(request.resource)
 
     def heed(self, lease: Lease) -> None:
         """Note what may have been begun under a lease; also if a newer one followed.
@@ -161,8 +189,8 @@ class Switch:
             return
         if lease.session > self._forfeited:
             self._leased = lease.exclusive
-        elif "fence" in lease.exclusive.values():
-            self._is_beyond_us = True
+        elif GuardRule.FENCE in lease.exclusive.values():
+            self._needs_reset = True
 
     def removed(self, lost: Iterable[Hold]) -> None:
         """Record that these addresses are gone, and not by our doing."""
@@ -193,28 +221,32 @@ class Switch:
             # A daemon that is behind. What it names belongs to the new session.
             return
         self._asked = lease.asked
-        if lease.session <= self._forfeited:
-            # We said that it is over; somebody else may hold everything by now.
-            self.heed(lease)
-            self._end_latecomers(lease)
-            return
         if lease.session > self._lease.session and self._in_force:
             # What the former session held may belong to another node already.
             self._let_go()
+        if not self._is_answered:
+            # The release in progress would kill or stop what a new session starts.
+            self._forfeited = max(self._forfeited, lease.session)
+        if lease.session <= self._forfeited:
+            # The daemon starts a resource without waiting for us. If we stood still,
+            # we released less than there was.
+            self.heed(lease)
+            self._release_more(_left_by(lease, self._clock()))
+            return
         if not self._in_force:
             self._grip.expect_nothing()
+            self._release = None
         self.heed(lease)
         now = self._clock()
-        changed = (lease.session, lease.exclusive) != (
-            self._lease.session,
-            self._lease.exclusive,
+        before, was_in_force = self._lease, self._in_force
+        changed = lease.session != before.session or not has_same_resources(
+            lease, before
         )
-        was_late = self._in_force and now >= self._lease.until
+        was_late = was_in_force and now >= before.until
         self._lease = lease
         self._in_force = True
-        self._surviving = ()  # Nobody is admitted anew before they are gone.
         if lease.until <= now:
-            self._let_go()
+            self._let_go(min(now, before.until) if was_in_force else now)
             return
         self._statistics.renewals += 1
         self._statistics.late_renewals += was_late
@@ -222,15 +254,6 @@ class Switch:
         self._try_to_note(self._note_deadline)
         if changed:
             self._try_to_note(self._note)
-
-    def _end_latecomers(self, lease: Lease) -> None:
-        """Kill what was begun under an ended session, before or after we ended it.
-
-        The daemon tells us of a resource and starts it without waiting for us. If
-        we stood still, or were still killing, we let go of less than there was.
-        """
-        stuck = [each.resource for each in self._grip.let_go()]
-        self._finish([*self._surviving, *_killed(lease)], stuck)
 
     def _wind(self) -> None:
         """Wind up what the kernel has of us; let go if that came too late."""
@@ -265,7 +288,7 @@ class Switch:
             return {"ok": False, "reason": f"cannot remember it: {error.strerror}"}
         return _OK
 
-    def _release(self, unwanted: Release) -> Object:
+    def _release_address(self, unwanted: Release) -> Object:
         try:
             self._grip.release(unwanted.ip)
         except OSError as error:
@@ -274,39 +297,67 @@ class Switch:
             self._try_to_note(self._note)
         return _OK
 
-    def _let_go(self) -> None:
-        """End everything: addresses, then processes, then word to the daemon."""
+    def _let_go(self, ended: float | None = None) -> None:
+        """End the session and begin to release all that it had."""
+        lease = self._lease
         self._in_force = False
         self._trim = None
-        if "fence" in self._leased.values():
-            self._is_beyond_us = True
+        if GuardRule.FENCE in self._leased.values():
+            self._needs_reset = True
         self._leased = {}
-        self._forfeited = max(self._forfeited, self._lease.session)
+        self._forfeited = max(self._forfeited, lease.session)
         self._statistics.releases += 1
-        stuck = [each.resource for each in self._grip.let_go()]
-        doomed = _killed(self._lease)
-        self._finish(doomed, stuck)
-        self._lease = replace(self._lease, exclusive={})
-        self._try_to_note(self._note)
+        self._lease = replace(lease, exclusive={}, stops={})
+        if ended is None:
+            ended = min(self._clock(), lease.until)
+        self._release_more(_left_by(lease, ended))
 
-    def _finish(self, doomed: Iterable[str], stuck: Iterable[str] = ()) -> None:
-        """Kill, also agents that may yet add an address; say if anything is left."""
-        adding = self._grip.expected.values()
-        self._surviving = tuple(self._kill(dict.fromkeys([*doomed, *adding])))
-        self._again = self._clock() + AGAIN
-        left = [*stuck, *self._surviving]
-        if left:
-            self.events.append({"event": "stuck", "resources": left})
-        else:
+    def _release_more(self, left: Unreleased) -> None:
+        """Remove the addresses, then kill and stop these resources."""
+        self._remove_addresses()
+        if self._release is None:
+            has_watchdog = bool(self.watchdog)
+            self._release = SessionRelease(
+                self._host, left.ended, has_watchdog=has_watchdog
+            )
+        self._release.add(left, self._grip.expected.values(), self._clock())
+        self._is_answered = False
+        self._advance()
+        if not self._is_answered:
+            self._try_to_note(self._note)
+
+    def _remove_addresses(self) -> None:
+        self._stuck_addresses = [each.resource for each in self._grip.let_go()]
+        self._retry_at = self._clock() + RETRY
+
+    def _advance(self) -> None:
+        """Go on with the release, and tell the daemon when it is done or stuck."""
+        release = self._release
+        assert release is not None, "a release is in progress"
+        release.advance(self._clock())
+        if release.needs_reset and not self._needs_reset:
+            self._needs_reset = True
+            self._try_to_note(self._note)
+        if release.trouble:
+            self.events.append({"event": "trouble", "text": release.trouble})
+            release.trouble = ""
+        stuck = [*self._stuck_addresses, *release.survivors, *release.failed_stops]
+        if stuck and stuck != self._reported:
+            self.events.append({"event": "stuck", "resources": stuck[:_NAMES_MAX]})
+        self._reported = stuck
+        if release.is_done and not self._stuck_addresses:
+            self._is_answered = True
             self._released = self._forfeited
             question = {"asked": self._asked} if self._asked else {}
             released = {"event": "released", "at": self._clock(), **question}
             self.events.append({**released, "session": self._released})
+            self._try_to_note(self._note)
 
     def _note(self, *wanted: Hold) -> None:
         held = {each.address.ip: each for each in (*self._grip.held, *wanted)}
         come = {each.address.ip for each in wanted}
         expected = {ip: of for ip, of in self._grip.expected.items() if ip not in come}
+        release = None if self._is_answered else self._release
         self._diary.note(
             Memory(
                 held=tuple(held.values()),
@@ -314,6 +365,9 @@ class Switch:
                 lease=self._lease,
                 forfeited=self._forfeited,
                 released=self._released,
+                unreleased=None if release is None else release.unreleased,
+                needs_reset=self._needs_reset and bool(self.watchdog),
+                watchdog=self.watchdog,
             )
         )
 
@@ -331,8 +385,9 @@ class Switch:
     def _observe_delay(self, delay: float) -> None:
         self._statistics.worst_delay = max(self._statistics.worst_delay, delay)
 
-    def _status(self) -> Object:
+    def _status(self, only: str) -> Object:
         statistics = self._statistics
+        rules = self._lease.exclusive
         return {
             "ok": True,
             "enforcement": self._enforcement.value,
@@ -349,9 +404,10 @@ class Switch:
                     "nic": each.address.nic,
                 }
                 for each in self._grip.held
+                if only in ("", each.resource)
             ],
-            "exclusive": dict(self._lease.exclusive),
-            "surviving": list(self._surviving),
+            "exclusive": {n: r for n, r in rules.items() if only in ("", n)},
+            "surviving": [] if self._is_answered else list(self._reported),
             "renewals": statistics.renewals,
             "late_renewals": statistics.late_renewals,
             "releases": statistics.releases,
@@ -360,6 +416,5 @@ class Switch:
         }
 
 
-def _killed(lease: Lease) -> list[str]:
-    """Return the instances that a guard has to kill when this lease ends."""
-    return [name for name, release in lease.exclusive.items() if release == "process"]
+def _left_by(lease: Lease, ended: float) -> Unreleased:
+    return Unreleased(ended=ended, exclusive=lease.exclusive, stops=lease.stops)

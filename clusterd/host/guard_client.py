@@ -2,7 +2,7 @@
 
 The guard outlives the daemon, so it is looked for before it is started; one that
 dies is replaced within `CONNECT_EVERY`. Nothing here waits: a lease is sent at
-once or, while there is no connection, as the first thing on the next one, and
+once or, while there is no connection, as soon as the next guard has answered, and
 only the newest counts. A daemon that cannot reach its guard loses what it holds
 by the clocks of the kernel: that is the guard's design, not a case to handle.
 """
@@ -15,11 +15,11 @@ import sys
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Protocol
+from typing import Protocol, cast
 
 from clusterd.host.clock import boot_time
 from clusterd.host.guard_protocol import (
-    LARGEST,
+    PROTOCOL,
     Enforcement,
     Lease,
     MalformedMessage,
@@ -27,9 +27,12 @@ from clusterd.host.guard_protocol import (
     encode,
     lease_datagram,
     parse_object,
+    receive_message,
+    send_message,
 )
-from clusterd.model.names import InstanceName
+from clusterd.model.names import InstanceName, ResourceName
 from clusterd.model.note import Level, Note
+from clusterd.model.protection import GuardRule, StopStep
 
 CONNECT_EVERY = 0.05
 """Seconds between attempts to connect while there is no connection."""
@@ -82,6 +85,10 @@ class GuardClient:
         self._arguments = tuple(arguments)
         self._socket: socket.socket | None = None
         self._lease: Lease | None = None
+        self._sent: Lease | None = None
+        """The last lease that was sent on this connection."""
+        self._protocol = 0
+        """Of the guard on this connection; 0 until it has said so."""
         self._process: int | None = None
         self._retry: asyncio.TimerHandle | None = None
         self._spawn_not_before = 0.0
@@ -90,6 +97,11 @@ class GuardClient:
     def is_connected(self) -> bool:
         """Tell whether the guard hears us."""
         return self._socket is not None
+
+    @property
+    def is_outdated(self) -> bool:
+        """Tell whether the guard is of a version that cannot stop through agents."""
+        return 0 < self._protocol < PROTOCOL
 
     def start(self) -> None:
         """Connect, and start the guard if nobody answers; returns at once."""
@@ -116,13 +128,19 @@ class GuardClient:
         session: int,
         exclusive: Mapping[InstanceName, str],
         asked: float = 0.0,
+        stops: Mapping[ResourceName, StopStep] | None = None,
     ) -> None:
         """Tell the guard that the lease is valid until then (boot-time seconds).
 
         An `until` in the past releases everything in `exclusive` at once.
         """
-        named = {str(name): release for name, release in exclusive.items()}
-        self._lease = Lease(until=until, session=session, exclusive=named, asked=asked)
+        self._lease = Lease(
+            until=until,
+            session=session,
+            exclusive=cast("Mapping[str, str]", exclusive),
+            asked=asked,
+            stops=cast("Mapping[str, StopStep]", stops or {}),
+        )
         self._flush()
         self._watch_silence()
 
@@ -149,6 +167,7 @@ class GuardClient:
             asyncio.get_running_loop().remove_reader(self._socket)
             self._socket.close()
             self._socket = None
+        self._sent, self._protocol = None, 0
 
     def _connect(self) -> None:
         self._retry = None
@@ -164,7 +183,6 @@ class GuardClient:
         self._socket = connection
         asyncio.get_running_loop().add_reader(connection, self._hear)
         self._send(encode({"verb": "attach"}))
-        self._flush()
 
     def _connect_later(self, delay: float) -> None:
         loop = asyncio.get_running_loop()
@@ -212,24 +230,31 @@ class GuardClient:
 
     def _flush(self) -> None:
         """Send the newest lease, if the guard reads; the next one comes soon."""
-        if self._lease is not None:
-            self._send(lease_datagram(replace(self._lease, sent=boot_time())))
-
-    def _send(self, datagram: bytes) -> None:
-        if self._socket is None:
+        if self._lease is None or not self._protocol:
             return
+        lease = replace(self._lease, sent=boot_time())
+        if self.is_outdated:
+            self._send(lease_datagram(_for_protocol_1(lease)))
+        elif self._send(lease_datagram(lease, self._sent)):
+            self._sent = lease
+
+    def _send(self, message: bytes) -> bool:
+        if self._socket is None:
+            return False
         try:
-            self._socket.send(datagram)
+            send_message(self._socket, message)
         except BlockingIOError:
             # Frozen with a full buffer. The next renewal is the next attempt.
-            return
+            return False
         except OSError:
             self._lose()
+            return False
+        return True
 
     def _hear(self) -> None:
         while self._socket is not None:
             try:
-                datagram = self._socket.recv(LARGEST)
+                datagram = receive_message(self._socket)
             except BlockingIOError:
                 return
             except OSError:
@@ -255,11 +280,14 @@ class GuardClient:
                 has_filter = name == Enforcement.NFT.value
                 dog = heard.get("watchdog")
                 seconds = dog if isinstance(dog, float) else 0.0
+                protocol = heard.get("protocol")
+                self._protocol = protocol if isinstance(protocol, int) else 1
+                self._flush()
                 self._on_attached(
                     has_filter=has_filter, forfeited=over, watchdog=seconds
                 )
             case {"event": "stuck", "resources": resources}:
-                self._say(Level.ERROR, "guard-stuck", f"cannot release {resources}")
+                self._say(Level.ERROR, "guard-stuck", f"cannot end {resources}")
             case {"event": "lost", "resource": name, "address": ip}:
                 self._say(Level.WARNING, "address-lost", f"{ip} of `{name}` vanished")
             case {"event": "trouble", "text": str() as text}:
@@ -278,3 +306,14 @@ class GuardClient:
 
     def _say(self, level: Level, name: str, text: str) -> None:
         self._on_note(Note(name=name, level=level, text=text))
+
+
+def _for_protocol_1(lease: Lease) -> Lease:
+    """Return the lease for a guard that can only kill, and ignores unknown rules."""
+    killed = (GuardRule.STOP, GuardRule.UNKNOWN)
+    exclusive = {
+        instance: GuardRule.PROCESS.value if rule in killed else rule
+        for instance, rule in lease.exclusive.items()
+        if rule != GuardRule.SUSPENDED
+    }
+    return replace(lease, exclusive=exclusive, stops={})

@@ -14,19 +14,28 @@ once; inside, only these types are seen. Times are boot-time seconds.
               "preferred": false, "noprefixroute": true
              {"verb": "release", "resource": "vip", "address": "192.0.2.9"}
     runner:  {"verb": "expect", "resource": "vip", "address": "192.0.2.9", "session": 3}
-    anybody: {"verb": "status"}
+    anybody: {"verb": "status"}, with "resource": "vip" for that instance alone
+
+Since protocol 2, which `attached` announces: a lease may have "stops", or
+"unchanged": true in place of "exclusive" and "stops"; and a message above `LARGEST`
+travels in a memory file whose descriptor is passed with the datagram.
 """
 
 import json
+import os
+import socket
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 from typing import TypeAlias
 
 from clusterd.host.netlink import Address, canonical
+from clusterd.model.protection import StopStep
 
 LARGEST = 60_000
-"""Bytes of one datagram; a lease with a thousand resources fits well."""
+"""Bytes of one datagram."""
+
+PROTOCOL = 2
 
 Object: TypeAlias = Mapping[str, object]
 
@@ -50,9 +59,9 @@ class Lease:
 
     `session`: whose lease it is; one that was released is never granted again,
     and a new one begins with nothing held. `exclusive` maps an instance to its
-    release class. `sent`: when this was sent, to measure how late the guard is;
-    None when not known. `asked`: repeated in `released` when everything named here
-    is gone; 0 for no question.
+    `GuardRule`, and `stops` a resource to its place in the stop order. `sent`: when
+    this was sent, to measure how late the guard is; None when not known. `asked`:
+    repeated in `released` when everything named here is gone; 0 for no question.
     """
 
     until: float
@@ -60,6 +69,7 @@ class Lease:
     exclusive: Mapping[str, str] = field(default_factory=dict)
     sent: float | None = None
     asked: float = 0.0
+    stops: Mapping[str, StopStep] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -108,12 +118,40 @@ class End:
 class AskStatus:
     """From anybody: what is held, until when, how punctual is the guard."""
 
+    resource: str = ""
+    """Limit the answer to this instance."""
+
 
 Request: TypeAlias = Attach | Lease | End | Hold | Expect | Release | AskStatus
 
 
-def parse_request(datagram: bytes) -> Request:
-    """Return the message in `datagram`; raises MalformedMessage."""
+def send_message(connection: socket.socket, message: bytes) -> None:
+    """Send a message of any size as one datagram. Raises OSError."""
+    if len(message) <= LARGEST:
+        connection.send(message)
+        return
+    with os.fdopen(os.memfd_create("message"), "wb") as file:
+        file.write(message)
+        file.flush()
+        socket.send_fds(connection, [b"{}"], [file.fileno()])
+
+
+def receive_message(connection: socket.socket) -> bytes:
+    """Return the next message; empty when the peer has hung up. Raises OSError."""
+    datagram, descriptors, _, _ = socket.recv_fds(connection, LARGEST, 1)
+    if not descriptors:
+        return datagram
+    try:
+        return os.pread(descriptors[0], os.fstat(descriptors[0]).st_size, 0)
+    finally:
+        os.close(descriptors[0])
+
+
+def parse_request(datagram: bytes, previous: Lease | None = None) -> Request:
+    """Return the message in `datagram`; raises MalformedMessage.
+
+    `previous`: the last lease on this connection.
+    """
     found = parse_object(datagram)
     verb = found.get("verb")
     match verb:
@@ -122,11 +160,11 @@ def parse_request(datagram: bytes) -> Request:
         case "end":
             return End()
         case "lease":
-            return _lease(found)
+            return _lease(found, previous)
         case "hold" | "expect" | "release":
             return _about_address(found)
         case "status":
-            return AskStatus()
+            return AskStatus(_text(found, "resource") if "resource" in found else "")
         case _:
             raise MalformedMessage(
                 f"unknown verb {json.dumps(verb)};"
@@ -145,18 +183,47 @@ def parse_object(datagram: bytes) -> Object:
     return found
 
 
-def lease_datagram(lease: Lease) -> bytes:
-    """Return the datagram that `parse_request` reads as `lease`."""
-    return encode(
-        {
-            "verb": "lease",
-            "session": lease.session,
-            "until": lease.until,
-            "exclusive": dict(lease.exclusive),
-            "sent": lease.sent,
-            "asked": lease.asked,
-        }
-    )
+def lease_datagram(lease: Lease, previous: Lease | None = None) -> bytes:
+    """Return the message that `parse_request` reads as `lease`, given `previous`."""
+    message: dict[str, object] = {"verb": "lease", "session": lease.session}
+    message["until"] = lease.until
+    if previous is not None and has_same_resources(lease, previous):
+        message["unchanged"] = True
+    else:
+        message["exclusive"] = dict(lease.exclusive)
+        if lease.stops:
+            message["stops"] = stops_object(lease.stops)
+    return encode({**message, "sent": lease.sent, "asked": lease.asked})
+
+
+def has_same_resources(one: Lease, other: Lease) -> bool:
+    """Tell whether two leases name the same resources with the same rules."""
+    return (one.exclusive, one.stops) == (other.exclusive, other.stops)
+
+
+def stops_object(stops: Mapping[str, StopStep]) -> Object:
+    """Return the JSON object that `parse_stops` reads as `stops`."""
+    return {
+        name: [each.level, each.stop_timeout, each.demote_timeout, each.within]
+        for name, each in stops.items()
+    }
+
+
+def parse_stops(found: object) -> dict[str, StopStep]:
+    """Return the stop order in a JSON object; raises MalformedMessage."""
+    if not isinstance(found, dict) or not all(
+        isinstance(each, list) and len(each) >= 4 for each in found.values()
+    ):
+        raise MalformedMessage("`stops` is not an object of lists of four numbers")
+    return {
+        name: StopStep(
+            level=_whole(level, "stops"),
+            stop_timeout=_seconds(stop, "stops"),
+            demote_timeout=_seconds(demote, "stops"),
+            within=_seconds(within, "stops"),
+        )
+        for name, (level, stop, demote, within, *_) in found.items()
+    }
 
 
 def hold_object(hold: Hold) -> Object:
@@ -192,12 +259,14 @@ def _about_address(found: Object) -> Hold | Expect | Release:
     return Hold(resource=resource, address=_address(found), session=session)
 
 
-def _lease(found: Object) -> Lease:
-    exclusive = found.get("exclusive", {})
-    if not isinstance(exclusive, dict) or not all(
-        isinstance(each, str) for each in exclusive.values()
-    ):
-        raise MalformedMessage("`exclusive` is not an object of strings")
+def _lease(found: Object, previous: Lease | None) -> Lease:
+    if found.get("unchanged") is not True:
+        exclusive = _rules(found.get("exclusive", {}))
+        stops: Mapping[str, StopStep] = parse_stops(found.get("stops", {}))
+    elif previous is None:
+        raise MalformedMessage("`unchanged` in the first lease of a connection")
+    else:
+        exclusive, stops = previous.exclusive, previous.stops
     sent = found.get("sent")
     return Lease(
         until=_seconds(found.get("until"), "until"),
@@ -205,7 +274,16 @@ def _lease(found: Object) -> Lease:
         exclusive=exclusive,
         sent=None if sent is None else _seconds(sent, "sent"),
         asked=_seconds(found.get("asked", 0.0), "asked"),
+        stops=stops,
     )
+
+
+def _rules(found: object) -> Mapping[str, str]:
+    if not isinstance(found, dict) or not all(
+        isinstance(each, str) for each in found.values()
+    ):
+        raise MalformedMessage("`exclusive` is not an object of strings")
+    return found
 
 
 def _seconds(value: object, name: str) -> float:

@@ -5,6 +5,7 @@ write feeds it; a `V` before closing disarms it, unless the driver forbids that.
 """
 
 import contextlib
+import errno
 import fcntl
 import os
 import stat
@@ -14,6 +15,9 @@ from pathlib import Path
 # linux/watchdog.h: _IOWR("W", 6, int) and _IOR("W", 7, int).
 _SET_TIMEOUT = 0xC0045706
 _GET_TIMEOUT = 0x80045707
+_GET_SUPPORT = 0x80285700  # _IOR("W", 0, struct watchdog_info)
+_INFO = struct.Struct("=II32s")
+_MAGIC_CLOSE = 0x0100
 _INT = struct.Struct("=i")
 
 
@@ -30,6 +34,7 @@ class Watchdog:
         self.timeout = timeout
         try:
             if stat.S_ISCHR(os.fstat(self._device).st_mode):
+                self._require_magic_close()
                 self.timeout = self._agree(timeout)
             self.feed()
         except OSError:
@@ -46,6 +51,24 @@ class Watchdog:
             os.write(self._device, b"V")
         finally:
             os.close(self._device)
+
+    def _require_magic_close(self) -> None:
+        """Refuse a driver that stops at any close: a killed guard would disarm it."""
+        info = fcntl.ioctl(self._device, _GET_SUPPORT, bytes(_INFO.size))
+        if not _INFO.unpack(info)[0] & _MAGIC_CLOSE and not self._has_no_way_out():
+            text = "the driver has no magic close; load it with nowayout=1"
+            raise OSError(errno.ENOTSUP, text)
+
+    def _has_no_way_out(self) -> bool:
+        number = os.fstat(self._device).st_rdev
+        own = Path(f"/sys/dev/char/{os.major(number)}:{os.minor(number)}")
+        # /dev/watchdog is a misc device that stands for the first watchdog.
+        is_alias = own.resolve().name == "watchdog"
+        directory = Path("/sys/class/watchdog/watchdog0") if is_alias else own
+        try:
+            return (directory / "nowayout").read_text(encoding="ascii").strip() == "1"
+        except OSError:
+            return False
 
     def _agree(self, timeout: int) -> int:
         with contextlib.suppress(OSError):  # What counts is what it says next.

@@ -1,17 +1,14 @@
 """Start the runner: `python -m clusterd.runner --socket PATH`."""
 
 import argparse
-import contextlib
 import fcntl
-import os
-import signal
 import sys
 from collections.abc import Sequence
 from pathlib import Path
 
 from clusterd.runner.loop import Loop
 from clusterd.runner.service import Service
-from clusterd.runner.settings import Settings
+from clusterd.runner.settings import Settings, be_ordinary
 from clusterd.runner.warm import WarmStart
 
 _IN_USE = 75
@@ -28,7 +25,8 @@ def main(arguments: Sequence[str]) -> int:
     except BlockingIOError:
         print(f"another runner serves {settings.socket}", file=sys.stderr)  # noqa: T201  # A program.
         return _IN_USE
-    _be_ordinary()
+    be_ordinary()
+    settings.save()
     loop = Loop()
     loop.on_terminate(loop.stop)
     warm = WarmStart(settings.warm)
@@ -64,21 +62,6 @@ def _parse(arguments: Sequence[str]) -> Settings:
 
 def _path(text: str) -> Path:
     return Path(text).absolute()
-
-
-def _be_ordinary() -> None:
-    """Shed what the daemon has and agents must not: priority, protection, folder.
-
-    And what whoever started us may have set to be ignored: an exec would keep it.
-    """
-    os.chdir("/")
-    signal.pthread_sigmask(signal.SIG_SETMASK, ())
-    for number in (signal.SIGHUP, signal.SIGCHLD):
-        signal.signal(number, signal.SIG_DFL)
-    with contextlib.suppress(OSError):
-        os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
-        os.setpriority(os.PRIO_PROCESS, 0, 0)
-        Path("/proc/self/oom_score_adj").write_text("0", encoding="ascii")
 
 
 if __name__ == "__main__":

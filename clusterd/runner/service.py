@@ -4,6 +4,7 @@ import secrets
 from collections import deque
 from typing import assert_never
 
+from clusterd.host.clock import wall_time
 from clusterd.host.process import machine_start
 from clusterd.host.runner_protocol import (
     Answer,
@@ -22,11 +23,13 @@ from clusterd.host.runner_protocol import (
     Unwatch,
     Used,
 )
+from clusterd.host.stop_records import StopRecords
 from clusterd.runner.door import Door
 from clusterd.runner.loop import Loop
 from clusterd.runner.orphans import end_orphans
 from clusterd.runner.runs import Runs
 from clusterd.runner.settings import Settings
+from clusterd.runner.stop_recorder import after_run, before_run
 from clusterd.runner.usage import eldest, measure
 from clusterd.runner.vacancies import Vacancies
 from clusterd.runner.warm import WarmStart
@@ -52,6 +55,7 @@ class Service:
         self._boot = f"{machine_start()}.{secrets.token_hex(8)}"
         self._is_leaving = False
         self._cgroups = settings.cgroup
+        self._stops = StopRecords.beside(settings.socket)
         self._orphans = end_orphans(settings.runs)
         self._watch = Watch(loop, settings.watch, self._notice)
         self._vacancies: Vacancies | None = None
@@ -170,9 +174,24 @@ class Service:
         if order.argv[-1] in _RENEWALS and not self._runs.knows(order.run):
             # What an earlier start wrote down is gone, or is about to go.
             self._forget(order.instance)
-        self._runs.start(order)
+        try:
+            if not self._runs.knows(order.run):
+                before_run(self._stops, order)
+        except OSError as error:
+            # Without its record nobody would stop it after a lost lease.
+            text = f"cannot record how to stop it: {error.strerror}"
+            result = Exited(run=order.run, error=text, wall=wall_time())
+            self._runs.results.add(result)
+            self._tell(result)
+        else:
+            self._runs.start(order)
 
     def _ended(self, order: Run, result: Exited) -> None:
+        try:
+            after_run(self._stops, order, result)
+        except OSError as error:
+            text = f"cannot record how to stop `{order.instance}`: {error.strerror}"
+            self._door.say(Trouble(text=text))
         if order.watch and result.status in _SUCCESSES:
             self._look(order)
         self._leave_if_idle()

@@ -1,9 +1,18 @@
 """What the runner is told when it is started; fixed for its whole life."""
 
+import contextlib
+import json
+import os
+import signal
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
+from clusterd.host.files import write_whole
 from clusterd.host.secret_files import FOLDER
+
+_SAVED = "settings.json"
+_SAVED_PATHS = ("scratch", "guard", "cgroup", "tools", "secrets")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -40,6 +49,19 @@ class Settings:
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         self.scratch.mkdir(mode=0o755, parents=True, exist_ok=True)
 
+    def save(self) -> None:
+        """Write the settings for the teardown, which calls agents in the same way."""
+        paths = {n: str(p) for n in _SAVED_PATHS if (p := getattr(self, n)) is not None}
+        content = json.dumps({"warm": self.warm, "paths": paths}).encode()
+        write_whole(self.folder / _SAVED, content, durable=False)
+
+    @classmethod
+    def saved_beside(cls, guard: Path, *, socket: Path) -> "Settings":
+        """Return the settings of the runner beside `guard`, with another socket."""
+        saved = json.loads((guard.with_name("runner.d") / _SAVED).read_bytes())
+        paths: dict[str, Any] = {n: Path(p) for n, p in saved["paths"].items()}
+        return cls(socket=socket, warm=saved["warm"], **paths)
+
     @property
     def runs(self) -> Path:
         """One file per agent under way, named by its pid."""
@@ -49,3 +71,18 @@ class Settings:
     def watch(self) -> Path:
         """One file of pids per watched instance."""
         return self.folder / "watch"
+
+
+def be_ordinary() -> None:
+    """Shed what the daemon has and agents must not: priority, protection, folder.
+
+    And what whoever started us may have set to be ignored: an exec would keep it.
+    """
+    os.chdir("/")
+    signal.pthread_sigmask(signal.SIG_SETMASK, ())
+    for number in (signal.SIGHUP, signal.SIGCHLD):
+        signal.signal(number, signal.SIG_DFL)
+    with contextlib.suppress(OSError):
+        os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
+        os.setpriority(os.PRIO_PROCESS, 0, 0)
+        Path("/proc/self/oom_score_adj").write_text("0", encoding="ascii")

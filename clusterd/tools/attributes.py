@@ -126,6 +126,8 @@ def _set(
     value: "str | None",
     dampen: "float | None" = None,
 ) -> None:
+    if call.is_teardown and kind == "transient":
+        return  # The eviction of the node clears these, and there may be no quorum.
     call.door.ask(
         "attribute-set",
         name=name,

@@ -1,6 +1,6 @@
 """One call of a tool: its words, its surroundings, its way to the cluster."""
 
-from clusterd.tools.door import Door
+from clusterd.tools.door import PATIENCE, TEARDOWN_TIMEOUT, Door
 from clusterd.tools.exits import USAGE, Failed
 
 TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
@@ -26,7 +26,10 @@ class Call:
         self.words = list(words)
         self.environment = environment
         self.agent = environment.get("OCF_RESOURCE_INSTANCE", "").partition(":")[0]
-        self.door = Door(path, self.agent)
+        self.is_teardown = "CLUSTERD_TEARDOWN" in environment
+        """The agent is stopping its resource because the node lost its lease."""
+        timeout = TEARDOWN_TIMEOUT if self.is_teardown else PATIENCE
+        self.door = Door(path, self.agent, timeout)
         self.lines: list[str] = []
 
     def say(self, line: str) -> None:

@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 
 PATIENCE = 5.0
 """Seconds for an answer: an election may be under way."""
+TEARDOWN_TIMEOUT = 0.5
+"""Seconds for an answer after a lost lease, when the daemon may be frozen."""
 _STATUS = {
     "E-NO-QUORUM": NO_QUORUM,
     "E-TIMEOUT": TIMEOUT,
@@ -38,14 +40,15 @@ _STATUS = {
 class Door:
     """The way to the daemon. `agent`: the resource on whose behalf it is asked."""
 
-    def __init__(self, path: str, agent: str = "") -> None:
+    def __init__(self, path: str, agent: str = "", timeout: float = PATIENCE) -> None:
         self.path = path
         self.agent = agent
+        self.timeout = timeout
 
     def ask(self, verb: str, **args: "Plain") -> "dict[str, Json]":
         """Return what the daemon answers. Raises Failed."""
         author = f"agent {self.agent}" if self.agent else "root"
-        question = {"verb": verb, "author": author, "timeout": PATIENCE}
+        question = {"verb": verb, "author": author, "timeout": self.timeout}
         line = _text({**question, "args": args})
         answer = _read(self._exchange(line.encode("ascii") + b"\n"))
         done = answer.get("done")
@@ -58,7 +61,7 @@ class Door:
 
     def _exchange(self, line: bytes) -> bytes:
         connection = _socket.socket(_socket.AF_UNIX, _socket.SOCK_STREAM)
-        connection.settimeout(PATIENCE + 1.0)
+        connection.settimeout(self.timeout * 1.2)
         try:
             connection.connect(self.path)
             connection.sendall(line)

@@ -34,6 +34,9 @@ class Kernel:
     port: int = 7
     is_full: bool = False
     is_locked: bool = False
+    records: dict[str, int] = field(default_factory=dict)
+    """Stop records, by resource."""
+    teardown: Mapping[str, object] | None = None
 
     def clock(self) -> float:
         """Return the time, as it was set."""
@@ -83,6 +86,21 @@ class Kernel:
         self.log += [f"kill {each}" for each in doomed]
         return tuple(each for each in doomed if each in self.undying)
 
+    def unstopped(self, resources):
+        return {each: self.records[each] for each in resources if each in self.records}
+
+    def start_teardown(self, steps, start):
+        self.teardown = steps
+        self.log.append(f"teardown {' '.join(steps)} from {start:g}")
+
+    def is_tearing_down(self):
+        return self.teardown is not None
+
+    def end_teardown(self, failed=()):
+        for name in self.teardown.keys() - failed:
+            del self.records[name]
+        self.teardown = None
+
     def note(self, memory: Memory) -> None:
         """Keep the newest memory."""
         if self.is_full:
@@ -95,14 +113,17 @@ class Kernel:
         self.until = until
 
 
-def switch_on(kernel: Kernel, *, with_nft: bool = True) -> Switch:
+def switch_on(
+    kernel: Kernel, *, with_nft: bool = True, watchdog: float = 0.0
+) -> Switch:
     """Return the switch of that machine."""
     return Switch(
         grip=Grip(kernel, kernel if with_nft else None, kernel.clock),
         diary=kernel,
         enforcement=Enforcement.NFT if with_nft else Enforcement.KERNEL_LIFETIME,
-        kill=kernel.kill,
+        host=kernel,
         clock=kernel.clock,
+        watchdog=watchdog,
     )
 
 
@@ -110,3 +131,9 @@ def lease(switch: Switch, until: float, session: int = 1, **exclusive: str) -> N
     """Prolong the lease, under which these live, each with its release class."""
     longer = Lease(until=until, session=session, exclusive=exclusive)
     assert switch.answer(longer) is None
+
+
+def after(seconds, kernel, switch):
+    """Let time pass, and the switch do what is due."""
+    kernel.now += seconds
+    switch.keep_time()

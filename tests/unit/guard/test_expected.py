@@ -4,7 +4,7 @@ import pytest
 
 from clusterd.guard.switch import Switch
 from clusterd.host.guard_protocol import End, Expect, Lease, Release, Request
-from tests.unit.guard.kernel import VIP, Kernel, lease, switch_on
+from tests.unit.guard.kernel import VIP, Kernel, after, lease, switch_on
 
 IP = VIP.address.ip
 COMING = Expect(resource="vip", ip=IP, session=1)
@@ -50,6 +50,7 @@ def test_nothing_is_released_while_the_agent_lives() -> None:
     kernel.undying = {"vip"}
 
     lease(switch, 0.0)
+    after(1.0, kernel, switch)
 
     assert switch.events == [{"event": "stuck", "resources": ["vip"]}]
 

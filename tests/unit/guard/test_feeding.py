@@ -27,10 +27,16 @@ class Dog:
         return self.now
 
 
+def armed(dog, clock):
+    feeding = Feeding(lambda: dog, clock)
+    feeding.keep_time(is_overdue=False)
+    return feeding
+
+
 def test_it_is_fed_several_times_in_one_timeout() -> None:
     """One late meal must not reset a healthy machine."""
     dog = Dog()
-    feeding = Feeding(dog, dog.clock)
+    feeding = armed(dog, dog.clock)
 
     for _ in range(9):
         feeding.keep_time(is_overdue=False)
@@ -39,23 +45,36 @@ def test_it_is_fed_several_times_in_one_timeout() -> None:
     assert dog.fed == [100.0, 101.0, 102.0, 103.0, 104.0]
 
 
-def test_it_starves_while_something_is_overdue() -> None:
-    """Only a reset ends what the guard cannot."""
+def test_watchdog_starves_while_overdue_and_is_fed_at_once_afterwards():
     dog = Dog()
-    feeding = Feeding(dog, dog.clock)
+    feeding = armed(dog, dog.clock)
+    dog.now = 101.5
+
+    feeding.keep_time(is_overdue=True)
+    starved = list(dog.fed)
+    feeding.keep_time(is_overdue=False)
+
+    assert starved == [100.0]
+    assert dog.fed == [100.0, 101.5]
+
+
+def test_overdue_guard_does_not_open_the_watchdog():
+    """Opening the device feeds it, which would undo the previous guard's starving."""
+    opened = []
+    feeding = Feeding(lambda: opened.append(True), lambda: 100.0, timeout=6.0)
 
     feeding.keep_time(is_overdue=True)
 
-    assert dog.fed == []
-    assert feeding.deadline() == 101.0
+    assert opened == []
+    assert feeding.timeout == 6.0
 
 
 def test_a_guard_that_ends_leaves_it_awake_over_what_is_held() -> None:
     """The next guard feeds it. Where nothing is held it may sleep."""
     holding, idle = Dog(), Dog()
 
-    Feeding(holding, holding.clock).end(is_holding=True)
-    Feeding(idle, idle.clock).end(is_holding=False)
+    armed(holding, holding.clock).end(is_holding=True)
+    armed(idle, idle.clock).end(is_holding=False)
 
     assert holding.is_awake
     assert not idle.is_awake
@@ -63,7 +82,7 @@ def test_a_guard_that_ends_leaves_it_awake_over_what_is_held() -> None:
 
 def test_without_a_watchdog_there_is_nothing_to_do() -> None:
     """Most machines of a lab have none."""
-    feeding = Feeding(None, lambda: 100.0)
+    feeding = armed(None, lambda: 100.0)
 
     feeding.keep_time(is_overdue=False)
     feeding.end(is_holding=False)

@@ -3,7 +3,7 @@
 import pytest
 
 from clusterd.guard.memory import Memory
-from clusterd.guard.switch import AGAIN
+from clusterd.guard.release import RETRY
 from clusterd.host.guard_protocol import (
     AskStatus,
     Hold,
@@ -11,7 +11,7 @@ from clusterd.host.guard_protocol import (
     Release,
 )
 from clusterd.host.netlink import Address, Removal
-from tests.unit.guard.kernel import OTHER, VIP, Kernel, lease, switch_on
+from tests.unit.guard.kernel import OTHER, VIP, Kernel, after, lease, switch_on
 
 
 def test_a_held_address_has_both_clocks_wound_up_to_the_deadline() -> None:
@@ -212,14 +212,15 @@ def test_processes_that_survive_are_told_and_killed_again() -> None:
     kernel.now = 101.0
 
     switch.keep_time()
+    after(1.0, kernel, switch)
     first = list(switch.events)
     kernel.undying.clear()
-    kernel.now += AGAIN
+    kernel.now += RETRY
     switch.keep_time()
 
     assert first == [{"event": "stuck", "resources": ["db"]}]
     assert switch.events[1:] == [
-        {"event": "released", "at": 101.0 + AGAIN, "session": 1}
+        {"event": "released", "at": 102.0 + RETRY, "session": 1}
     ]
 
 

@@ -1,0 +1,53 @@
+"""The guard's actions on the real host: kill processes, and start the teardown."""
+
+import os
+import sys
+from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
+
+from clusterd.host.belongings import Belongings
+from clusterd.host.guard_protocol import encode, stops_object
+from clusterd.host.killing import kill_pass
+from clusterd.host.stop_records import StopRecords
+from clusterd.model.protection import StopStep
+
+
+class LocalHost:
+    """Implements `guard.release.Host`. No method waits for a process."""
+
+    def __init__(self, socket: Path, cgroups: Path | None) -> None:
+        self._socket = socket.absolute()
+        self._cgroups = cgroups
+        self._belongings = Belongings.beside(socket)
+        self._records = StopRecords.beside(socket)
+        self._teardown: int | None = None
+
+    def kill(self, instances: Iterable[str]) -> Sequence[str]:
+        """Send SIGKILL; return the instances that still had something."""
+        return kill_pass(instances, self._cgroups, self._belongings)
+
+    def unstopped(self, resources: Iterable[str]) -> Mapping[str, int]:
+        """Return the version of the stop record of each resource that has one."""
+        return self._records.versions(resources)
+
+    def start_teardown(self, steps: Mapping[str, StopStep], start: float) -> None:
+        """Start the process that runs the agents' `stop`. Raises OSError."""
+        module = "clusterd.runner.teardown"
+        with os.fdopen(os.memfd_create("teardown"), "wb") as job:
+            job.write(encode({"start": start, "stops": stops_object(steps)}))
+            job.seek(0)
+            self._teardown = os.posix_spawn(
+                sys.executable,
+                [sys.executable, "-m", module, str(self._socket)],
+                {**os.environ, "CLUSTERD_TEARDOWN": "1"},
+                file_actions=[(os.POSIX_SPAWN_DUP2, job.fileno(), 0)],
+                setsid=True,
+                setsigmask=(),
+                scheduler=(os.SCHED_OTHER, os.sched_param(0)),
+            )
+
+    def is_tearing_down(self) -> bool:
+        """Tell whether the teardown process is still running."""
+        if self._teardown is not None and os.waitpid(self._teardown, os.WNOHANG)[0]:
+            self._teardown = None
+        return self._teardown is not None

@@ -1,0 +1,198 @@
+"""Release the resources of a session whose lease has ended. No I/O, no waiting.
+
+Force comes first and depends on nothing: instances of class `process` are killed at
+once. The teardown process then stops every resource through its agent. Class `stop` is
+killed when its time limit has passed, or at the latest when the teardown has ended.
+The watchdog is starved while something may be left that should be gone.
+"""
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Protocol
+
+from clusterd.model.protection import GuardRule, StopStep
+from clusterd.safety.timing import BOUNDS
+
+POLL = 0.02
+"""Seconds between two checks for killed processes and for the end of the teardown."""
+RETRY = 0.5
+"""Seconds until processes that survived SIGKILL are killed again."""
+STOP_RETRY = 2.0
+"""Seconds until a stop that starves the watchdog is tried again."""
+
+_KILLED = (GuardRule.PROCESS, GuardRule.UNKNOWN)
+_NEVER = float("inf")
+
+
+class Host(Protocol):
+    """What a release needs of the machine; see `guard.host.LocalHost`."""
+
+    def kill(self, instances: Iterable[str]) -> Sequence[str]:
+        """Send SIGKILL without waiting; return those that still had something."""
+
+    def unstopped(self, resources: Iterable[str]) -> Mapping[str, int]:
+        """Return the version of the stop record of each resource that has one."""
+
+    def start_teardown(self, steps: Mapping[str, StopStep], start: float) -> None:
+        """Start stopping these, with time limits from `start`. Raises OSError."""
+
+    def is_tearing_down(self) -> bool:
+        """Tell whether the teardown is still running."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Unreleased:
+    """What an ended lease may have left; a restarted guard continues from this."""
+
+    ended: float
+    """When the lease ended (boot-time seconds)."""
+    exclusive: Mapping[str, str] = field(default_factory=dict)
+    stops: Mapping[str, StopStep] = field(default_factory=dict)
+
+
+class SessionRelease:
+    """The release of one session. Call `advance` at `deadline` until `is_done`.
+
+    With a watchdog, a failed stop of class `stop` keeps it from being done.
+    """
+
+    def __init__(self, host: Host, ended: float, *, has_watchdog: bool) -> None:
+        self._host = host
+        self._has_watchdog = has_watchdog
+        self.unreleased = Unreleased(ended=ended)
+        self._rules: dict[str, str] = {}
+        """By resource, where `unreleased` has them by instance."""
+        self._killing: dict[str, float] = {}
+        """Instances to be killed, and when that was first tried."""
+        self._kill_at = 0.0
+        self._spared: set[str] = set()
+        """Instances of class `stop` that are not being killed yet."""
+        self._unstopped: Mapping[str, int] = {}
+        self._attempted: Mapping[str, int] = {}
+        self._is_stopping = False
+        self._retry_at = _NEVER
+        self._has_failed = False
+        self._now = ended
+        self.failed_stops: list[str] = []
+        """The resources that the last teardown did not stop."""
+        self.trouble = ""
+        """Why the teardown could not be started."""
+
+    def add(self, left: Unreleased, agents: Iterable[str], now: float) -> None:
+        """Release these as well, and kill `agents`, which may yet add an address.
+
+        Naming an instance again kills it again: it may have been started late.
+        """
+        named = {n: r for n, r in left.exclusive.items() if r != GuardRule.SUSPENDED}
+        known = self.unreleased
+        # A later message must not weaken what the coordinator is waiting for.
+        self.unreleased = Unreleased(
+            ended=known.ended,
+            exclusive={**named, **known.exclusive},
+            stops={**left.stops, **known.stops},
+        )
+        rules = self.unreleased.exclusive
+        self._rules = {_resource(name): rule for name, rule in rules.items()}
+        self._spared |= {name for name in named if rules[name] == GuardRule.STOP}
+        killed = (n for n, r in named.items() if r in _KILLED or rules[n] in _KILLED)
+        self._kill_soon((*killed, *agents), now)
+
+    def advance(self, now: float) -> None:
+        """Do what is due."""
+        self._now = now
+        self._kill_soon([n for n in self._spared if now >= self._limit(n)], now)
+        self._kill(now)
+        self._tear_down(now)
+        if self._spared and not self._is_stopping:
+            self._kill_soon(sorted(self._spared), now)
+            self._kill(now)
+
+    def deadline(self) -> float | None:
+        """Return when to call `advance` next; None when it is done."""
+        if self._is_stopping:
+            return self._now + POLL
+        due = min(self._kill_at if self._killing else _NEVER, self._retry_at)
+        return None if due == _NEVER else due
+
+    @property
+    def is_done(self) -> bool:
+        """Whether nothing is left that this guard could still end."""
+        return self.deadline() is None
+
+    @property
+    def survivors(self) -> list[str]:
+        """The instances that outlived SIGKILL for longer than their class allows."""
+        late = self._now - BOUNDS.process
+        return [name for name, since in self._killing.items() if since <= late]
+
+    @property
+    def needs_reset(self) -> bool:
+        """Whether a resource of class `fence` was started here: the host must reset."""
+        return any(self._rules[name] == GuardRule.FENCE for name in self._unstopped)
+
+    @property
+    def is_overdue(self) -> bool:
+        """Whether the watchdog must be starved for now."""
+        if self.survivors or (self._has_failed and self._has_watchdog):
+            return True
+        return any(
+            self._rules[name] == GuardRule.UNKNOWN
+            or (self._rules[name] == GuardRule.STOP and self._now >= self._limit(name))
+            for name in self._unstopped
+        )
+
+    def _step(self, name: str) -> StopStep:
+        return self.unreleased.stops.get(_resource(name), StopStep())
+
+    def _limit(self, name: str) -> float:
+        return self.unreleased.ended + BOUNDS.stop_startup + self._step(name).within
+
+    def _kill_soon(self, instances: Collection[str], now: float) -> None:
+        for name in instances:
+            self._killing.setdefault(name, now)
+            self._spared.discard(name)
+            self._kill_at = now
+
+    def _kill(self, now: float) -> None:
+        if not self._killing or now < self._kill_at:
+            return
+        alive = self._host.kill(tuple(self._killing))
+        self._killing = {name: self._killing[name] for name in alive}
+        is_hopeless = len(self.survivors) == len(self._killing)
+        self._kill_at = now + (RETRY if is_hopeless else POLL)
+
+    def _tear_down(self, now: float) -> None:
+        """Start the teardown for stops that were not tried, or are to be retried."""
+        self._is_stopping = self._host.is_tearing_down()
+        self._unstopped = self._host.unstopped(self._rules)
+        if self._is_stopping:
+            return
+        is_new = any(self._attempted.get(n) != v for n, v in self._unstopped.items())
+        if is_new or (self._unstopped and now >= self._retry_at):
+            self._retry_at = _NEVER
+            self._is_stopping = self._start_teardown()
+            if self._is_stopping:
+                return
+        self.failed_stops = list(self._unstopped)
+        required = (GuardRule.STOP, GuardRule.UNKNOWN)
+        self._has_failed = any(self._rules[n] in required for n in self._unstopped)
+        if self._has_failed and self._has_watchdog:
+            self._retry_at = min(self._retry_at, now + STOP_RETRY)
+        else:
+            self._retry_at = _NEVER
+
+    def _start_teardown(self) -> bool:
+        self._attempted = self._unstopped
+        steps = {name: self._step(name) for name in self._unstopped}
+        try:
+            self._host.start_teardown(
+                steps, self.unreleased.ended + BOUNDS.stop_startup
+            )
+        except OSError as error:
+            self.trouble = f"cannot start the teardown: {error.strerror}"
+            return False
+        return True
+
+
+def _resource(instance: str) -> str:
+    return instance.partition(":")[0]

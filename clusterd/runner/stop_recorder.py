@@ -1,0 +1,50 @@
+"""Keep the stop records (`host.stop_records`) in step with what the agents do."""
+
+from clusterd.host.runner_protocol import Exited, Run
+from clusterd.host.stop_records import StopRecord, StopRecords
+
+_BRINGS_UP = ("start", "promote", "migrate_from", "reload-agent")
+_PROMOTED = (8, 9, 191)
+_ABSENT = {"monitor": (2, 5, 7), "status": (1, 2, 3, 150)}
+"""Exit codes by which an OCF probe or an LSB status says that nothing runs."""
+
+
+def before_run(records: StopRecords, order: Run) -> None:
+    """Record a resource that this run may bring up. Raises OSError."""
+    action = order.argv[-1]
+    if action not in _BRINGS_UP or not _needs_record(order):
+        return
+    known = records.read(order.instance) if action == "reload-agent" else None
+    is_promoted = action == "promote" or (known is not None and known.is_promoted)
+    records.write(_record(order, is_promoted=is_promoted))
+
+
+def after_run(records: StopRecords, order: Run, result: Exited) -> None:
+    """Record what a probe found, and forget what was stopped. Raises OSError."""
+    action = order.argv[-1]
+    if action in ("stop", "migrate_to") and result.status == 0:
+        records.remove(order.instance)
+    elif action == "demote" and result.status == 0 and _needs_record(order):
+        if records.read(order.instance) is not None:
+            records.write(_record(order, is_promoted=False))
+    elif action in _ABSENT and order.inspect and _needs_record(order):
+        if result.status in _ABSENT[action]:
+            records.remove(order.instance)
+        elif result.errno is None:
+            records.write(_record(order, is_promoted=result.status in _PROMOTED))
+
+
+def _needs_record(order: Run) -> bool:
+    """Tell whether a stop adds anything: that of `clusterd:VIP` only asks the guard."""
+    names = ("OCF_RESOURCE_PROVIDER", "OCF_RESOURCE_TYPE")
+    agent = tuple(order.environment.get(each) for each in names)
+    return order.leased and agent != ("clusterd", "VIP")
+
+
+def _record(order: Run, *, is_promoted: bool) -> StopRecord:
+    return StopRecord(
+        instance=order.instance,
+        command=order.argv[:-1],
+        environment=dict(order.environment),
+        is_promoted=is_promoted,
+    )

@@ -1,0 +1,180 @@
+"""The end of a lease: force first, then the agents' stops, and the watchdog."""
+
+from dataclasses import replace
+
+import pytest
+
+from clusterd.guard.release import POLL, STOP_RETRY
+from clusterd.host.guard_protocol import Lease
+from clusterd.model.protection import StopStep
+from tests.unit.guard.kernel import Kernel, after, lease, switch_on
+
+FIVE_SECONDS = StopStep(stop_timeout=5.0, within=5.0)
+
+
+def lease_ended(rule, watchdog=0.0):
+    """Return a guard whose lease over `db` ended at 101."""
+    kernel = Kernel(records={"db": 1})
+    switch = switch_on(kernel, watchdog=watchdog)
+    stops = {"db": FIVE_SECONDS}
+    switch.answer(Lease(until=101.0, session=1, exclusive={"db": rule}, stops=stops))
+    after(1.0, kernel, switch)
+    return kernel, switch
+
+
+def restarted(kernel):
+    kernel.teardown = None
+    switch = switch_on(kernel, watchdog=kernel.memory.watchdog)
+    until = replace(kernel.memory.lease, until=kernel.until)
+    switch.resume(replace(kernel.memory, lease=until))
+    return switch
+
+
+def events(switch):
+    return [each["event"] for each in switch.events]
+
+
+def actions(kernel):
+    return [each for each in kernel.log if each.startswith(("kill", "teardown"))]
+
+
+@pytest.mark.parametrize("rule", ["process", "unknown"])
+def test_force_comes_before_the_agent(rule):
+    kernel, _ = lease_ended(rule)
+
+    assert actions(kernel) == ["kill db", "teardown db from 102"]
+
+
+@pytest.mark.parametrize("rule", ["kernel", "process", "stop", "fence", "unknown"])
+def test_release_is_reported_only_after_the_teardown(rule):
+    kernel, switch = lease_ended(rule)
+    during = events(switch)
+
+    kernel.end_teardown()
+    after(POLL, kernel, switch)
+
+    assert during == []
+    assert events(switch) == ["released"]
+
+
+def test_class_stop_is_killed_only_after_its_time_limit():
+    kernel, switch = lease_ended("stop", watchdog=2.0)
+
+    after(5.9, kernel, switch)
+    before = actions(kernel), switch.is_overdue
+    after(0.1, kernel, switch)
+
+    assert before == (["teardown db from 102"], False)
+    assert actions(kernel)[-1] == "kill db"
+    assert switch.is_overdue
+
+
+def test_time_limit_counts_from_the_lease_end_when_the_guard_is_late():
+    kernel = Kernel(records={"db": 1})
+    switch = switch_on(kernel)
+    stops = {"db": FIVE_SECONDS}
+    switch.answer(Lease(until=101.0, session=1, exclusive={"db": "stop"}, stops=stops))
+
+    after(30.0, kernel, switch)
+
+    assert actions(kernel)[0] == "kill db"
+
+
+def test_failed_stop_starves_the_watchdog_until_a_retry_succeeds():
+    kernel, switch = lease_ended("stop", watchdog=6.0)
+
+    kernel.end_teardown(failed={"db"})
+    after(POLL, kernel, switch)
+    failed = events(switch), switch.is_overdue
+    after(STOP_RETRY, kernel, switch)
+    retrying = switch.is_overdue
+    kernel.end_teardown()
+    after(POLL, kernel, switch)
+
+    assert failed == (["stuck"], True)
+    assert retrying
+    assert events(switch) == ["stuck", "released"]
+    assert not switch.is_overdue
+
+
+@pytest.mark.parametrize(("rule", "watchdog"), [("stop", 0.0), ("process", 6.0)])
+def test_failed_stop_that_no_reset_depends_on_lets_the_node_rejoin(rule, watchdog):
+    kernel, switch = lease_ended(rule, watchdog)
+
+    kernel.end_teardown(failed={"db"})
+    after(POLL, kernel, switch)
+    lease(switch, 90.0, db=rule)
+
+    assert events(switch) == ["stuck", "released", "released"]
+    assert kernel.teardown is None, "a repeated request does not repeat the stop"
+    assert not switch.is_overdue
+
+
+def test_unknown_class_starves_the_watchdog_until_it_has_stopped():
+    kernel, switch = lease_ended("unknown", watchdog=6.0)
+    during = switch.is_overdue
+
+    kernel.end_teardown()
+    after(POLL, kernel, switch)
+
+    assert during
+    assert not switch.is_overdue
+
+
+def test_resource_started_during_the_teardown_is_stopped_too():
+    kernel, switch = lease_ended("stop")
+    kernel.records["late"] = 1
+    lease(switch, 90.0, db="stop", late="stop")
+
+    kernel.end_teardown()
+    after(POLL, kernel, switch)
+
+    assert list(kernel.teardown) == ["late"]
+    assert events(switch) == []
+
+
+def test_suspended_resource_is_left_alone():
+    kernel, switch = lease_ended("suspended", watchdog=6.0)
+
+    assert actions(kernel) == []
+    assert events(switch) == ["released"]
+    assert not switch.is_overdue
+
+
+def test_new_session_is_refused_while_the_teardown_runs():
+    _, switch = lease_ended("stop")
+
+    lease(switch, 120.0, session=2)
+
+    assert switch.introduce()["forfeited"] == 2
+
+
+def test_restarted_guard_continues_the_teardown_with_the_same_time_limit():
+    kernel, _ = lease_ended("stop", watchdog=6.0)
+    kernel.now += 3.0
+    kernel.log.clear()
+
+    successor = restarted(kernel)
+    after(3.0, kernel, successor)
+
+    assert actions(kernel) == ["teardown db from 102", "kill db"]
+    assert successor.is_overdue
+
+
+@pytest.mark.parametrize("is_stopped", [False, True])
+def test_restarted_guard_keeps_starving_the_watchdog(is_stopped):
+    kernel, switch = lease_ended("fence", watchdog=6.0)
+    if is_stopped:
+        kernel.end_teardown()
+        after(POLL, kernel, switch)
+
+    assert restarted(kernel).is_overdue
+
+
+def test_fence_resource_started_while_no_guard_ran_starves_the_watchdog():
+    kernel = Kernel(records={"disk": 1})
+    switch = switch_on(kernel, watchdog=6.0)
+
+    lease(switch, 90.0, disk="fence")
+
+    assert switch.is_overdue

@@ -18,6 +18,7 @@ from clusterd.host.planner_frames import (
     PlanRequest,
     Request,
     frame,
+    layout_trailer,
 )
 from clusterd.model.agent import AgentMetadata
 from clusterd.model.cluster import ClusterState
@@ -25,6 +26,7 @@ from clusterd.model.transition import Transition
 
 RESTART_AFTER = 0.5
 """Seconds before a planner that died is started again."""
+_LAYOUT = layout_trailer(Transition, Loaded)
 
 
 class PlannerFault(Exception):
@@ -101,7 +103,7 @@ class PlannerClient:
         answer: asyncio.Future[object]
         answer = asyncio.get_running_loop().create_future()
         self._waiting[request.number] = answer
-        self._writer.write(frame(request))
+        self._writer.write(frame(request, _LAYOUT))
         return await answer
 
     async def _keep(self) -> None:

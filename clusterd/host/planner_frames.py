@@ -1,18 +1,23 @@
-"""What goes over the socket between the daemon and its planner.
+"""Frames on the socket pair between the daemon and its planner.
 
-Four bytes of length, then a pickle. Both ends are the same program on the same
-machine, connected by a socket pair nobody else can reach.
+A frame is four bytes of length, then a pickle. A request also carries the sender's
+class layout after the pickle, where `pickle.loads` ignores it. The planner needs the
+layout because a daemon that restarts its planner during an upgrade gets the newly
+installed code; see `clusterd.planner.compatibility`.
 """
 
 import pickle
 import struct
+import typing
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields, is_dataclass
+from enum import Enum
 
 from clusterd.model.agent import AgentMetadata
 from clusterd.model.cluster import ClusterState
 
 LENGTH = struct.Struct("!I")
+LAYOUT_MARKER = b"\0layout\0"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -55,7 +60,32 @@ class PlanAnswer:
     fault: str = ""
 
 
-def frame(value: Request | PlanAnswer) -> bytes:
-    """Return `value` as one frame."""
+def class_path(cls: type) -> str:
+    """Return the name under which pickle stores a class."""
+    return f"{cls.__module__}.{cls.__qualname__}"
+
+
+def layout_trailer(*results: type) -> bytes:
+    """Describe the classes in frames, given the types of `PlanAnswer.result`.
+
+    Each class path is followed by its field names or enum member names.
+    """
+    found: dict[str, list[str]] = {}
+    pending: list[object] = [PlanRequest, LoadRequest, PlanAnswer, *results]
+    while pending:
+        hint = pending.pop()
+        if not isinstance(hint, type):
+            pending += typing.get_args(hint)
+        elif issubclass(hint, Enum):
+            found[class_path(hint)] = [*hint.__members__]
+        elif is_dataclass(hint) and class_path(hint) not in found:
+            found[class_path(hint)] = [each.name for each in fields(hint)]
+            pending += typing.get_type_hints(hint).values()
+    lines = (" ".join((path, *found[path])) for path in sorted(found))
+    return LAYOUT_MARKER + "\n".join(lines).encode()
+
+
+def frame(value: Request | PlanAnswer, trailer: bytes = b"") -> bytes:
+    """Return `value` as one frame; a request takes the `layout_trailer`."""
     data = pickle.dumps(value, protocol=pickle.HIGHEST_PROTOCOL)
-    return LENGTH.pack(len(data)) + data
+    return b"".join((LENGTH.pack(len(data) + len(trailer)), data, trailer))

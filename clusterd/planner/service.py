@@ -8,7 +8,6 @@ The frames are those of `host.planner_frames`.
 import contextlib
 import gc
 import os
-import pickle
 import socket
 import sys
 import traceback
@@ -21,10 +20,10 @@ from clusterd.host.planner_frames import (
     PlanAnswer,
     PlanRequest,
     Request,
-    frame,
 )
 from clusterd.host.transition_store import TransitionStore
 from clusterd.model.transition import Transition
+from clusterd.planner.compatibility import answer_frame, read_request
 from clusterd.policy.live.again import Planned, plan_again
 
 NICENESS = 5
@@ -48,9 +47,9 @@ def serve(descriptor: int, folder: Path | None = None) -> None:
     with socket.socket(fileno=descriptor) as channel, channel.makefile("rb") as lines:
         while header := lines.read(LENGTH.size):
             (size,) = LENGTH.unpack(header)
-            request = pickle.loads(lines.read(size))  # noqa: S301  # Own parent.
+            request, layout = read_request(lines.read(size))
             answer, planned = _answer(request, planned)
-            channel.sendall(frame(answer))
+            channel.sendall(answer_frame(request, answer, layout))
             if store is not None and isinstance(answer.result, Transition):
                 _save(store, request, answer.result)
             # A decision leaves much behind that refers to itself; nobody waits now.
@@ -82,8 +81,9 @@ def _load(request: LoadRequest) -> Loaded:
     )
 
 
-def _save(store: TransitionStore, request: PlanRequest, made: Transition) -> None:
+def _save(store: TransitionStore, request: Request, made: Transition) -> None:
     """Save what led to a transition that does something. A full disk is no reason."""
+    assert isinstance(request, PlanRequest), "only it is answered by a transition"
     if not request.transition or not made.actions:
         return
     summary = tuple(

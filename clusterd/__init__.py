@@ -1,3 +1,3 @@
 """A cluster resource manager that keeps services available, and says why."""
 
-__version__ = "0.1.0"
+__version__ = "0.2.0"

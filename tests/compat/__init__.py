@@ -1,0 +1,1 @@
+"""Formats and names that released versions depend on."""

@@ -1,0 +1,31 @@
+"""Record the fixtures of a release: `python -m tests.compat.record COMMIT`, as root.
+
+The commit is extracted from git, this package is copied into it, and
+`tests.compat.samples` runs there, so only released code writes the fixtures.
+"""
+
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from tests.compat.release import FIXTURES, extract
+
+
+def main(commit):
+    """Write `fixtures/COMMIT`."""
+    target = FIXTURES.with_name(commit[:7])
+    if target.exists():
+        sys.exit(f"{target} exists; the fixtures of a release are never rewritten")
+    with tempfile.TemporaryDirectory() as tree:
+        extract(commit, tree)
+        package = Path(__file__).parent
+        shutil.copytree(package, Path(tree, "tests/compat"), dirs_exist_ok=True)
+        command = [sys.executable, "-m", "tests.compat.samples", "recorded"]
+        subprocess.run(command, cwd=tree, check=True)
+        shutil.copytree(Path(tree, "recorded"), target)
+
+
+if __name__ == "__main__":
+    main(sys.argv[1])

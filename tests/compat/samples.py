@@ -1,0 +1,301 @@
+"""Write sample data in every frozen format; `record` runs this on a released commit."""
+
+import dataclasses
+import enum
+import json
+import sqlite3
+import sys
+import tempfile
+import types
+import typing
+from collections.abc import Mapping
+from contextlib import closing
+from pathlib import Path
+
+from clusterd.config.loader import load
+from clusterd.daemon.identity import NodeIdentity, save_identity
+from clusterd.guard.memory import Memory, MemoryFile
+from clusterd.host import guard_protocol, runner_protocol
+from clusterd.host.agent_descriptions import describe
+from clusterd.host.log_store import LogStore, Record, Save
+from clusterd.host.netlink import Address
+from clusterd.host.planner_frames import LoadRequest, PlanRequest, frame
+from clusterd.host.tool_folder import write_tool_folder
+from clusterd.host.transition_store import TransitionStore
+from clusterd.model.attribute import AttributeChange, AttributeKind
+from clusterd.model.fencing import FenceAction, FencingState
+from clusterd.model.membership import Proof
+from clusterd.model.resource import Release
+from clusterd.model.status import Hold, HoldKind, Move
+from clusterd.model.transition import Transition
+from clusterd.model.user import Role, User
+from clusterd.policy.plan import plan
+from clusterd.raft.entry import ConfState, Entry, HardState, Snapshot
+from clusterd.state import command as commands
+from clusterd.state.formats import FORMAT
+from clusterd.wire import raft
+from clusterd.wire.codec import Codec, to_data
+from clusterd.wire.command import command_to_bytes, state_to_bytes
+from tests.compat import guard_session, interfaces, schema
+from tests.compat.release import ROOT
+from tests.fakes.door import FakeDoor
+
+SITE = Path(__file__).with_name("site.yaml").read_text()
+
+
+def example(hint, turn=0, within=()):
+    """Return a value with every field set; `turn` selects union and enum members."""
+    while isinstance(hint, typing.NewType):
+        hint = hint.__supertype__
+    if typing.get_origin(hint) is not None:
+        return _generic_example(hint, turn, within)
+    if issubclass(hint, enum.Enum):
+        return list(hint)[turn % len(hint)]
+    if not dataclasses.is_dataclass(hint):
+        return {str: "text", int: 7, float: 1.5, bool: turn % 2 == 0, bytes: b"b"}[hint]
+    hints = typing.get_type_hints(hint)
+    fields = dataclasses.fields(hint)
+    if hint in within:  # A recursive type ends with its required fields.
+        missing = dataclasses.MISSING
+        fields = [f for f in fields if f.default is f.default_factory is missing]
+    inner = (*within, hint)
+    return hint(**{f.name: example(hints[f.name], turn, inner) for f in fields})
+
+
+def _generic_example(hint, turn, within):
+    origin = typing.get_origin(hint)
+    parts = [each for each in typing.get_args(hint) if each is not type(None)]
+    if origin in (typing.Union, types.UnionType):
+        return example(parts[turn % len(parts)], turn, within)
+    if origin is Mapping:
+        return {example(parts[0], turn, within): example(parts[1], turn, within)}
+    if parts[-1] is Ellipsis:  # One element for each member of a union.
+        is_union = typing.get_origin(parts[0]) in (typing.Union, types.UnionType)
+        parts = typing.get_args(parts[0]) if is_union else parts[:1]
+    return origin(example(each, turn, within) for each in parts)
+
+
+class RecordingCluster(FakeDoor):
+    """Keeps each log entry with the state that follows it."""
+
+    log: typing.ClassVar = []
+
+    def commit(self, command, request=""):
+        """Apply a command and record it."""
+        reply = super().commit(command, request)
+        request = request or f"r{self.replicated.index}"
+        proposal = commands.Proposal(request=request, command=command)
+        self.log.append((proposal, self.replicated))
+        return reply
+
+
+def _operator_commands(wall):
+    ticket = AttributeChange(
+        node="", name="site", kind=AttributeKind.TICKET, value="granted"
+    )
+    user = User(name="bob", role=Role.READ, fingerprint="ab", expires_wall=wall + 9e6)
+    return (
+        commands.Finalize(format=FORMAT, version="0.1.0", author="alice", wall=wall),
+        commands.SetAttributes(changes=(ticket,), author="alice", wall=wall),
+        commands.SetUser(user=user),
+        commands.SetUser(user=dataclasses.replace(user, name="eve", fingerprint="cd")),
+        commands.RemoveUser(name="eve", wall=wall),
+        commands.SetHold(hold=Hold(kind=HoldKind.BAN, node="n3", resource="office")),
+        commands.SetHold(hold=Hold(kind=HoldKind.STANDBY, node="n4")),
+        commands.ClearHold(kind=HoldKind.STANDBY, node="n4", wall=wall),
+        commands.StartMove(move=Move(resource="office", node="n2", source="n1")),
+        commands.EndMove(resource="office", cause="cancelled", wall=wall),
+        commands.Restart(resource="ticketed", wall=wall),
+        commands.Forget(node="n1", instance="worker", wall=wall),
+        commands.CleanUp(resource="worker", wall=wall),
+        commands.SetAddress(node="n2", address="10.0.1.2:7400", wall=wall),
+        commands.SetVote(node="n4", has_vote=False, wall=wall),
+    )
+
+
+def _history():
+    """Run a cluster through every command; return its log and states to plan."""
+    cluster = RecordingCluster.with_nodes("n1", "n2", "n3", "n4", text=SITE)
+    views = {"configured": next(s for _, s in cluster.log if s.versions)}
+    cluster.rate("db", n1=10, n2=5)
+    for command in _operator_commands(cluster.wall):
+        cluster.commit(command)
+        if not isinstance(command, commands.StartMove):
+            cluster.settle()
+    holder = next(node for node, name in cluster.running if name == "vip")
+    session = cluster.replicated.member(holder).session
+    cluster.lose(holder)
+    lost = {"node": holder, "session": session, "wall": cluster.wall}
+    cluster.commit(commands.Clear(release=Release.KERNEL, **lost))
+    cluster.commit(commands.Release(proof=Proof.LEASE, **lost))
+    views["failover"] = cluster.replicated
+    cluster.come_back(holder)
+    cluster.commit(
+        commands.StartFencing(target="n4", action=FenceAction.OFF, reason="requested")
+    )
+    fencing = cluster.replicated.fencings[-1]
+    cluster.commit(
+        commands.EndFencing(
+            number=fencing.number,
+            target="n4",
+            session=fencing.session,
+            state=FencingState.SUCCEEDED,
+        )
+    )
+    cluster.commit(commands.RemoveMember(node="n4", wall=cluster.wall))
+    used = {type(proposal.command) for proposal, _ in cluster.log}
+    assert used == set(typing.get_args(commands.Command)), "a command is missing"
+    return cluster.log, {
+        name: state.view(has_quorum=True, now_wall=cluster.wall)
+        for name, state in views.items()
+    }
+
+
+def _write_log(folder, log):
+    """Store the log behind an empty snapshot, and the final state beside it."""
+    empty = state_to_bytes(type(log[0][1])())
+    snapshot = Snapshot(index=0, term=1, conf_state=ConfState(voters=(1,)), data=empty)
+    entries = [
+        Entry(index=state.index, term=1, data=command_to_bytes(proposal))
+        for proposal, state in log
+    ]
+    final = dataclasses.replace(
+        snapshot, index=len(log), data=state_to_bytes(log[-1][1])
+    )
+    hard_state = raft.hard_state_to_bytes(HardState(term=1, vote=1, commit=len(log)))
+    records = tuple(Record(index=e.index, data=raft.entry_to_bytes(e)) for e in entries)
+    compacted = Record(index=final.index, data=raft.snapshot_to_bytes(final))
+    for name, save in (
+        ("log.db", Save(hard_state=hard_state, entries=records)),
+        ("snapshot.db", Save(hard_state=hard_state, snapshot=compacted)),
+    ):
+        with closing(LogStore(folder / name)) as store:
+            store.save(save)
+        with closing(sqlite3.connect(folder / name)) as database:
+            database.execute("VACUUM")
+
+
+def _write_planner(folder, views, scratch):
+    plans = {}
+    for number, (name, view) in enumerate(views.items(), start=1):
+        request = PlanRequest(number=number, state=view, transition=f"1-{number}")
+        (folder / f"planner-{name}.frame").write_bytes(frame(request))
+        plans[name] = to_data(plan(view), Transition)["summary"]
+    TransitionStore(folder).save("1-2", views["failover"], plan(views["failover"]))
+    (scratch / "clusterd").symlink_to(ROOT / "resource_agents")
+    agents = load(SITE, file="site.yaml", metadata=None).agents
+    metadata = {str(each): describe(each, [scratch]) for each in agents}
+    request = LoadRequest(number=3, text=SITE, file="site.yaml", metadata=metadata)
+    (folder / "planner-load.frame").write_bytes(frame(request))
+    return plans
+
+
+def _codec_samples(roots):
+    for name, root in roots.items():
+        count = len(typing.get_args(commands.Command)) if name == "log entry" else 2
+        for turn in range(count):
+            yield [name, Codec(root).encode(example(root, turn)).decode()]
+
+
+def _runner_samples():
+    for kind in typing.get_args(runner_protocol.Message):
+        required = example(kind, within=(kind,))
+        yield {
+            "full": runner_protocol.encode(example(kind)).decode(),
+            "defaults": runner_protocol.encode(required).decode(),
+            "required": [
+                each.name
+                for each in dataclasses.fields(kind)
+                if each.default is each.default_factory is dataclasses.MISSING
+            ],
+        }
+
+
+def _guard_samples(folder, scratch):
+    address = Address(
+        ip="192.0.2.9",
+        prefix=24,
+        nic="eth0",
+        label="eth0:1",
+        scope=253,
+        metric=50,
+        preferred=False,
+        noprefixroute=True,
+    )
+    hold = guard_protocol.Hold(resource="vip", address=address, session=3)
+    exclusive = {"vip": "kernel", "db": "process", "data": "fence"}
+    lease = guard_protocol.Lease(
+        until=812.5, session=3, exclusive=exclusive, sent=811.0, asked=810.0
+    )
+    with closing(MemoryFile(scratch / "state.sock")) as file:
+        expected = {"192.0.2.10": "other"}
+        file.note(
+            Memory(
+                held=(hold,), expected=expected, lease=lease, forfeited=2, released=1
+            )
+        )
+        file.note_deadline(lease.until)
+    held = json.loads((scratch / "state.sock.held").read_bytes())
+    _write(folder / "guard-held.json", {**held, "boot": "BOOT-ID"})
+    messages = [
+        json.loads(guard_protocol.lease_datagram(lease)),
+        guard_protocol.hold_object(hold),
+        {"verb": "lease", "session": 3, "until": 812.5},
+        guard_session.HOLD,
+        {"verb": "expect", **guard_session.ADDRESS, "session": 3},
+        {"verb": "release", **guard_session.ADDRESS},
+        *({"verb": verb} for verb in ("attach", "status", "end")),
+    ]
+    for message in messages:
+        parsed = guard_protocol.parse_request(guard_protocol.encode(message))
+        yield {"message": message, "parsed": dataclasses.asdict(parsed)}
+
+
+def _write(file, data):
+    """Write JSON with one line for each entry of the two outer levels."""
+
+    def text(value, depth):
+        if depth == 0 or not isinstance(value, dict | list) or not value:
+            return json.dumps(value)
+        if isinstance(value, list):
+            return "[\n" + ",\n".join(text(each, 0) for each in value) + "\n]"
+        lines = (f"{json.dumps(k)}: {text(v, depth - 1)}" for k, v in value.items())
+        return "{\n" + ",\n".join(lines) + "\n}"
+
+    file.write_text(text(data, 2) + "\n")
+
+
+def main(folder, scratch):
+    """Write all fixtures into `folder`."""
+    folder.mkdir()
+    roots = interfaces.resolve_all(interfaces.CODEC_ROOTS)
+    pickled = interfaces.resolve_all(interfaces.PICKLE_ROOTS)
+    log, views = _history()
+    _write_log(folder, log)
+    save_identity(
+        folder / "node.json", dataclasses.replace(example(NodeIdentity), timing="fast")
+    )
+    write_tool_folder(scratch / "tools", Path("/run/clusterd/api.sock"))
+    names = {name: sorted(set(each())) for name, each in interfaces.NAME_LISTS.items()}
+    names["literals"] = sorted(set(interfaces.variables_and_event_kinds()))
+    names["SDK modules"] = sorted(interfaces.sdk_modules())
+    names["tools"] = sorted(each.name for each in (scratch / "tools").iterdir())
+    public = sorted(interfaces.public_python_names())
+    for name, data in {
+        "schema": schema.dump(roots),
+        "codec-samples": list(_codec_samples(roots)),
+        "planner-schema": schema.dump(pickled),
+        "planner-plans": _write_planner(folder, views, scratch),
+        "runner": list(_runner_samples()),
+        "guard-requests": list(_guard_samples(folder, scratch)),
+        "guard-session": guard_session.run(scratch, ROOT),
+        "constants": {name: interfaces.constant(name) for name in interfaces.CONSTANTS},
+        "names": names,
+        "python": {each: " ".join(interfaces.parameters(each)) for each in public},
+    }.items():
+        _write(folder / f"{name}.json", data)
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as temporary:
+        main(Path(sys.argv[1]), Path(temporary))

@@ -1,0 +1,104 @@
+"""Until an upgrade is finalized, nothing is written that the release cannot read."""
+
+import os
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from clusterd.config.containers import runnable
+from clusterd.config.loader import load
+from clusterd.host.agent_descriptions import describe
+from clusterd.model.agent import AgentMetadata, AgentName
+from clusterd.node.machine import NodeMachine
+from clusterd.sim.run import Product, try_seed
+from clusterd.sim.scenario import Theme, draw
+from clusterd.state.command import Configure, Finalize, Proposal
+from clusterd.state.formats import FORMAT_1, readable
+from clusterd.wire import command as wire
+from tests.compat.format_1 import entry_violations, snapshot_violations
+from tests.compat.release import ROOT
+
+AGENTS = ROOT / "resource_agents"
+CONFIGURATIONS = [
+    Path(__file__).with_name("site.yaml"),
+    *sorted((ROOT / "examples").rglob("*.yaml")),
+]
+
+
+class CheckingCodec:
+    """Validates all that nodes encode, and keeps the cluster at format 1."""
+
+    def __init__(self):
+        self.violations = set()
+        self.commands = set()
+        self.snapshots = 0
+
+    proposal_from_bytes = staticmethod(wire.command_from_bytes)
+    state_from_bytes = staticmethod(wire.state_from_bytes)
+
+    def proposal_to_bytes(self, proposal):
+        """Encode and validate a log entry."""
+        if isinstance(proposal.command, Finalize):
+            command = replace(proposal.command, format=FORMAT_1)
+            proposal = replace(proposal, command=command)
+        data = wire.command_to_bytes(proposal)
+        self.commands.add(type(proposal.command).__name__)
+        self.violations.update(entry_violations(data))
+        return data
+
+    def state_to_bytes(self, state):
+        """Encode and validate a snapshot."""
+        data = wire.state_to_bytes(state)
+        self.snapshots += 1
+        self.violations.update(snapshot_violations(data))
+        return data
+
+
+@pytest.mark.sim
+@pytest.mark.parametrize(
+    ("theme", "is_wanted"),
+    [
+        (Theme.SERVICES, lambda each: each.has_database),
+        (Theme.LEASES, lambda each: each.has_switch and each.watchdog),
+        (Theme.LOG, lambda each: each.founders == 1),
+    ],
+    ids=["promotion", "fencing", "membership"],
+)
+def test_simulated_cluster_writes_only_format_1(theme, is_wanted):
+    drawn = (draw(seed, 3, theme) for seed in range(5000))
+    scenario = next(e for e in drawn if e.format == FORMAT_1 and is_wanted(e))
+    codec = CheckingCodec()
+
+    def build(settings, _, *rest, **named):
+        return NodeMachine(settings, codec, *rest, **named)
+
+    verdict = try_seed(replace(scenario, snapshot_every=20), Product(build=build))
+
+    assert codec.violations == set()
+    assert codec.snapshots > 0, verdict.broken
+    assert codec.commands >= {"Admit", "Configure", "Evict"}, verdict.broken
+
+
+@pytest.fixture(scope="module")
+def shipped_metadata(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("agents")
+    (folder / "clusterd").symlink_to(AGENTS)
+    files = [f for f in AGENTS.iterdir() if f.is_file() and os.access(f, os.X_OK)]
+    names = [AgentName("ocf", "clusterd", each.name) for each in files]
+    return {str(name): describe(name, [folder]) for name in names}
+
+
+@pytest.mark.parametrize("file", CONFIGURATIONS, ids=lambda file: file.name)
+def test_configuration_with_shipped_agents_fits_format_1(file, shipped_metadata):
+    text = file.read_text()
+    named = load(text, file=file.name, metadata=None).agents
+    foreign = {str(name): AgentMetadata(name=name) for name in named}
+    loaded = load(text, file=file.name, metadata=foreign | shipped_metadata)
+    assert loaded.configuration is not None, loaded.diagnostics
+
+    configuration = readable(runnable(loaded.configuration), FORMAT_1)
+
+    command = Configure(text=text, configuration=configuration)
+    data = wire.command_to_bytes(Proposal(request="r", command=command))
+    assert entry_violations(data) == []

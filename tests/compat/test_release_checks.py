@@ -1,0 +1,41 @@
+"""Run the external checks of the release, found in the `--releases` directory."""
+
+import subprocess
+import sys
+
+import pytest
+
+from tests.compat.release import RELEASE, ROOT, require_history
+
+# Both checks boot a daemon in its own namespaces.
+pytestmark = pytest.mark.lab
+
+
+@pytest.fixture
+def checks(pytestconfig):
+    releases = pytestconfig.getoption("--releases")
+    if releases is None:
+        pytest.skip("needs the checks of earlier releases: --releases=DIR")
+    return releases.resolve() / RELEASE[:7]
+
+
+def _run(script):
+    command = [sys.executable, "-B", script]
+    done = subprocess.run(
+        command, cwd=ROOT, capture_output=True, text=True, check=False
+    )
+    return done.returncode, done.stdout + done.stderr
+
+
+def test_public_interface_of_the_release_is_still_offered(checks):
+    status, output = _run(checks / "check_surface.py")
+
+    assert status == 0, output
+
+
+def test_data_of_the_release_opens_and_stays_readable_for_it(checks):
+    require_history()
+
+    status, output = _run(checks / "check_data.py")
+
+    assert status == 0, output

@@ -1,10 +1,9 @@
 """The class an agent is: parameters, operations, and one method per operation."""
 
-import os
-
 from clusterd.ocf.call import RESKEY, Call
 from clusterd.ocf.faults import NotConfigured
 from clusterd.ocf.parameter import Parameter
+from clusterd.ocf.safe_files import replace_file
 
 TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
 if TYPE_CHECKING:
@@ -133,10 +132,7 @@ def read_parameters(agent: type[Agent], call: Call) -> dict[str, object]:
 
 def write_file(path: str, text: str) -> None:
     """Replace a file in one step: a reader sees the old or the new text."""
-    draft = f"{path}.{os.getpid()}"
-    with open(draft, "w", encoding="utf-8") as file:  # noqa: PTH123  # pathlib costs 9 ms.
-        file.write(text)
-    os.replace(draft, path)  # noqa: PTH105  # pathlib costs 9 ms.
+    replace_file(path, text)
 
 
 def _value(parameter: Parameter, text: str) -> object:

@@ -4,14 +4,13 @@ What an engine does not answer, or has forgotten, the processes of a container t
 they carry a mark.
 """
 
-import os
-
 from clusterd.ocf.call import Call
 from clusterd.ocf.command import run_command
 from clusterd.ocf.ending import kill_all
 from clusterd.ocf.faults import AgentFault, BadArguments, Failed, NotInstalled
 from clusterd.ocf.journal import log_warning
 from clusterd.ocf.process import Process, identify, mark_of, marked
+from clusterd.ocf.safe_files import check_path, make_directories
 from clusterd.ocf.which import find_program
 
 TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
@@ -201,7 +200,10 @@ def volume(text: str) -> str:
     options = rest[1].split(",") if len(rest) > 1 else []
     if "mkdir" in options:
         options.remove("mkdir")
-        os.makedirs(source, exist_ok=True)  # noqa: PTH103  # pathlib costs 9 ms.
-    if source.startswith("/") and not os.path.exists(source):  # noqa: PTH110  # As above.
-        raise BadArguments(f"no folder `{source}` on this machine")
+        make_directories(source)
+    if source.startswith("/"):
+        try:
+            check_path(source)
+        except (FileNotFoundError, NotADirectoryError):
+            raise BadArguments(f"no folder `{source}` on this machine") from None
     return ":".join([source, *rest[:1], *([",".join(options)] if options else [])])

@@ -1,8 +1,7 @@
 """What lies in the data directory of a Galera member: how new it is, if it is any."""
 
-# ruff: noqa: PTH112, PTH123, PTH208
+# ruff: noqa: PTH112, PTH208
 # pathlib would cost every monitor 9 ms.
-import contextlib
 import os
 
 from clusterd.ocf.faults import Failed
@@ -14,7 +13,7 @@ from clusterd.ocf.galera import (
     parse_recovery,
     parse_state,
 )
-from clusterd.ocf.process import read_text
+from clusterd.ocf.safe_files import open_file, remove_file, replace_file
 
 TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
 if TYPE_CHECKING:
@@ -42,7 +41,7 @@ class DataDirectory:
         unless the server ended in good order. Raises Failed where that fails: then
         nobody knows how new this data is.
         """
-        state = read_text(self._state_path)
+        state = self._read_state()
         position = parse_state(state)
         if position is None and self.is_created:
             output = recover()
@@ -59,15 +58,17 @@ class DataDirectory:
 
     def allow_to_begin(self) -> None:
         """Tell Galera that the data here is the newest: it was compared."""
-        state = read_text(self._state_path)
+        state = self._read_state()
         if not state:
             return
-        draft = self._state_path + ".new"
-        with open(draft, "w", encoding="ascii") as file:
-            file.write(mark_as_first(state))
-        owner = os.stat(self._state_path)  # noqa: PTH116  # As above.
-        os.chown(draft, owner.st_uid, owner.st_gid)
-        os.replace(draft, self._state_path)  # noqa: PTH105  # As above.
+        with open(self._state_path, "rb", opener=open_file) as file:
+            old = os.fstat(file.fileno())
+        replace_file(
+            self._state_path,
+            mark_as_first(state),
+            mode=old.st_mode & 0o666,
+            owner=(old.st_uid, old.st_gid),
+        )
 
     def forget_view(self) -> None:
         """Let the server join as a new member, not as the one that crashed.
@@ -75,8 +76,15 @@ class DataDirectory:
         Whom it last saw is only of use where members begin again by themselves. The
         others still wait for the crashed one, and turn its namesake away for 15 s.
         """
-        with contextlib.suppress(FileNotFoundError):
-            os.unlink(f"{self.path}/gvwstate.dat")  # noqa: PTH108  # As above.
+        remove_file(f"{self.path}/gvwstate.dat")
+
+    def _read_state(self) -> str:
+        """Return `grastate.dat`. Raises for an unsafe file: that is not "no data"."""
+        try:
+            with open(self._state_path, "rb", opener=open_file) as file:
+                return file.read().decode(errors="replace")
+        except (FileNotFoundError, NotADirectoryError):
+            return ""
 
     def _has_databases(self) -> bool:
         if not os.path.isdir(self.path):

@@ -5,6 +5,7 @@ import time
 
 from clusterd.ocf.exchange import ask_unix
 from clusterd.ocf.faults import Failed
+from clusterd.ocf.safe_files import open_file
 
 TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
 if TYPE_CHECKING:
@@ -181,7 +182,7 @@ def _size(path: str) -> int:
 def _read_from(path: str, mark: int) -> str:
     """Return what a log has got since it had this size; it may be gone."""
     try:
-        with open(path, "rb") as file:  # noqa: PTH123  # pathlib costs 9 ms.
+        with open(path, "rb", opener=open_file) as file:
             file.seek(mark)
             return file.read().decode(errors="replace")
     except OSError:

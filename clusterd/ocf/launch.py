@@ -27,6 +27,12 @@ from clusterd.ocf.process import (
     mark_of,
     remember,
 )
+from clusterd.ocf.safe_files import (
+    check_path,
+    make_directories,
+    open_file,
+    replace_file,
+)
 from clusterd.ocf.which import SEARCH, find_program
 
 TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
@@ -112,21 +118,19 @@ def make_folder(path: str, user: str) -> None:
     Raises BadArguments if there is no such user.
     """
     if os.path.isdir(path):  # noqa: PTH112  # pathlib costs 9 ms.
-        return
-    os.makedirs(path, mode=0o755)  # noqa: PTH103  # As above.
-    if whose := owner(user):
-        os.chown(path, whose[1], whose[2])
+        check_path(path)
+    else:
+        make_directories(path, owner=_ids(user))
 
 
 def write_secret(path: str, text: str, user: str) -> None:
     """Write a file that only this user may read."""
-    draft = f"{path}.new"
-    target = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o400)
-    with os.fdopen(target, "w", encoding="utf-8") as file:
-        file.write(text)
-        if whose := owner(user):
-            os.fchown(target, whose[1], whose[2])
-    os.replace(draft, path)  # noqa: PTH105  # pathlib costs 9 ms.
+    replace_file(path, text, mode=0o400, owner=_ids(user))
+
+
+def _ids(user: str) -> tuple[int, int] | None:
+    account = owner(user)
+    return None if account is None else account[1:]
 
 
 def _environment(call: Call, what: Launch) -> dict[str, str]:
@@ -204,7 +208,7 @@ def _become(
 
 def _open_log(log: str, name: str) -> int:
     if log != JOURNAL:
-        return os.open(log, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o640)
+        return open_file(log, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o640)
     stream = _socket.socket(_socket.AF_UNIX, _socket.SOCK_STREAM)
     stream.connect("/run/systemd/journal/stdout")
     # Name, no unit, priority `info` unless a line begins with `<3>`, and nowhere else.

@@ -5,11 +5,11 @@ plus the instant it started (clock ticks since boot) plus the boot: no other pro
 ever has all three.
 """
 
-import errno
 import os
 
 from clusterd.ocf.agent import write_file
 from clusterd.ocf.call import Call
+from clusterd.ocf.safe_files import open_file, remove_file
 
 TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
 if TYPE_CHECKING:
@@ -163,9 +163,11 @@ def boot_id() -> str:
 
 
 def read_text(path: str) -> str:
-    """Return a small file's text; empty if it does not exist or is not readable."""
+    """Return a small file's text; empty if it is missing, unreadable or unsafe."""
+    # No account can plant links in the kernel's file systems, and scans read many.
+    opener = None if path.startswith(("/proc/", "/sys/")) else open_file
     try:
-        with open(path, encoding="utf-8", errors="replace") as file:  # noqa: PTH123  # pathlib costs 9 ms.
+        with open(path, encoding="utf-8", errors="replace", opener=opener) as file:
             return file.read()
     except OSError:
         return ""
@@ -179,12 +181,7 @@ def write_setting(path: str, value: str) -> None:
 
 def remove(path: str) -> None:
     """Remove a file that may not exist."""
-    try:
-        os.unlink(path)  # noqa: PTH108  # pathlib costs 9 ms.
-    except OSError as fault:
-        # Where a name is too long or leads through a file, there is none either.
-        if fault.errno not in (errno.ENOENT, errno.ENOTDIR, errno.ENAMETOOLONG):
-            raise
+    remove_file(path)
 
 
 def _in_session(of: Process) -> "Iterator[Process]":

@@ -1,6 +1,6 @@
 """The RabbitMQ node on this machine: its files, its tools, and what it says."""
 
-# ruff: noqa: PTH104, PTH110, PTH112, PTH116, PTH123
+# ruff: noqa: PTH110, PTH112, PTH116
 # pathlib would cost every monitor 9 ms.
 import os
 
@@ -10,6 +10,7 @@ from clusterd.ocf.faults import Failed
 from clusterd.ocf.journal import log_info, log_warning
 from clusterd.ocf.process import read_text, remove
 from clusterd.ocf.rabbitmq import Health, parse_cluster, parse_status
+from clusterd.ocf.safe_files import rename_entry, replace_file
 
 TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
 if TYPE_CHECKING:
@@ -70,8 +71,8 @@ class RabbitNode:
             done = self.ctl("forget_cluster_node", self.name, node=each)
             if done.status == 0 or "not_a_cluster_node" in done.output:
                 break
-        with open(self._joining, "w", encoding="ascii"):
-            log_info(f"joins {', '.join(others)}")
+        replace_file(self._joining, "")
+        log_info(f"joins {', '.join(others)}")
         names = ",".join(f"'{each}'" for each in others)
         return "-rabbit", "cluster_nodes", f"{{[{names}],disc}}"
 
@@ -108,7 +109,7 @@ class RabbitNode:
                 changed = int(os.stat(self.folder).st_mtime)
                 aside = f"{self.folder}.alone-{changed}"
                 log_info(f"{fault}; what it has is kept in {aside}")
-                os.rename(self.folder, aside)
+                rename_entry(self.folder, aside.rpartition("/")[2])
             remove(self._joining)
 
     def is_running(self) -> bool:

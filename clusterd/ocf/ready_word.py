@@ -5,6 +5,7 @@ import re
 import socket
 
 from clusterd.ocf.faults import NotConfigured
+from clusterd.ocf.safe_files import open_file
 
 _LINE = "line:"
 
@@ -52,7 +53,7 @@ class Line:
 
     def missing(self) -> str:
         """Return what is missing; empty once it is ready."""
-        with open(self._log, "rb") as file:  # noqa: PTH123  # pathlib costs 9 ms.
+        with open(self._log, "rb", opener=open_file) as file:
             file.seek(self._begin)
             for line in file:
                 if self._pattern.search(line.rstrip(b"\n")):

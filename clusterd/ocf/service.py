@@ -19,6 +19,7 @@ from clusterd.ocf.process import (
     remember,
     remove,
 )
+from clusterd.ocf.safe_files import open_file
 
 TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
 if TYPE_CHECKING:
@@ -160,7 +161,7 @@ class Service:
     def _shorten_log(self) -> None:
         try:
             if os.stat(self.log).st_size > LOG_LIMIT:  # noqa: PTH116  # pathlib costs 9 ms.
-                os.truncate(self.log, 0)
+                os.close(open_file(self.log, os.O_WRONLY | os.O_TRUNC))
         except FileNotFoundError:
             return
 
@@ -168,7 +169,7 @@ class Service:
 def _last_words(path: str) -> str:
     """Return the end of a log, as one line."""
     try:
-        with open(path, "rb") as file:  # noqa: PTH123  # pathlib costs 9 ms.
+        with open(path, "rb", opener=open_file) as file:
             size = file.seek(0, os.SEEK_END)
             file.seek(max(0, size - _LAST_WORDS))
             return " ".join(file.read().decode(errors="replace").split())

@@ -1,5 +1,6 @@
 """Run a short command and read what it says, within a time."""
 
+import os
 import subprocess
 
 from clusterd.ocf.faults import Failed
@@ -22,11 +23,12 @@ def run_command(
     seconds: float,
     *,
     environment: "Mapping[str, str] | None" = None,
+    account: tuple[str, int, int] | None = None,
 ) -> Result:
     """Run a command without input; raises Failed after `seconds`.
 
     `environment` replaces that of the agent. A status below zero is the number of the
-    signal that killed it.
+    signal that killed it. `account` is the name, uid and gid to run it as, in `/`.
     """
     try:
         done = subprocess.run(  # noqa: S603  # No shell; the agent chose the program.
@@ -37,6 +39,10 @@ def run_command(
             timeout=seconds,
             env=environment,
             check=False,
+            user=account[1] if account else None,
+            group=account[2] if account else None,
+            extra_groups=os.getgrouplist(account[0], account[2]) if account else None,
+            cwd="/" if account else None,
         )
     except subprocess.TimeoutExpired:
         raise Failed(f"`{argv[0]}` did not end within {seconds:.0f} s") from None

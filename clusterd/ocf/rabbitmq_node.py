@@ -25,10 +25,14 @@ ANSWER_LIMIT = 5.0
 class RabbitNode:
     """A node such as `rabbit@n1`, with its data below `datadir`.
 
-    `programs` is the folder of RabbitMQ's own.
+    `programs` is the folder of RabbitMQ's own. They run as `user`, not as root,
+    because they read and write files in `datadir`, which that account controls.
     """
 
-    def __init__(self, call: Call, name: str, *, datadir: str, programs: str) -> None:
+    def __init__(
+        self, call: Call, name: str, *, datadir: str, programs: str, user: str = ""
+    ) -> None:
+        self._user = user
         self._call = call
         self.name = name
         self.folder = f"{datadir}/mnesia/{name}"
@@ -149,12 +153,15 @@ class RabbitNode:
     def _run(self, program: str, node: str, *words: str) -> "Result":
         """Run a tool: it starts an Erlang, 1 s. Raises Failed at the limit."""
         from clusterd.ocf.command import run_command  # noqa: PLC0415  # 10 ms.
+        from clusterd.ocf.launch import owner  # noqa: PLC0415  # As above.
 
         environment = {"PATH": os.environ.get("PATH", ""), **self.environment}
         names = ["--longnames"] if "." in self.name else []
         argv = [f"{self._programs}/{program}", "-q", "-n", node, *names]
         limit = self._call.remaining(reserve=2.0)
-        return run_command([*argv, *words], limit, environment=environment)
+        return run_command(
+            [*argv, *words], limit, environment=environment, account=owner(self._user)
+        )
 
     def _connected(self) -> ErlangNode:
         """Return a connection to it. Raises OSError."""

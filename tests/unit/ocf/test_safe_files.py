@@ -1,16 +1,19 @@
 """Agents do not follow a service account's links as root."""
 
 import os
+import tempfile
 from pathlib import Path
 
 import pytest
 
 from clusterd.ocf import safe_files
 from clusterd.ocf.agent import write_file
+from clusterd.ocf.call import Call
 from clusterd.ocf.container_engine import volume
 from clusterd.ocf.galera_data import DataDirectory
 from clusterd.ocf.launch import _open_log, make_folder, write_secret
 from clusterd.ocf.process import read_text, remove
+from clusterd.ocf.rabbitmq_node import RabbitNode
 from clusterd.ocf.safe_files import UnsafePathError
 from clusterd.ocf.service import _last_words
 
@@ -118,6 +121,7 @@ def test_dangling_link_creates_nothing(service, protected):
         lambda parent: volume(f"{parent}/new:/data:mkdir"),
         lambda parent: volume(f"{parent}:/data"),
     ],
+    ids=range(9),
 )
 def test_symlinked_parent_is_refused(service, protected, action):
     parent = plant(service / "parent", protected.parent)
@@ -138,6 +142,18 @@ def test_links_of_root_and_links_within_the_account_are_followed(service, tmp_pa
     assert read_text(f"{tmp_path}/alias/data/a/b/file") == "text"
     assert (tmp_path / "disk/a/b").stat().st_uid == ACCOUNT
     assert len(list(Path("/proc/self/fd").iterdir())) == before
+
+
+def test_rabbitmq_tools_run_as_the_service_account():
+    with tempfile.TemporaryDirectory() as folder:
+        Path(folder).chmod(0o755)
+        tool = Path(folder, "rabbitmqctl")
+        tool.write_text("#!/bin/sh\nid -u\n")
+        tool.chmod(0o755)
+        call = Call("monitor", {})
+        node = RabbitNode(call, "n1", datadir=folder, programs=folder, user="nobody")
+
+        assert node.ctl("status").output == f"{ACCOUNT}\n"
 
 
 def test_symlink_loop_is_an_error(tmp_path):

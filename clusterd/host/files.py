@@ -30,6 +30,21 @@ def write_whole(
         sync_folder(path.parent)
 
 
+def make_private(path: Path, *, create: bool = False) -> None:
+    """Remove group and other permissions; with `create`, make a missing file 0600.
+
+    An existing file is never opened: closing it would drop this process's POSIX locks.
+    """
+    try:
+        mode = path.stat().st_mode
+    except FileNotFoundError:
+        if create:
+            os.close(os.open(path, os.O_WRONLY | os.O_CREAT, 0o600))
+        return
+    if mode & 0o077:
+        path.chmod(mode & 0o700)
+
+
 def remove_file(path: Path) -> None:
     """Remove `path` durably; one that is not there is fine."""
     path.unlink(missing_ok=True)

@@ -23,7 +23,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeAlias
 
-from clusterd.host.files import sync_folder
+from clusterd.host.files import make_private, sync_folder
 from clusterd.host.storage_fault import (
     CorruptedLog,
     MissingLog,
@@ -145,6 +145,11 @@ class LogStore:
         with self._faults():
             if not create and not (path.exists() and path.stat().st_size):
                 raise MissingLog(path, "there is no log here")
+            # The log holds agent parameters. SQLite gives new companion files the
+            # mode of the database; those of an earlier run are corrected here.
+            make_private(path, create=True)
+            for suffix in ("-wal", "-shm", "-journal"):
+                make_private(path.with_name(path.name + suffix))
             self._database = sqlite3.connect(
                 path, timeout=0, isolation_level=None, check_same_thread=False
             )

@@ -255,3 +255,21 @@ def test_a_commit_is_measured(tmp_path: Path) -> None:
     p50, p99, worst = (1000 * costs[each] for each in (100, 198, 199))
     sys.stdout.write(f"commit: p50 {p50:.2f}, p99 {p99:.2f}, max {worst:.2f} ms\n")
     assert p50 < 50, "a disk this slow cannot carry a cluster"
+
+
+def test_existing_log_and_wal_become_private(tmp_path: Path) -> None:
+    """Earlier versions created them with mode 0644."""
+    path, wal = tmp_path / "log.db", tmp_path / "log.db-wal"
+    store = LogStore(path)
+    store.save(Save(entries=(Record(index=1, data=b"password"),)))
+    left_by_crash = {each: each.read_bytes() for each in (path, wal)}
+    store.close()
+    for each, content in left_by_crash.items():
+        each.write_bytes(content)
+        each.chmod(0o644)
+
+    store = LogStore(path, create=False)
+
+    assert [each.stat().st_mode & 0o777 for each in (path, wal)] == [0o600, 0o600]
+    assert store.load().entries[0].data == b"password"
+    store.close()

@@ -50,11 +50,26 @@ PLAY = """\
     - clusterd.ha.clusterd_node: {name: n7, clusterctl: FOLDER/clusterctl}
       register: mistake
       ignore_errors: true
+    - clusterd.ha.clusterd_config:
+        content: |
+          cluster: {name: demo}
+          resources: {one: {agent: "clusterd:Dummy", params: {state: /MARKER}}}
+        clusterctl: FOLDER/clusterctl
+      check_mode: true
+      register: hidden
+    - clusterd.ha.clusterd_config:
+        content: |
+          cluster: {name: demo}
+          resources: {one: {agent: "clusterd:Dummy", params: {pasword: MARKER}}}
+        clusterctl: FOLDER/clusterctl
+      register: invalid
+      ignore_errors: true
     - ansible.builtin.copy:
         dest: FOLDER/said.json
         content: "{{ dict(names | zip(names | map('extract', vars))) | to_json }}"
       vars:
-        names: [preview, apply, again, drain, drained, back, look, mistake]
+        names:
+          [preview, apply, again, drain, drained, back, look, mistake, hidden, invalid]
 """
 
 
@@ -77,7 +92,11 @@ def _played(node: LoneDaemon, folder: Path) -> dict[str, dict[str, object]]:
     program.chmod(0o755)
     (folder / "play.yaml").write_text(PLAY.replace("FOLDER", str(folder)))
     done = subprocess.run(
-        [Path(sys.executable).with_name("ansible-playbook"), folder / "play.yaml"],
+        [
+            Path(sys.executable).with_name("ansible-playbook"),
+            "-vvv",
+            folder / "play.yaml",
+        ],
         env={
             "PATH": os.environ["PATH"],
             "PYTHONPATH": str(ROOT),
@@ -94,6 +113,7 @@ def _played(node: LoneDaemon, folder: Path) -> dict[str, dict[str, object]]:
         check=False,
     )
     assert done.returncode == 0, done.stdout + done.stderr
+    assert "MARKER" not in done.stdout + done.stderr
     said: dict[str, dict[str, object]] = json.loads((folder / "said.json").read_text())
     return said
 
@@ -114,7 +134,11 @@ def test_a_play_changes_what_differs_and_nothing_else(
         "back": True,
         "look": False,
         "mistake": False,
+        "hidden": True,
+        "invalid": False,
     }
+    assert "params.state" in str(said["hidden"]["changes"])
+    assert "C151" in str(said["invalid"]["msg"])
     assert node.status()["config"]["message"] == "from a play"
     status = said["look"]["status"]
     assert isinstance(status, dict)

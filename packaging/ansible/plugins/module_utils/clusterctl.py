@@ -1,6 +1,7 @@
 """Calling `clusterctl` from a module: JSON in, and its own words where it refuses."""
 
 import json
+import re
 
 from ansible.module_utils.basic import AnsibleModule
 
@@ -18,11 +19,25 @@ def call(module: AnsibleModule, *words: str, stdin: str | None = None) -> dict:
     )
     code, out, err = module.run_command([program, *words, "-o", "json"], data=stdin)
     if code not in (DONE, DIFFERS):
-        module.fail_json(msg=err.strip() or out.strip(), rc=code)
+        module.fail_json(msg=failure_message(out, err), rc=code)
     try:
         return json.loads(out)
     except ValueError:
         module.fail_json(msg=f"clusterctl did not answer in JSON: {out[:200]}", rc=code)
+
+
+def failure_message(out: str, err: str) -> str:
+    """Return the error without quoted configuration lines, which may hold secrets."""
+    try:
+        diagnostics = json.loads(out)["diagnostics"]
+    except (ValueError, KeyError, TypeError):
+        diagnostics = []
+    lines = [
+        f"{each['severity']}[{each['code']}]: line {each['line']}: {each['message']}"
+        for each in diagnostics
+    ]
+    text = "\n".join(lines) or err.strip() or out.strip()
+    return re.sub(r"(?m)^ *\d* \|.*\n?", "", text)
 
 
 def waiting(seconds: int) -> list[str]:

@@ -9,7 +9,7 @@ description:
   - In check mode it tells what would change, and what the cluster would do about it.
 options:
   content:
-    description: The configuration as YAML text. Either this or O(src).
+    description: The configuration as YAML text. Either this or O(src). Never logged.
     type: str
   src:
     description: A file on the managed host.
@@ -45,7 +45,7 @@ version:
   type: int
   returned: success
 changes:
-  description: What differs, one entry a thing.
+  description: One entry per change. Values that may be agent parameters are hidden.
   type: list
   returned: success
 plan:
@@ -64,12 +64,31 @@ from ansible_collections.clusterd.ha.plugins.module_utils.clusterctl import (
     waiting,
 )
 
+HIDDEN = "***"
+RESOURCES = ("resource", "group", "clone", "bundle")
+PUBLIC_FIELDS = ("agent", "members", "resource", "operations", "meta", "utilization")
+
+
+def without_values(change: dict) -> dict:
+    """Hide the values of a change unless its field cannot hold agent parameters."""
+    field = change["field"]
+    if change["subject"] not in RESOURCES or field is None:
+        return change
+    if field.partition(".")[0] in PUBLIC_FIELDS:
+        return change
+    before, after = (None if change[k] is None else HIDDEN for k in ("before", "after"))
+    rendered = (
+        f"~ {change['subject']} {change['name']}  {field}"
+        f" {before or '(not set)'} → {after or '(not set)'}"
+    )
+    return {**change, "before": before, "after": after, "rendered": rendered}
+
 
 def main() -> None:
     """Apply, or in check mode only compare."""
     module = AnsibleModule(
         argument_spec={
-            "content": {"type": "str"},
+            "content": {"type": "str", "no_log": True},
             "src": {"type": "path"},
             "message": {"type": "str", "default": ""},
             "if_version": {"type": "int"},
@@ -95,7 +114,7 @@ def main() -> None:
     module.exit_json(
         changed=bool(answer["changes"]),
         version=answer["version"],
-        changes=answer["changes"],
+        changes=[without_values(each) for each in answer["changes"]],
         plan=answer["summary"],
     )
 

@@ -163,6 +163,7 @@ def _inhabited(
         rules=tuple(map(_passed_on_by_rule, inside.rules)),
         reloadable=(),
         unique=container.unique,
+        private=tuple(f"{_PASSED_ON}{name}" for name in inside.private),
     )
 
 

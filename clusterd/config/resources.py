@@ -115,6 +115,7 @@ def read_primitive(
         rules=rules,
         reloadable=_reloadable(described),
         unique=_unique(described),
+        private=described.secret_parameters if described else (),
     )
 
 

@@ -8,6 +8,7 @@ from clusterd.executor.inputs import AgentExited
 from clusterd.executor.job import GENTLE, Job
 from clusterd.model.names import NodeName
 from clusterd.model.result import ExitCode, OperationResult, Outcome, exit_code
+from clusterd.model.secrets import SecretMasker, secret_values
 from clusterd.model.status import Operation
 
 OUTPUT_MAX = 1024
@@ -24,6 +25,7 @@ def result_of(
         what = "killed as it began" if exited.is_begun else "not begun"
         why = f"{what}: the node's lease had ended"
         return unanswered(operation, node, outcome, why, exited.wall)
+    exited = _mask_output(operation, exited)
     found = _verdict(operation, exited)
     is_expected = found.code == operation.expected
     return OperationResult(
@@ -89,6 +91,14 @@ def unanswered(
         digest=operation.digest,
         peer=operation.peer,
     )
+
+
+def _mask_output(operation: Operation, exited: AgentExited) -> AgentExited:
+    """Mask secret parameters: results reach the status, the history and the journal."""
+    if not exited.stdout and not exited.stderr:
+        return exited
+    mask = SecretMasker(secret_values(operation.params, operation.private)).mask
+    return replace(exited, stdout=mask(exited.stdout), stderr=mask(exited.stderr))
 
 
 def _verdict(operation: Operation, exited: AgentExited) -> Verdict:

@@ -103,6 +103,17 @@ class AgentMetadata:
     parameters: tuple[Parameter, ...] = ()
     operations: tuple[OperationAdvice, ...] = ()
 
+    @property
+    def secret_parameters(self) -> tuple[str, ...]:
+        """Names of the private parameters, including their deprecated names.
+
+        `user` is left out: it is private only by Pacemaker's default, and messages
+        need to name accounts.
+        """
+        private = (each for each in self.parameters if each.private)
+        names = (name for each in private for name in (each.name, each.replaces))
+        return tuple(name for name in names if name not in ("", "user"))
+
     def parameter(self, name: str) -> Parameter | None:
         """Return the parameter of that name, or None if the agent has none."""
         return next((each for each in self.parameters if each.name == name), None)

@@ -169,6 +169,8 @@ class Primitive:
     declared_release: str = field(default="", compare=False)
     """The release class that its agent declares in its metadata, as a value of
     `Release`. Empty: it declares none."""
+    private: tuple[str, ...] = field(default=(), compare=False)
+    """Parameters that the agent's metadata marks as secret (log format 2)."""
 
     def operation(self, name: str) -> OperationSpec | None:
         """Return the first enabled non-recurring entry called `name`, if any."""

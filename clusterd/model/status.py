@@ -87,6 +87,8 @@ class Operation:
     transition: str = ""
     verifies: bool = False
     """A probe of a running resource that only renews its `Protection` (format 2)."""
+    private: tuple[str, ...] = field(default=(), compare=False)
+    """Parameters whose values are masked in the agent's output (log format 2)."""
 
     @property
     def finds_evidence(self) -> bool:

@@ -41,7 +41,7 @@ def readable(configuration: Configuration, number: int) -> Configuration:
 
     def downgrade(primitive: Primitive) -> Primitive:
         unique = primitive.unique if number >= FORMAT_1 else ()
-        return replace(primitive, unique=unique, declared_release="")
+        return replace(primitive, unique=unique, declared_release="", private=())
 
     resources = tuple(_map_primitives(each, downgrade) for each in resources)
     return replace(configuration, resources=resources)

@@ -74,6 +74,7 @@ class _Order:
             release=farewell.release.value if farewell and exclusive else "",
             watch=is_true(self._setting("events", "true")),
             digest=digest_of(primitive, spec) if primitive is not None else "",
+            private=self._private(),
         )
 
     def cancelled(self) -> Operation | None:
@@ -121,6 +122,12 @@ class _Order:
             return str(self.primitive.agent)
         order = remembered(self.history) if self.history is not None else None
         return order.agent if order is not None else ""
+
+    def _private(self) -> tuple[str, ...]:
+        if self.primitive is not None:
+            return self.primitive.private
+        order = remembered(self.history) if self.history is not None else None
+        return order.private if order is not None else ()
 
     def _params(self, spec: OperationSpec | None) -> Mapping[str, str]:
         if self.primitive is not None:

@@ -1,6 +1,6 @@
 """The shapes of answers that are no read model. Types only: clients import them."""
 
-from typing import TypedDict
+from typing import NotRequired, TypedDict
 
 from clusterd.state.documents import Health, ProblemDocument
 
@@ -58,6 +58,7 @@ class ComparisonDocument(TypedDict):
     """What `config-diff` and `config-apply` answer.
 
     `summary` is what the cluster would do; None: the planner did not say.
+    `not_compared` lists the secret parameters that were ignored for role `read`.
     """
 
     ok: bool
@@ -65,6 +66,7 @@ class ComparisonDocument(TypedDict):
     changes: list[DifferenceDocument]
     diagnostics: list[DiagnosticDocument]
     summary: list[str] | None
+    not_compared: NotRequired[list[str]]
 
 
 class ApplyAnswer(ComparisonDocument):

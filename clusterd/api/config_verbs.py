@@ -1,5 +1,6 @@
 """The configuration through the door: show, check, compare, replace."""
 
+from dataclasses import replace as with_fields
 from typing import cast
 
 from clusterd.api.asked import Asked
@@ -8,11 +9,14 @@ from clusterd.api.fencing_check import with_fencing_checked
 from clusterd.api.plan_view import plan_lines
 from clusterd.api.preview import imagine
 from clusterd.api.protocol import Exit, Fault, Json
+from clusterd.api.rights import may_see_parameters
 from clusterd.api.undone import with_undone_told
 from clusterd.config.diagnostic import Diagnostic
 from clusterd.config.diff import Change, diff
 from clusterd.config.loader import Loaded
+from clusterd.config.redaction import Location, hide_values, map_parameters, parameters
 from clusterd.model.configuration import Configuration
+from clusterd.model.secrets import HIDDEN, is_secret
 from clusterd.state.command import Configure
 from clusterd.state.formats import readable
 from clusterd.state.replicated import ConfigVersion, Replicated
@@ -75,10 +79,23 @@ async def compare(asked: Asked) -> Json:
             return _compared(state, loaded, ok=False)
         return await _preview(asked, state, loaded, loaded.configuration)
     old = await _load_text(asked, _version(number, state).text, f"version {number}")
+    is_trusted = may_see_parameters(asked.caller)
+    if not is_trusted:
+        old = _without_source(old)
     if old.configuration is None:
         return _compared(state, old, ok=False)
-    changes = diff(old.configuration, state.configuration)
+    pair = (old.configuration, state.configuration)
+    changes = diff(*pair) if is_trusted else diff(*hide_values(*pair))
     return _compared(state, old, ok=True, changes=changes)
+
+
+def _without_source(loaded: Loaded) -> Loaded:
+    """Remove everything that diagnostics quote from a stored configuration."""
+    diagnostics = tuple(
+        with_fields(each, message=each.code.meaning, excerpt="", hint=None)
+        for each in loaded.diagnostics
+    )
+    return with_fields(loaded, diagnostics=diagnostics)
 
 
 async def replace(asked: Asked) -> Json:
@@ -151,16 +168,55 @@ async def _load_text(asked: Asked, text: str, file: str) -> Loaded:
 async def _preview(
     asked: Asked, state: Replicated, loaded: Loaded, new: Configuration
 ) -> dict[str, Json]:
-    imagined = imagine(state, [Configure(text="", configuration=new)])
+    is_trusted = may_see_parameters(asked.caller)
+    secret = set() if is_trusted else await _secret_names(asked, state)
+    planned = _keep_secrets(state.configuration, new, secret) if secret else new
+    imagined = imagine(state, [Configure(text="", configuration=planned)])
     try:
         plan: list[str] | None = plan_lines(await asked.plan(imagined))
     except RequestRefused:
-        plan = None  # What it says is clear; what follows from it, nobody knows yet.
-    changes = diff(state.configuration, new)
+        plan = None  # The changes are known even if the scheduler does not answer.
+    pair = (state.configuration, planned)
+    changes = diff(*pair) if is_trusted else diff(*hide_values(*pair))
     answer = _compared(state, loaded, ok=True, changes=changes, plan=plan)
+    if secret:
+        answer["not_compared"] = [*sorted(secret)]
     if asked.arguments.flag("with_configuration"):
         answer["configuration"] = to_data(new, Configuration)
     return answer
+
+
+async def _secret_names(asked: Asked, state: Replicated) -> set[str]:
+    """Return the names of the parameters that hold a secret in the configuration.
+
+    The text is loaded again because a configuration stored in log format 1 has no
+    `private` flags. If that fails, every parameter counts as secret.
+    """
+    if not state.versions:
+        return set()
+    values = parameters(state.configuration)
+    stored = await _load_text(asked, state.versions[-1].text, "configuration")
+    if stored.configuration is None:
+        return {str(at[-1]) for at in values}
+    primitives = (*stored.configuration.primitives(), *state.configuration.primitives())
+    private = {name for each in primitives for name in each.private}
+    named = ((str(at[-1]), value) for at, value in values.items())
+    return {name for name, value in named if is_secret(name, value, private)}
+
+
+def _keep_secrets(
+    current: Configuration, new: Configuration, names: set[str]
+) -> Configuration:
+    """Discard the submitted values of these parameters in favour of the current ones.
+
+    Neither the diff nor the plan can then tell a right guess from a wrong one.
+    """
+    values = parameters(current)
+
+    def choose(at: Location, value: str) -> str:
+        return values.get(at, HIDDEN) if at[-1] in names else value
+
+    return map_parameters(new, choose)
 
 
 def _compared(

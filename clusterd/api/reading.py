@@ -146,6 +146,7 @@ def _agent(metadata: AgentMetadata) -> Json:
         "version": metadata.version,
         "summary": metadata.summary,
         "description": metadata.description,
+        "private": list(metadata.secret_parameters),
         "parameters": [
             {
                 "name": each.name,

@@ -75,6 +75,11 @@ def needed_role(verb: str) -> Role:
     return NEEDS.get(verb, Role.ADMIN)
 
 
+def may_see_parameters(caller: Caller) -> bool:
+    """Return whether the caller may see the values of agent parameters."""
+    return caller.role.includes(needed_role("config-show"))
+
+
 def refuse_unless_allowed(caller: Caller, verb: str) -> None:
     """Raise RequestRefused if the caller may not ask for this."""
     needed = needed_role(verb)

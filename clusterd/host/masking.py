@@ -1,9 +1,14 @@
-"""Takes secrets out of text that others may read."""
+"""Mask values in free text whose key looks like the name of a secret.
+
+This is a fallback for values that are not in the configuration; known values are
+masked by `clusterd.model.secrets`.
+"""
 
 import re
 
-HIDDEN = "***"
-_WORD = r"[\w.-]*(?:pass|secret|token|credential|private|key)[\w.-]*"
+from clusterd.model.secrets import HIDDEN
+
+_WORD = r"[\w.-]*(?:pass|secret|token|credential|cookie|private|key)[\w.-]*"
 _SECRETS = (
     # YAML and JSON, also inside of braces; then `key=value` of command lines.
     re.compile(rf'(["\']?{_WORD}["\']?\s*:\s+)("(?:[^"\\]|\\.)*"|[^\s,}}\]]+)', re.I),
@@ -12,7 +17,7 @@ _SECRETS = (
 
 
 def without_secrets(text: str) -> str:
-    """Return the text without the values of what is called a secret."""
+    """Return `text` with the values of secret-looking keys replaced by `***`."""
     for pattern in _SECRETS:
         text = pattern.sub(rf"\g<1>{HIDDEN}", text)
     return text

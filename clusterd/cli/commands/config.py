@@ -146,6 +146,8 @@ def diff(session: Session, version: int | None, **options: Unpack[FileOptions]) 
         told = diagnostics_text(answer["diagnostics"])
         if told:
             session.say(told)
+        if secret := answer.get("not_compared"):
+            session.say(f"not compared for role `read`: {', '.join(secret)}")
         if answer["ok"]:
             session.draw(
                 comparison_picture(answer, session.table_width, is_plan=version is None)

@@ -1,7 +1,7 @@
 """`clusterctl report`: everything somebody needs who shall find a fault."""
 
 import io
-import json
+import os
 import tarfile
 import time
 from collections.abc import Iterator
@@ -15,10 +15,10 @@ from clusterd.api.client import AnswerFault
 from clusterd.api.protocol import Exit, Json
 from clusterd.cli.options import UsageFault, session_options
 from clusterd.cli.pseudonyms import Pseudonyms
+from clusterd.cli.report_masking import ReportMasker
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Verb
 from clusterd.host.machine_facts import machine_facts
-from clusterd.host.masking import without_secrets
 from clusterd.state.documents import StatusDocument
 
 SECONDS = 10.0
@@ -57,13 +57,21 @@ def report(session: Session, file: Path | None, *, sanitize: bool) -> int:
     """
     stamp = time.strftime("%Y%m%d-%H%M%S")
     target = file or Path(f"clusterd-report-{stamp}.tar.gz")
-    texts = dict(_answers(session))
-    names = _pseudonyms(texts) if sanitize else None
+    answers, texts = _answers(session)
+    masker = ReportMasker(answers, _agents(session) if answers else None)
+    names = _pseudonyms(answers) if sanitize else None
     texts |= dict(_machines(session))
+    texts = {name: masker.mask_text(text) for name, text in texts.items()}
+    texts |= {
+        f"{verb}.json": masker.mask_answer(each) for verb, each in answers.items()
+    }
     try:
-        with tarfile.open(target, "x:gz") as bundle:
+        with (
+            open(target, "xb", opener=_open_private) as archive,
+            tarfile.open(target, "w:gz", archive) as bundle,
+        ):
             for name, text in texts.items():
-                place, shown = f"{stamp}/{name}", without_secrets(text)
+                place, shown = f"{stamp}/{name}", text
                 if names is not None:
                     place, shown = names.apply(place), names.apply(shown)
                 _add(bundle, place, shown)
@@ -75,18 +83,29 @@ def report(session: Session, file: Path | None, *, sanitize: bool) -> int:
     return int(Exit.DONE)
 
 
-def _answers(session: Session) -> Iterator[tuple[str, str]]:
-    """Yield what the daemon answers; a fault is an answer, too."""
-    yield "version.txt", f"clusterctl {__version__}\n"
+def _open_private(path: str, flags: int) -> int:
+    return os.open(path, flags, 0o600)
+
+
+def _answers(session: Session) -> tuple[dict[str, Json], dict[str, str]]:
+    """Return the daemon's answers by method, and the other texts by file name."""
+    answers: dict[str, Json] = {}
+    texts = {"version.txt": f"clusterctl {__version__}\n"}
     for verb, args in _ASKED.items():
         try:
-            answer = session.client().request(verb, args, SECONDS)
+            answers[verb] = session.client().request(verb, args, SECONDS)
         except AnswerFault as fault:
-            yield f"{verb}.error", f"{fault}\n"
+            texts[f"{verb}.error"] = f"{fault}\n"
             if fault.fault.code == "E-UNREACHABLE":
-                return
-            continue
-        yield f"{verb}.json", json.dumps(answer, indent=1, ensure_ascii=False) + "\n"
+                break
+    return answers, texts
+
+
+def _agents(session: Session) -> Json:
+    try:
+        return session.client().request("agents", {}, SECONDS)
+    except AnswerFault:
+        return None
 
 
 def _machines(session: Session) -> Iterator[tuple[str, str]]:
@@ -102,12 +121,14 @@ def _machines(session: Session) -> Iterator[tuple[str, str]]:
             yield f"machines/{node}/{name}", text
 
 
-def _pseudonyms(texts: dict[str, str]) -> Pseudonyms:
-    if "status.json" not in texts:
+def _pseudonyms(answers: dict[str, Json]) -> Pseudonyms:
+    if "status" not in answers:
         return Pseudonyms((), (), "")
-    status = cast("StatusDocument", json.loads(texts["status.json"]))
-    history = json.loads(texts.get("history.json", '{"entries": []}'))["entries"]
-    people = {each["author"] for each in (*history, *status["holds"])}
+    status = cast("StatusDocument", answers["status"])
+    events = cast("dict[str, list[dict[str, str]]]", answers.get("history", {}))
+    history = events.get("entries", [])
+    people = {each["author"] for each in history}
+    people |= {each["author"] for each in status["holds"]}
     nodes = [each["name"] for each in status["nodes"]]
     return Pseudonyms(nodes, people, status["cluster"])
 

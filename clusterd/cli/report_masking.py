@@ -1,0 +1,121 @@
+"""Remove secrets from every file of a diagnostic archive."""
+
+import json
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from clusterd.api.protocol import Json
+from clusterd.config.redaction import PARAMETER_KEYS, ConfigurationText
+from clusterd.host.masking import without_secrets
+from clusterd.model.agent import AgentName
+from clusterd.model.secrets import (
+    HIDDEN,
+    SecretMasker,
+    is_secret,
+    is_secret_name,
+    secret_values,
+)
+
+
+class ReportMasker:
+    """Finds the secrets in API answers, then masks them there and in free text.
+
+    If an agent's metadata is unavailable, all of its parameters count as secret.
+    """
+
+    def __init__(self, answers: Mapping[str, Json], agents: Json) -> None:
+        """`agents` is the answer of the `agents` method, or None."""
+        found = [each for answer in answers.values() for each in _parameters(answer)]
+        private = _private_parameters(agents)
+        self._private: set[str] = set()
+        for agent, name, _ in found:
+            # Names apply to all resources: groups and clones pass parameters down.
+            self._private |= private.get(agent, set())
+            if agent and agent not in private:
+                self._private.add(name)
+        # A container passes `agent_NAME` to the agent inside it as NAME.
+        self._private |= {f"agent_{name}" for name in self._private}
+        values = {
+            secret
+            for _, name, value in found
+            for secret in secret_values({name: value}, self._private)
+        }
+        # Each node has already masked its journal up to the first blank of a value.
+        remnants = {without_secrets(f"key={each}")[4:] for each in values}
+        remnants |= {without_secrets(f"key: {each}")[5:] for each in values}
+        self._masker = SecretMasker(values | remnants)
+
+    def mask_text(self, text: str) -> str:
+        """Return free text without known secrets and without what looks like one."""
+        return without_secrets(self._masker.mask(text))
+
+    def mask_answer(self, answer: Json) -> str:
+        """Return an API answer as JSON text without secrets."""
+        return json.dumps(self._mask(answer), indent=1, ensure_ascii=False) + "\n"
+
+    def _mask(self, data: Json) -> Json:
+        if isinstance(data, str):
+            return self.mask_text(data)
+        if isinstance(data, list):
+            return [self._mask(each) for each in data]
+        if isinstance(data, dict):
+            return {key: self._mask_field(data, key) for key in data}
+        return data
+
+    def _mask_field(self, data: Mapping[str, Json], key: str) -> Json:
+        value = data[key]
+        if key in PARAMETER_KEYS and isinstance(value, dict):
+            return {
+                name: HIDDEN if self._is_hidden(name, str(text)) else self._mask(text)
+                for name, text in value.items()
+            }
+        if not isinstance(value, str) or not value:
+            return self._mask(value)
+        if key == "text" and _is_version(data):
+            return self._masker.mask(ConfigurationText(value).redact(self._is_hidden))
+        # A digest of the parameters would confirm a guessed password.
+        return HIDDEN if "digest" in key or is_secret_name(key) else self._mask(value)
+
+    def _is_hidden(self, name: str, value: str) -> bool:
+        return is_secret(name, value, self._private)
+
+
+def _is_version(data: Mapping[str, Json]) -> bool:
+    return "version" in data and "author" in data and isinstance(data.get("text"), str)
+
+
+def _parameters(data: Json, agent: str = "") -> Iterator[tuple[str, str, str]]:
+    """Yield agent, name and value of all parameters, also in configuration texts."""
+    if isinstance(data, list):
+        for item in data:
+            yield from _parameters(item, agent)
+    if not isinstance(data, dict):
+        return
+    if _is_version(data):
+        for written, name, text in ConfigurationText(str(data["text"])).parameters():
+            yield _full_name(written), name, text
+    agent = _full_name(data.get("agent")) or agent
+    for key, value in data.items():
+        if key in PARAMETER_KEYS and isinstance(value, dict):
+            yield from ((agent, name, str(text)) for name, text in value.items())
+        else:
+            yield from _parameters(value, agent)
+
+
+def _full_name(agent: Json) -> str:
+    if isinstance(agent, dict):
+        parts = (str(agent.get(key, "")) for key in ("standard", "provider", "type"))
+        return str(AgentName(*parts))
+    try:
+        return str(AgentName.parse(agent)) if isinstance(agent, str) and agent else ""
+    except ValueError:
+        return str(agent)
+
+
+def _private_parameters(agents: Any) -> dict[str, set[str]]:
+    """Return the private parameter names of each agent that has usable metadata."""
+    return {
+        agent["name"]: set(agent["private"])
+        for agent in (agents["agents"] if agents else ())
+        if "private" in agent  # An older daemon does not send it.
+    }

@@ -1,0 +1,121 @@
+"""Hide agent parameter values in parsed configurations and in configuration text."""
+
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import fields, is_dataclass, replace
+from typing import Any, TypeAlias, cast
+
+import yaml
+
+from clusterd.config.advice import CHECK_LEVEL
+from clusterd.model.configuration import Configuration
+from clusterd.model.resource import Bundle, Clone, Group, OperationSpec, Primitive
+from clusterd.model.secrets import HIDDEN
+
+PARAMETER_KEYS = ("params", "container")
+"""Fields and YAML keys whose values are passed to an agent or a container engine."""
+CHANGED = f"{HIDDEN} (changed)"
+
+Location: TypeAlias = tuple[object, ...]
+"""A resource name, the operation or rule within it if any, and the parameter name."""
+Rewrite: TypeAlias = Callable[[Location, str], str]
+
+
+def parameters(configuration: Configuration) -> dict[Location, str]:
+    """Return every parameter value, including those of operations and rules."""
+    found: dict[Location, str] = {}
+    map_parameters(configuration, found.setdefault)
+    return found
+
+
+def map_parameters(configuration: Configuration, rewrite: Rewrite) -> Configuration:
+    """Return the configuration with `rewrite` applied to every parameter value."""
+    return cast("Configuration", _mapped(configuration, (), rewrite))
+
+
+def _mapped(value: object, at: Location, rewrite: Rewrite) -> object:
+    if isinstance(value, tuple):
+        return tuple(_mapped(v, (*at, i), rewrite) for i, v in enumerate(value))
+    if not is_dataclass(value) or isinstance(value, type):
+        return value
+    # Locations use names, not positions, so that they survive reordering.
+    if isinstance(value, Primitive | Group | Clone | Bundle):
+        at = (value.name,)
+    elif isinstance(value, OperationSpec):
+        at = (*at[:-1], value.name, value.interval, value.role)
+    changes: dict[str, Any] = {}
+    for field in fields(value):
+        old, inside = getattr(value, field.name), (*at, field.name)
+        if field.name in PARAMETER_KEYS and isinstance(old, Mapping):
+            changes[field.name] = {
+                name: text if name == CHECK_LEVEL else rewrite((*inside, name), text)
+                for name, text in old.items()
+            }
+        elif (new := _mapped(old, inside, rewrite)) is not old:
+            changes[field.name] = new
+    return replace(value, **changes) if changes else value
+
+
+def hide_values(
+    old: Configuration, new: Configuration
+) -> tuple[Configuration, Configuration]:
+    """Replace all parameter values so that a diff shows only which ones differ."""
+    before = parameters(old)
+
+    def placeholder(at: Location, value: str) -> str:
+        return HIDDEN if before.get(at, value) == value else CHANGED
+
+    return map_parameters(old, lambda _at, _: HIDDEN), map_parameters(new, placeholder)
+
+
+class ConfigurationText:
+    """The YAML text of a configuration, parsed without the schema.
+
+    Old versions need not be valid any more. Text that is not YAML renders as `***`.
+    """
+
+    def __init__(self, text: str) -> None:
+        self._root: yaml.Node | None
+        try:
+            self._root = yaml.compose(text, Loader=yaml.SafeLoader)
+        except (yaml.YAMLError, ValueError, RecursionError):
+            self._root = yaml.ScalarNode("tag:yaml.org,2002:str", HIDDEN)
+
+    def parameters(self) -> Iterator[tuple[str, str, str]]:
+        """Yield agent, name and value; the agent is empty for a group or clone."""
+        for agent, name, node in _parameter_nodes(self._root, "", set()):
+            yield agent, name, node.value
+
+    def redact(self, is_hidden: Callable[[str, str], bool]) -> str:
+        """Hide the parameters chosen by name and value, and return the new text.
+
+        Comments are dropped, because they may hold former passwords.
+        """
+        if self._root is None:
+            return ""
+        for _, name, node in _parameter_nodes(self._root, "", set()):
+            if is_hidden(name, node.value):
+                node.tag, node.value, node.style = "tag:yaml.org,2002:str", HIDDEN, None
+        # No folding: a secret that is searched for later must stay on one line.
+        text: str = yaml.serialize(self._root, allow_unicode=True, width=1 << 20)
+        return text
+
+
+def _parameter_nodes(
+    node: yaml.Node | None, agent: str, parents: set[int]
+) -> Iterator[tuple[str, str, yaml.ScalarNode]]:
+    if not isinstance(node, yaml.CollectionNode) or id(node) in parents:
+        return
+    parents = parents | {id(node)}
+    if isinstance(node, yaml.SequenceNode):
+        for item in node.value:
+            yield from _parameter_nodes(item, agent, parents)
+        return
+    for key, value in node.value:
+        if key.value == "agent" and isinstance(value, yaml.ScalarNode):
+            agent = value.value
+    for key, value in node.value:
+        if key.value in PARAMETER_KEYS and isinstance(value, yaml.MappingNode):
+            for name, text in value.value:
+                if isinstance(text, yaml.ScalarNode):
+                    yield agent, str(name.value), text
+        yield from _parameter_nodes(value, agent, parents)

@@ -38,6 +38,7 @@ SERVICES = {
     "/usr/bin/podman": "podman",
     "/usr/sbin/runc": "runc",
     "/usr/bin/busybox": "busybox-static",
+    "/usr/bin/pg_ctlcluster": "postgresql",
 }
 """What tests run in their own namespaces, and the Debian package that has it."""
 SYSTEM_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"

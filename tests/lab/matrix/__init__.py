@@ -1,0 +1,1 @@
+"""The lab matrix: every kind of resource under every fault, on systemd hosts."""

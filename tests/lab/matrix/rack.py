@@ -1,0 +1,302 @@
+"""Hosts that boot systemd from a persistent disk, with a switch and watchdogs.
+
+One idle process owns the network namespace of the switch and a mount namespace with
+a tmpfs for the disks, so neither appears on this machine. `boot.sh` isolates a host.
+"""
+
+import contextlib
+import os
+import select
+import signal
+import subprocess
+import threading
+import time
+from pathlib import Path
+
+from tests.lab.host import LabFault
+
+NETWORK = "203.0.113"
+NETWORK6 = "2001:db8:"
+BOOT_SCRIPT = Path(__file__).with_name("boot.sh")
+_JOIN_CGROUP = ("sh", "-c", 'mkdir -p "$0" && echo $$ >"$0/cgroup.procs" && exec "$@"')
+_ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root"}
+
+
+def call(*command, timeout=60.0):
+    """Run a command and return its output. Raises LabFault if it fails."""
+    done = subprocess.run(
+        list(map(str, command)),
+        env=_ENVIRONMENT,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        timeout=timeout,
+        check=False,
+    )
+    if done.returncode:
+        line = " ".join(map(str, command))
+        raise LabFault(f"{line}: exit {done.returncode}: {done.stderr}{done.stdout}")
+    return done.stdout
+
+
+def wait_until(what, condition, timeout, period=0.1):
+    """Poll until `condition` holds. Raises LabFault after `timeout` seconds."""
+    deadline = time.monotonic() + timeout
+    while not condition():
+        if time.monotonic() > deadline:
+            raise LabFault(f"not within {timeout:g} s: {what}")
+        time.sleep(period)
+
+
+def cgroup2_root():
+    """Return the mount point of the unified cgroup hierarchy, or None."""
+    mounts = map(str.split, Path("/proc/mounts").read_text().splitlines())
+    return next((Path(each[1]) for each in mounts if each[2] == "cgroup2"), None)
+
+
+class Rack:
+    """The switch and the hosts `n1`, `n2`, ...
+
+    Every host mounts `shared` at /lab. On its first boot it copies `shared/image` over
+    its root and runs `shared/install`.
+    """
+
+    def __init__(self, folder, *, hosts, read_only=()):
+        self.folder = folder
+        self.shared = folder / "shared"
+        self.read_only = read_only
+        self.devices = []
+        self.cgroup = cgroup2_root() / f"clusterd-matrix-{os.getpid()}-{folder.name}"
+        self.hosts = [Host(self, number) for number in range(1, hosts + 1)]
+        self._cleanup = contextlib.ExitStack()
+
+    def __enter__(self):
+        with contextlib.ExitStack() as cleanup:
+            for name in ("image", "hosts", "watchdog"):
+                (self.shared / name).mkdir(parents=True)
+            disks = self.folder / "disks"
+            disks.mkdir()
+            script = (
+                'mount -t tmpfs disks "$0" && ip link add br0 type bridge && '
+                "ip link set br0 up && echo ready && read _"
+            )
+            self._switch = cleanup.enter_context(
+                subprocess.Popen(
+                    ["unshare", "--net", "--mount", "sh", "-c", script, disks],
+                    env=_ENVIRONMENT,
+                    stdin=subprocess.PIPE,
+                    stdout=subprocess.PIPE,
+                )
+            )
+            if not self._switch.stdout.readline():
+                raise LabFault("cannot create the switch: root is required")
+            self.cgroup.mkdir()
+            cleanup.callback(_remove_cgroup, self.cgroup)
+            for host in self.hosts:
+                cleanup.callback(host.close)
+            self._cleanup = cleanup.pop_all()
+        return self
+
+    def __exit__(self, *_):
+        self._cleanup.close()
+
+    @property
+    def on_switch(self):
+        """The command prefix that enters the namespaces of the switch."""
+        return ("nsenter", f"--target={self._switch.pid}", "--net", "--mount")
+
+    def add_loop_device(self):
+        """Return a loop device with ext4 that hosts see from their next boot on."""
+        image = self.folder / f"loop{len(self.devices)}.img"
+        call("mkfs.ext4", "-q", "-F", image, "8M")
+        device = call("losetup", "--find", "--show", image).strip()
+        # Detaching an open device defers it to the last close, even if we are killed.
+        self._cleanup.callback(os.close, os.open(device, os.O_RDONLY))
+        call("losetup", "--detach", device)
+        image.unlink()
+        self.devices.append(device)
+        return device
+
+
+class Host:
+    """A machine that boots again after a reboot or a watchdog reset.
+
+    `pid` is its systemd as seen from outside, None without power. `resets` has the
+    cause of every boot but those of `power_on`.
+    """
+
+    def __init__(self, rack, number):
+        self.name = f"n{number}"
+        self.address = f"{NETWORK}.{100 + number}"
+        self.pid = None
+        self.resets = []
+        self.watchdog_timeout = None
+        self._rack = rack
+        self._number = number
+        self._cgroup = rack.cgroup / self.name
+        self._pid_file = rack.shared / "hosts" / self.name
+        self._is_cut_off = False
+        self._lock = threading.RLock()
+        self._closed = threading.Event()
+        self._unshare = None
+        self._supervisor = None
+        self._watchdog_deadline = None
+
+    def power_on(self):
+        """Boot; return when systemd has been executed."""
+        with self._lock:
+            if self._supervisor is None:
+                pipe = self._rack.shared / "watchdog" / self.name
+                os.mkfifo(pipe)
+                self._watchdog = os.open(pipe, os.O_RDWR | os.O_NONBLOCK)
+                self._supervisor = threading.Thread(target=self._supervise, daemon=True)
+                self._supervisor.start()
+            if self._unshare is None:
+                self._boot()
+
+    def power_off(self):
+        """Unplug the port first: killing alone would send TCP resets."""
+        with self._lock:
+            if self._unshare is None:
+                return
+            with contextlib.suppress(LabFault):  # A reboot takes the port with it.
+                self._link("set", self.name, "down")
+            if self._unshare.poll() is None and self.pid is not None:
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(self.pid, signal.SIGKILL)
+            self._pid_file.unlink(missing_ok=True)
+            self.pid = None
+            _remove_cgroup(self._cgroup)
+            self._unshare.communicate()
+            self._unshare = None
+            with contextlib.suppress(LabFault):
+                self._link("del", self.name)
+            self._read_watchdog()
+            self._watchdog_deadline = None
+
+    def cut_off(self):
+        """Drop all frames at the switch, also after a reset; the carrier stays up."""
+        with self._lock:
+            self._is_cut_off = True
+            self._link("set", self.name, "nomaster")
+
+    def reconnect(self):
+        """End `cut_off`."""
+        with self._lock:
+            self._is_cut_off = False
+            self._link("set", self.name, "master", "br0")
+
+    def run(self, *command, timeout=60.0):
+        """Run a command in the host's namespaces and cgroup; return its output."""
+        enter = ("nsenter", f"--target={self.pid}", "--all", "--")
+        login = self._cgroup / "root/login"
+        return call(*_JOIN_CGROUP, login, *enter, *command, timeout=timeout)
+
+    def path(self, inside):
+        """Return the path by which a file of the running host is reached."""
+        return Path(f"/proc/{self.pid}/root{inside}")
+
+    def await_boot(self):
+        """Wait until systemd has started all enabled units."""
+        bus = "/run/dbus/system_bus_socket"
+        wait_until(f"{self.name} boots", lambda: self.path(bus).exists(), 60)
+        self.run("systemctl", "start", "multi-user.target")
+
+    def close(self):
+        """Switch off for good, and keep the journal beside the disks."""
+        self._closed.set()
+        if self._supervisor is None:
+            return
+        self._supervisor.join()
+        self.power_off()
+        os.close(self._watchdog)
+        journal = self._rack.folder / "disks" / self.name / "upper/var/log/journal"
+        with contextlib.suppress(LabFault):
+            dump = ("journalctl", "-o", "short-unix", "-D", journal)
+            text = call(*self._rack.on_switch, *dump)
+            (self._rack.folder / f"{self.name}.log").write_text(text)
+
+    def _boot(self):
+        rack = self._rack
+        namespaces = ("--mount", "--net", "--uts", "--ipc", "--cgroup")
+        # `unshare` stays outside of the cgroup that the host takes for its root.
+        self._unshare = subprocess.Popen(
+            [
+                *rack.on_switch,
+                *("unshare", "--pid", "--fork", "--kill-child"),
+                *(*_JOIN_CGROUP, self._cgroup / "root"),
+                *("unshare", *namespaces),
+                *("sh", "-eu", BOOT_SCRIPT, self.name),
+                *(rack.folder / "disks" / self.name, rack.shared),
+                *(" ".join(rack.devices), *rack.read_only),
+            ],
+            env=_ENVIRONMENT,
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
+            text=True,
+        )
+        output = []
+        while (line := self._unshare.stdout.readline()) != "ready\n":
+            if not line:
+                raise LabFault(f"{self.name} does not boot: {''.join(output)}")
+            output.append(line)
+        outer = self._unshare.pid
+        self.pid = int(Path(f"/proc/{outer}/task/{outer}/children").read_text())
+        self._plug_in()
+        self._pid_file.write_text(str(self.pid))
+        self._unshare.stdin.write("\n")
+        self._unshare.stdin.flush()
+
+    def _plug_in(self):
+        mac = f"02:00:00:00:00:{self._number:02x}"
+        peer = ("peer", "name", "eth0", "address", mac, "netns", self.pid)
+        self._link("add", self.name, "up", "type", "veth", *peer)
+        if not self._is_cut_off:
+            self._link("set", self.name, "master", "br0")
+        script = (
+            "ip link set lo up; ip link set eth0 up;"
+            f"ip address add {self.address}/24 dev eth0;"
+            f"ip address add {NETWORK6}:{100 + self._number}/64 dev eth0 nodad"
+        )
+        call("nsenter", f"--target={self.pid}", "--net", "sh", "-ec", script)
+
+    def _link(self, *words):
+        call(*self._rack.on_switch, "ip", "link", *words)
+
+    def _read_watchdog(self):
+        with contextlib.suppress(BlockingIOError):
+            is_disarmed = os.read(self._watchdog, 65536).endswith(b"V")
+            self._watchdog_deadline = (
+                None if is_disarmed else time.monotonic() + self.watchdog_timeout
+            )
+
+    def _supervise(self):
+        """Play the watchdog and the firmware."""
+        while not self._closed.is_set():
+            select.select([self._watchdog], [], [], 0.05)
+            with self._lock:
+                now = time.monotonic()
+                self._read_watchdog()
+                if self._unshare is None:
+                    continue
+                if self._unshare.poll() is not None:
+                    cause = "reboot"
+                elif self._watchdog_deadline and now > self._watchdog_deadline:
+                    cause = "watchdog"
+                else:
+                    continue
+                self.power_off()
+                self._boot()
+                self.resets.append(cause)
+
+
+def _remove_cgroup(cgroup):
+    """Kill all processes of a cgroup subtree and remove it."""
+    if not cgroup.exists():
+        return
+    (cgroup / "cgroup.kill").write_text("1")
+    events = cgroup / "cgroup.events"
+    wait_until(f"{cgroup} empties", lambda: "populated 0" in events.read_text(), 30)
+    for directory, _, _ in os.walk(cgroup, topdown=False):
+        Path(directory).rmdir()

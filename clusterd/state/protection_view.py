@@ -1,0 +1,184 @@
+"""What protects each exclusive resource, how long its failover waits, and advice."""
+
+from collections.abc import Iterator
+from functools import cache
+
+from clusterd.model.exclusive import Farewell, farewells, release_setting
+from clusterd.model.membership import Member
+from clusterd.model.names import ResourceName
+from clusterd.model.protection import Protection, StopStep, Suspension
+from clusterd.model.resource import Release
+from clusterd.model.stop_plan import stop_plan
+from clusterd.safety.lease import wait
+from clusterd.safety.timing import BOUNDS, timing_named
+from clusterd.state.activity import is_active
+from clusterd.state.documents import ProtectionBasis, ProtectionDocument
+from clusterd.state.formats import FORMAT_2
+from clusterd.state.holdings import holdings, release_bound
+from clusterd.state.replicated import Replicated
+
+_MECHANISMS = {
+    Release.KERNEL: "the kernel drops the address when the lease ends",
+    Release.PROCESS: "the guard kills it when the lease ends",
+    Release.STOP: "its agent stops it when the lease ends",
+    Release.FENCE: "only fencing or a watchdog reset ends it for certain",
+}
+_WATCHDOG = "`clusterd --watchdog`"
+
+
+def protection_documents(state: Replicated, timing: str) -> list[ProtectionDocument]:
+    """Return one entry for each exclusive resource and node that it runs on.
+
+    `timing`: the name of the cluster's profile; without one no wait is computed.
+    """
+    view = _View(state, timing)
+    return [
+        document
+        for name, farewell in farewells(state.configuration).items()
+        if farewell is not None and farewell.proof is not None and state.hosts
+        for document in view.documents(name, farewell)
+    ]
+
+
+class _View:
+    def __init__(self, state: Replicated, timing: str) -> None:
+        self._state = state
+        self._timing = timing_named(timing) if timing else None
+        self._has_fencing = state.configuration.has_fencing
+        self._holdings = cache(lambda member: holdings(state, member.name))
+        self._bound = cache(lambda member, each: release_bound(state, member, each))
+
+    def documents(
+        self, name: ResourceName, farewell: Farewell
+    ) -> Iterator[ProtectionDocument]:
+        state = self._state
+        hosts = [m for m in state.hosts if is_active(state.status.of(m.name, name))]
+        for member in hosts:
+            yield self._running(name, farewell, member)
+        if not hosts:
+            yield self._not_running(name, farewell)
+
+    def _running(
+        self, name: ResourceName, farewell: Farewell, member: Member
+    ) -> ProtectionDocument:
+        history = self._state.status.of(member.name, name)
+        protection = None if history is None else history.protection
+        release = self._holdings(member).get(name, Release.FENCE)
+        basis = self._basis(name, farewell, protection)
+        is_leased = basis not in ("maintenance", "unleased")
+        bound = self._bound(member, release) if is_leased else None
+        document = self._document(name, release, basis, bound, member)
+        document["node"] = member.name
+        document["evidence"] = protection.detail if protection and is_leased else ""
+        return document
+
+    def _not_running(
+        self, name: ResourceName, farewell: Farewell
+    ) -> ProtectionDocument:
+        """Describe it as on the host that would make its successor wait longest."""
+        state = self._state
+        basis = self._basis(name, farewell, None)
+        release = Release.STOP if basis == "pending" else farewell.proof
+        assert release is not None, "only exclusive resources are described"
+        member = max(
+            state.hosts, key=lambda m: (not m.watchdog, m.watchdog, not m.has_filter)
+        )
+        bound = BOUNDS.of(
+            release,
+            has_filter=member.has_filter,
+            watchdog=member.watchdog if farewell.is_leased else 0.0,
+            stop=stop_plan(state.configuration).get(name, StopStep()).within,
+        )
+        return self._document(name, release, basis, bound, member)
+
+    def _basis(
+        self, name: ResourceName, farewell: Farewell, protection: Protection | None
+    ) -> ProtectionBasis:
+        if not farewell.is_leased:
+            return "unleased"
+        configured, is_explicit = release_setting(self._state.configuration, name)
+        if protection is not None:
+            if protection.suspension is not Suspension.NONE:
+                return "maintenance"
+            if not protection.is_explicit and protection.release is protection.evidence:
+                return "evidence"
+            configured, is_explicit = protection.configured, protection.is_explicit
+        if configured is not None:
+            return "explicit" if is_explicit else "declared"
+        return "pending" if self._state.format >= FORMAT_2 else "assumed"
+
+    def _document(
+        self,
+        name: ResourceName,
+        release: Release,
+        basis: ProtectionBasis,
+        bound: float | None,
+        member: Member,
+    ) -> ProtectionDocument:
+        timing = self._timing
+        return {
+            "resource": name,
+            "node": None,
+            "release": release.value,
+            "basis": basis,
+            "mechanism": _mechanism(release, basis),
+            "evidence": "",
+            "wait": None if bound is None or timing is None else wait(timing, bound),
+            "has_fencing": self._has_fencing,
+            "advice": self._advice(release, basis, member),
+        }
+
+    def _advice(self, release: Release, basis: ProtectionBasis, member: Member) -> str:
+        if basis == "maintenance":
+            return "end the maintenance to get failover back"
+        if basis == "assumed":
+            return "`clusterctl cluster upgrade finalize` has the nodes inspect it"
+        if basis == "pending":
+            return "set `release:`, or declare the class in the agent's metadata"
+        if basis == "unleased":
+            return "" if self._has_fencing else "add a fence device"
+        match release:
+            case Release.KERNEL:
+                return "" if member.has_filter else "install nftables to wait less"
+            case Release.PROCESS:
+                return "" if member.watchdog else f"{_WATCHDOG} covers a frozen guard"
+            case Release.STOP if self._has_fencing:
+                return ""
+            case Release.STOP if member.watchdog:
+                return "shorter stop timeouts or a fence device shorten the wait"
+            case Release.STOP:
+                return (
+                    f"a fence device or {_WATCHDOG} covers a stop that fails;"
+                    " shorter stop timeouts shorten the wait"
+                )
+            case Release.FENCE if self._has_fencing:
+                return ""
+            case Release.FENCE if member.watchdog:
+                return "a fence device shortens the wait"
+            case Release.FENCE:
+                return f"add a fence device or {_WATCHDOG} for automatic failover"
+
+
+def _mechanism(release: Release, basis: ProtectionBasis) -> str:
+    match basis:
+        case "maintenance":
+            return "it keeps running without a lease, and is not started elsewhere"
+        case "unleased":
+            return "it keeps running without a lease; only fencing ends it"
+        case "pending":
+            return "not inspected yet, so it is both killed and stopped by its agent"
+        case "assumed":
+            return "the guard kills its processes, but nobody checked that it has any"
+        case _:
+            return _MECHANISMS[release]
+
+
+def wait_text(document: ProtectionDocument) -> str:
+    """Return how long a failover waits after the last heartbeat, in words."""
+    if document["basis"] == "maintenance":
+        return "no failover"
+    if document["wait"] is None:
+        has_fencing = document["has_fencing"]
+        return "waits for fencing" if has_fencing else "waits for `node confirm-off`"
+    fenced = ", or until fenced" if document["has_fencing"] else ""
+    return f"waits {document['wait']:.1f} s{fenced}"

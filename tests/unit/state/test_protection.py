@@ -1,0 +1,184 @@
+"""The release class follows evidence, and the node is never behind the coordinator."""
+
+import pytest
+
+from clusterd.model.resource import Release
+from clusterd.model.result import ExitCode, Outcome
+from clusterd.model.status import Hold, HoldKind
+from clusterd.node.tenure import stops_on
+from clusterd.state.command import ClearHold, Evict, Finalize, SetHold
+from clusterd.state.formats import FORMAT_2
+from clusterd.state.holdings import holdings, stop_wait
+from clusterd.state.protection import verifications
+from clusterd.state.reply import Refused
+from tests.unit.state.log import DB, N1, N2, N3, admitted
+from tests.unit.state.protected import configure, finalized, running, verify, views
+
+MAINTENANCE = SetHold(hold=Hold(kind=HoldKind.MAINTENANCE))
+
+
+@pytest.mark.parametrize("operation", ["start", "monitor"])
+def test_cautious_class_applies_until_the_node_reports(operation):
+    log = finalized()
+
+    log.order(N2, operation, DB, exclusive=True)
+
+    assert views(log) == ("stop", "unknown")
+
+
+@pytest.mark.parametrize(
+    ("settings", "evidence", "expected"),
+    [
+        ({}, Release.PROCESS, "process"),
+        ({}, Release.STOP, "stop"),
+        ({}, Release.FENCE, "fence"),
+        ({"declared": "process"}, Release.STOP, "stop"),
+        ({"declared": "process"}, Release.FENCE, "fence"),
+        ({"declared": "stop"}, Release.PROCESS, "stop"),
+        ({"release": Release.PROCESS}, Release.FENCE, "process"),
+        ({"release": Release.STOP, "declared": "fence"}, Release.PROCESS, "stop"),
+    ],
+)
+def test_evidence_raises_a_declared_class_but_not_an_explicit_one(
+    settings, evidence, expected
+):
+    assert views(running(evidence, **settings)) == (expected, expected)
+
+
+def test_result_without_evidence_keeps_the_cautious_class():
+    log = running(None)
+
+    assert views(log) == ("stop", "unknown")
+    assert list(verifications(log.state)) == []
+
+
+def test_failed_start_keeps_the_cautious_class():
+    log = finalized()
+
+    log.answer(log.order(N2, "start", DB), ExitCode.GENERIC_ERROR)
+
+    assert views(log) == ("stop", "unknown")
+
+
+def test_stop_removes_the_record():
+    log = running(Release.FENCE)
+
+    log.do(N2, "stop", DB)
+
+    assert log.history(N2, DB).protection is None
+    assert holdings(log.state, N2) == {}
+
+
+def test_start_under_way_is_killed_even_if_the_class_is_stop():
+    log = finalized(release=Release.STOP)
+
+    log.order(N2, "start", DB)
+
+    assert views(log) == ("stop", "unknown")
+
+
+@pytest.mark.parametrize("old", [Release.STOP, Release.FENCE])
+def test_faster_class_applies_only_after_the_node_confirmed_it(old):
+    log = running(Release.PROCESS, release=old)
+    started = log.history(N2, DB).last
+
+    configure(log, release=Release.PROCESS)
+    configured = views(log)
+    probe = verify(log)
+    ordered = views(log)
+    log.answer(probe, evidence=Release.PROCESS)
+
+    assert configured == (old.value, old.value)
+    assert ordered == (old.value, "unknown")
+    assert views(log) == ("process", "process")
+    assert log.history(N2, DB).last == started, "the scheduler sees no change"
+    assert list(verifications(log.state)) == []
+
+
+@pytest.mark.parametrize("timeout", [2.0, 60.0])
+def test_coordinator_never_waits_less_than_the_node_may_take(timeout):
+    log = running(Release.STOP)
+    seen = []
+
+    def look():
+        seen.append((stop_wait(log.state, N2), stops_on(log.state, N2)[DB].within))
+
+    configure(log, stop=timeout)
+    look()
+    probe = verify(log)
+    look()
+    log.answer(probe, evidence=Release.STOP)
+    look()
+
+    assert seen == [(5.0, 5.0), (max(5.0, timeout), timeout), (timeout, timeout)]
+
+
+def test_finalize_has_running_resources_inspected():
+    log = admitted(N1, N2, N3)
+    log.probe()
+    log.do(N2, "start", DB)
+    before = log.history(N2, DB).protection, list(verifications(log.state))
+
+    log.accepted(Finalize(format=FORMAT_2, version="1"))
+    log.answer(verify(log), evidence=Release.FENCE)
+
+    assert before == (None, [])
+    assert views(log) == ("fence", "fence")
+
+
+def test_release_stop_is_refused_before_finalize():
+    reply = configure(admitted(N1), release=Release.STOP)
+
+    assert isinstance(reply, Refused)
+    assert "finalize" in reply.hint
+
+
+def test_maintenance_suspends_until_the_node_confirms_its_end():
+    log = running(Release.PROCESS)
+
+    log.accepted(MAINTENANCE)
+    during = views(log)
+    log.accepted(ClearHold(kind=HoldKind.MAINTENANCE))
+    ended = views(log)
+    probe = verify(log)
+    ordered = views(log)
+    log.answer(probe, evidence=Release.PROCESS)
+
+    assert during == ended == ("fence", "suspended")
+    assert ordered == ("fence", "unknown")
+    assert views(log) == ("process", "process")
+
+
+def test_probe_that_times_out_does_not_end_the_suspension():
+    log = running(Release.PROCESS)
+    log.accepted(MAINTENANCE)
+    log.accepted(ClearHold(kind=HoldKind.MAINTENANCE))
+
+    log.answer(verify(log), ExitCode.GENERIC_ERROR, outcome=Outcome.TIMEOUT)
+
+    assert views(log)[0] == "fence"
+
+
+def test_unmanaged_resource_is_suspended():
+    log = running(Release.PROCESS)
+
+    configure(log, is_managed=False)
+
+    assert views(log) == ("fence", "suspended")
+
+
+def test_maintenance_of_one_node_keeps_the_failover():
+    log = running(Release.PROCESS)
+
+    log.accepted(SetHold(hold=Hold(kind=HoldKind.MAINTENANCE, node=N2)))
+
+    assert views(log) == ("process", "process")
+
+
+def test_maintenance_does_not_suspend_on_a_lost_node():
+    log = running(Release.PROCESS)
+    log.accepted(Evict(node=N2, session=1, reason="silent"))
+
+    log.accepted(MAINTENANCE)
+
+    assert views(log) == ("process", "process")

@@ -2,7 +2,7 @@
 
 from typing import NotRequired, TypedDict
 
-from clusterd.state.documents import Health, ProblemDocument
+from clusterd.state.documents import Health, ProblemDocument, ProtectionDocument
 
 
 class ChangeAnswer(TypedDict):
@@ -30,6 +30,7 @@ class DifferenceDocument(TypedDict):
 
     kind: str
     rendered: str
+    name: NotRequired[str]
 
 
 class DiagnosticDocument(TypedDict):
@@ -67,6 +68,7 @@ class ComparisonDocument(TypedDict):
     diagnostics: list[DiagnosticDocument]
     summary: list[str] | None
     not_compared: NotRequired[list[str]]
+    protection: NotRequired[list[ProtectionDocument]]
 
 
 class ApplyAnswer(ComparisonDocument):

@@ -19,6 +19,7 @@ from clusterd.model.configuration import Configuration
 from clusterd.model.secrets import HIDDEN, is_secret
 from clusterd.state.command import Configure
 from clusterd.state.formats import readable
+from clusterd.state.protection_view import protection_documents
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.wire.codec import to_data
 
@@ -181,6 +182,8 @@ async def _preview(
     answer = _compared(state, loaded, ok=True, changes=changes, plan=plan)
     if secret:
         answer["not_compared"] = [*sorted(secret)]
+    protection = protection_documents(imagined, asked.door.live().timing)
+    answer["protection"] = cast("Json", protection)
     if asked.arguments.flag("with_configuration"):
         answer["configuration"] = to_data(new, Configuration)
     return answer

@@ -107,7 +107,8 @@ async def version(asked: Asked) -> Json:
 async def health(asked: Asked) -> Json:
     """Return what may keep this cluster from doing its work; also without one."""
     found = await asked.within(asked.door.examine(), "the nodes were not examined")
-    return cast("Json", health_document(asked.door.state(), found))
+    door = asked.door
+    return cast("Json", health_document(door.state(), found, door.live().timing))
 
 
 async def metrics(asked: Asked) -> Json:

@@ -9,14 +9,17 @@ from clusterd.api.client import AnswerFault
 from clusterd.api.protocol import Exit, Json
 from clusterd.cli.changing import Manner
 from clusterd.cli.durations import short_text
+from clusterd.cli.picture import text_of
 from clusterd.cli.rebasing import CONFLICT, rebased
 from clusterd.cli.render.config import (
     ComparisonDocument,
     comparison_picture,
     diagnostics_text,
 )
+from clusterd.cli.render.protection import protection_summary
 from clusterd.cli.session import Session
 from clusterd.cli.waiting import Waited, interrupted, should_wait, wait_settled
+from clusterd.state.documents import StatusDocument
 
 Guard: TypeAlias = Callable[[ComparisonDocument], None]
 """Looks at what would happen; raises AnswerFault to stop it."""
@@ -74,11 +77,14 @@ def apply_text(
     args: dict[str, Json],
     manner: Manner,
     guard: Guard | None = None,
+    *,
+    is_whole_file: bool = False,
 ) -> int:
     """Apply a configuration and return the exit code. Raises AnswerFault.
 
     With `if_version` the text is a change of that version: what others changed since
     is kept if it is something else. `guard` sees what would happen before it does.
+    `is_whole_file`: report the protection of all resources, not only of new ones.
     """
     proposal = _Proposal(session, {**args, "request_id": manner.request_id})
     asks = session.is_terminal and not manner.yes
@@ -89,7 +95,7 @@ def apply_text(
         if guard is not None:
             guard(seen)
         if manner.dry_run:
-            return _previewed(session, seen)
+            return _previewed(session, seen, is_whole_file=is_whole_file)
         if asks:
             _confirm(session, seen)
     answer = proposal.ask()
@@ -97,7 +103,7 @@ def apply_text(
         return _refused(session, answer)
     if not asks:
         show_comparison(session, answer)
-    return _settled(session, answer, manner)
+    return _settled(session, answer, manner, is_whole_file=is_whole_file)
 
 
 def _confirm(session: Session, seen: ApplyAnswer) -> None:
@@ -106,7 +112,9 @@ def _confirm(session: Session, seen: ApplyAnswer) -> None:
         click.confirm("Proceed?", abort=True, err=True)
 
 
-def _settled(session: Session, answer: ApplyAnswer, manner: Manner) -> int:
+def _settled(
+    session: Session, answer: ApplyAnswer, manner: Manner, *, is_whole_file: bool
+) -> int:
     waited: Waited | None = None
     if answer["changed"] and should_wait(
         session, manner.wait_for, no_wait=manner.no_wait
@@ -115,6 +123,11 @@ def _settled(session: Session, answer: ApplyAnswer, manner: Manner) -> int:
             waited = wait_settled(session, answer["index"], manner.wait_for)
         except KeyboardInterrupt:
             return interrupted()
+        # The nodes have inspected what they started: no forecast is needed now.
+        status = cast("StatusDocument", session.ask("status"))
+        if "protection" in status:
+            answer["protection"] = status["protection"]
+    _show_protection(session, answer, is_whole_file=is_whole_file)
     return _conclude(session, answer, waited)
 
 
@@ -126,11 +139,12 @@ def _refused(session: Session, answer: ApplyAnswer) -> int:
     return int(Exit.USAGE)
 
 
-def _previewed(session: Session, answer: ApplyAnswer) -> int:
+def _previewed(session: Session, answer: ApplyAnswer, *, is_whole_file: bool) -> int:
     if session.is_data:
         session.data(ApplyAnswer, answer)
     else:
         show_comparison(session, answer)
+        _show_protection(session, answer, is_whole_file=is_whole_file)
         if answer["changes"]:
             session.say(
                 f"Nothing was changed. Apply with: --if-version {answer['base']}"
@@ -147,6 +161,19 @@ def show_comparison(session: Session, answer: ComparisonDocument) -> None:
         session.say(told)
     if answer["ok"]:
         session.draw(comparison_picture(answer, session.table_width))
+
+
+def _show_protection(
+    session: Session, answer: ApplyAnswer, *, is_whole_file: bool
+) -> None:
+    added = {each.get("name") for each in answer["changes"] if each["kind"] == "added"}
+    found = [
+        each
+        for each in answer.get("protection", ())
+        if is_whole_file or each["resource"] in added
+    ]
+    if found and not session.is_data:
+        session.say(text_of(protection_summary(found, session.table_width or 120)))
 
 
 def _conclude(session: Session, answer: ApplyAnswer, waited: Waited | None) -> int:

@@ -25,6 +25,9 @@ KindWord = Literal["primitive", "group", "clone", "bundle"]
 RoleWord = Literal["", "promoted", "unpromoted"]
 """Empty for what cannot be promoted, and for what does not run."""
 ReleaseWord = Literal["kernel", "process", "stop", "node", "fence", "none"]
+ProtectionBasis = Literal[
+    "explicit", "declared", "evidence", "pending", "assumed", "maintenance", "unleased"
+]
 Severity = Literal["error", "warning"]
 
 
@@ -118,6 +121,25 @@ class ResourceDocument(TypedDict):
     usage: NotRequired[list["UsageDocument"]]
 
 
+class ProtectionDocument(TypedDict):
+    """How an exclusive resource is kept from running twice.
+
+    `node` is None if it runs nowhere. `basis` is where the class `release` comes from.
+    `wait`: seconds from the node's last acknowledged heartbeat until the resource may
+    start elsewhere without fencing; None: it may not.
+    """
+
+    resource: str
+    node: str | None
+    release: str
+    basis: ProtectionBasis
+    mechanism: str
+    evidence: str
+    wait: float | None
+    has_fencing: bool
+    advice: str
+
+
 class UsageDocument(TypedDict):
     """What the processes of a resource use on a node; see `state.usage.Usage`."""
 
@@ -209,6 +231,7 @@ class StatusDocument(TypedDict):
     problems: list[ProblemDocument]
     failures: list[FailureDocument]
     operations: list[OperationDocument]
+    protection: NotRequired[list[ProtectionDocument]]
 
 
 Verdict = Literal["ok", "warning", "error"]

@@ -3,10 +3,10 @@
 from collections.abc import Callable, Iterator, Sequence
 from typing import TypeAlias
 
-from clusterd.model.exclusive import release_of
-from clusterd.model.resource import Release
 from clusterd.state.documents import HealthCheckDocument, HealthDocument, Verdict
 from clusterd.state.formats import FORMAT
+from clusterd.state.protection_text import summaries
+from clusterd.state.protection_view import protection_documents
 from clusterd.state.replicated import Replicated, voting
 from clusterd.state.vitals import Examined, Vitals
 
@@ -22,7 +22,9 @@ Finding: TypeAlias = tuple[Verdict, str, str]
 Check: TypeAlias = Callable[[Replicated, Sequence[Vitals]], Iterator[Finding]]
 
 
-def health_document(state: Replicated, found: Sequence[Examined]) -> HealthDocument:
+def health_document(
+    state: Replicated, found: Sequence[Examined], timing: str = ""
+) -> HealthDocument:
     """Judge what the nodes said; `found` begins with the answering node itself."""
     vitals = [each.vitals for each in found if each.vitals is not None]
     checks: list[HealthCheckDocument] = []
@@ -37,6 +39,10 @@ def health_document(state: Replicated, found: Sequence[Examined]) -> HealthDocum
         checks += [_document(name, *each) for each in findings] or [
             _document(name, "ok", well, "")
         ]
+    checks += [
+        _document("protection", "ok", text, advice)
+        for text, advice in summaries(protection_documents(state, timing))
+    ]
     return {
         "cluster": state.cluster,
         "node": found[0].node,
@@ -128,11 +134,11 @@ def _agents(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
 def _fencing(state: Replicated, _: Sequence[Vitals]) -> Iterator[Finding]:
     if _has_device(state):
         return
-    stuck = [
-        each.name
-        for each in state.configuration.primitives()
-        if release_of(state.configuration, each.name) is Release.FENCE
-    ]
+    stuck = dict.fromkeys(
+        each["resource"]
+        for each in protection_documents(state, "")
+        if each["wait"] is None and each["basis"] != "maintenance"
+    )
     if stuck:
         text = (
             f"no fencing device, but {', '.join(stuck)} may start elsewhere only when"

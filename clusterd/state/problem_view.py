@@ -198,6 +198,8 @@ def _resources(
     for resource in state.configuration.resources:
         document = by_name[resource.name]
         if document["state"] == "unmanaged":
+            if document["running"] < document["expected"]:
+                yield _down_in_maintenance(document)
             continue
         yield from _doubled(resource, state)
         if document["running"] < document["expected"]:
@@ -212,6 +214,14 @@ def _resources(
             yield _blocked(resource, document, state, failed)
     for absent, alike in short.items():
         yield alike[0] if len(alike) == 1 else _short(alike, absent)
+
+
+def _down_in_maintenance(document: ResourceDocument) -> ProblemDocument:
+    name = document["name"]
+    how = "is only partly running" if document["nodes"] else "is not running"
+    text = f"{name} {how}, and the cluster does not start it"
+    hint = f"clusterctl explain {name}"
+    return _problem("warning", name, text, document["note"], hint)
 
 
 def _short(alike: list[ProblemDocument], absent: str) -> ProblemDocument:

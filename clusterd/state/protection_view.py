@@ -10,7 +10,7 @@ from clusterd.model.protection import Protection, StopStep, Suspension
 from clusterd.model.resource import Release
 from clusterd.model.stop_plan import stop_plan
 from clusterd.safety.lease import wait
-from clusterd.safety.timing import BOUNDS, timing_named
+from clusterd.safety.timing import BOUNDS, DEFAULT, timing_named
 from clusterd.state.activity import is_active
 from clusterd.state.documents import ProtectionBasis, ProtectionDocument
 from clusterd.state.formats import FORMAT_2
@@ -29,7 +29,7 @@ _WATCHDOG = "`clusterd --watchdog`"
 def protection_documents(state: Replicated, timing: str) -> list[ProtectionDocument]:
     """Return one entry for each exclusive resource and node that it runs on.
 
-    `timing`: the name of the cluster's profile; without one no wait is computed.
+    `timing`: the name of the cluster's profile; empty for the default one.
     """
     view = _View(state, timing)
     return [
@@ -43,7 +43,7 @@ def protection_documents(state: Replicated, timing: str) -> list[ProtectionDocum
 class _View:
     def __init__(self, state: Replicated, timing: str) -> None:
         self._state = state
-        self._timing = timing_named(timing) if timing else None
+        self._timing = timing_named(timing or DEFAULT.name)
         self._has_fencing = state.configuration.has_fencing
         self._holdings = cache(lambda member: holdings(state, member.name))
         self._bound = cache(lambda member, each: release_bound(state, member, each))
@@ -115,7 +115,6 @@ class _View:
         bound: float | None,
         member: Member,
     ) -> ProtectionDocument:
-        timing = self._timing
         return {
             "resource": name,
             "node": None,
@@ -123,7 +122,7 @@ class _View:
             "basis": basis,
             "mechanism": _mechanism(release, basis),
             "evidence": "",
-            "wait": None if bound is None or timing is None else wait(timing, bound),
+            "wait": None if bound is None else wait(self._timing, bound),
             "has_fencing": self._has_fencing,
             "advice": self._advice(release, basis, member),
         }
@@ -171,14 +170,3 @@ def _mechanism(release: Release, basis: ProtectionBasis) -> str:
             return "the guard kills its processes, but nobody checked that it has any"
         case _:
             return _MECHANISMS[release]
-
-
-def wait_text(document: ProtectionDocument) -> str:
-    """Return how long a failover waits after the last heartbeat, in words."""
-    if document["basis"] == "maintenance":
-        return "no failover"
-    if document["wait"] is None:
-        has_fencing = document["has_fencing"]
-        return "waits for fencing" if has_fencing else "waits for `node confirm-off`"
-    fenced = ", or until fenced" if document["has_fencing"] else ""
-    return f"waits {document['wait']:.1f} s{fenced}"

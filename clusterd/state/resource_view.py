@@ -4,7 +4,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from itertools import count
 
-from clusterd.model.exclusive import is_unleased, release_of
+from clusterd.model.exclusive import is_unleased, release_in_force, release_of
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.resource import (
@@ -17,7 +17,7 @@ from clusterd.model.resource import (
     primitives_of,
 )
 from clusterd.model.status import HoldKind
-from clusterd.state.activity import is_promoted
+from clusterd.state.activity import is_active, is_promoted
 from clusterd.state.documents import (
     ReleaseWord,
     ResourceDocument,
@@ -330,11 +330,16 @@ def _address(primitive: Primitive) -> str | None:
 
 def _release(primitive: Primitive, state: Replicated) -> ReleaseWord:
     """Return its class; `node` for `fence` where the watchdog of each host ends it."""
-    release = release_of(state.configuration, primitive.name)
+    configuration, name = state.configuration, primitive.name
+    histories = (state.status.of(each.name, name) for each in state.hosts)
+    history = next((each for each in histories if is_active(each)), None)
+    release = release_of(configuration, name)
+    if release is not None:
+        release = release_in_force(configuration, name, history)
     if (
         release is Release.FENCE
         and all(each.watchdog for each in state.hosts)
-        and not is_unleased(state.configuration, primitive.name, None)
+        and not is_unleased(configuration, name, history)
     ):
         return "node"
     return "none" if release is None else release.value

@@ -29,6 +29,7 @@ from clusterd.state.live import Live
 from clusterd.state.operation_view import operation_documents
 from clusterd.state.presence import in_maintenance, in_standby
 from clusterd.state.problem_view import STALE_AFTER, problems
+from clusterd.state.protection_view import protection_documents
 from clusterd.state.replicated import Replicated
 from clusterd.state.resource_view import resource_document
 
@@ -70,6 +71,7 @@ def status_document(
         "problems": found,
         "failures": [failure_document(each) for each in failed],
         "operations": operation_documents(replicated),
+        "protection": protection_documents(replicated, live.timing),
     }
 
 

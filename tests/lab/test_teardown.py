@@ -183,8 +183,10 @@ def test_services_are_under_the_lease_again_after_maintenance(cluster):
     try:
         cluster.wait(
             "the service elsewhere",
-            lambda: cluster.holder(cluster.status(avoid=node), "service")
-            not in (None, node),
+            lambda: (
+                cluster.holder(cluster.status(avoid=node), "service")
+                not in (None, node)
+            ),
             TIMEOUT,
         )
         assert node.pids("sleep 1000007") == []

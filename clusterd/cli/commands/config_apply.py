@@ -40,4 +40,4 @@ def apply(session: Session, **options: Unpack[ApplyOptions]) -> int:
         "if_version": options["if_version"],
         "message": options["message"],
     }
-    return apply_text(session, args, manner_of(options))
+    return apply_text(session, args, manner_of(options), is_whole_file=True)

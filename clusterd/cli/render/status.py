@@ -20,6 +20,7 @@ from clusterd.cli.render.inventory import (
     resources_picture,
     state_span,
 )
+from clusterd.cli.render.protection import protection_summary, protection_table
 from clusterd.state.documents import (
     HoldDocument,
     NodeDocument,
@@ -68,6 +69,9 @@ def status_picture(document: StatusDocument, look: Look) -> Picture:
                     document, look.width, by=look.by, is_wide=look.is_wide
                 )
             )
+        if look.is_wide and (protection := document.get("protection")):
+            parts.append(protection_table(protection, look.width))
+            parts.append(protection_summary(protection, look.width))
     picture = parts[0]
     for part in parts[1:]:
         picture = (*picture, EMPTY, *part)

@@ -9,7 +9,11 @@ def plan(text, names="abcd"):
         f"  {name}: {{agent: 'test:T', operations: {{stop: {{timeout: 5s}}}}}}\n"
         for name in names
     )
-    loaded = load(f"cluster: {{name: c}}\nresources:\n{resources}{text}", "c.yaml")
+    loaded = load(
+        f"cluster: {{name: c}}\nresources:\n{resources}{text}",
+        file="c.yaml",
+        metadata=None,
+    )
     assert loaded.configuration is not None, loaded.diagnostics
     steps = stop_plan(loaded.configuration)
     return {name: (each.level, each.within) for name, each in steps.items()}
@@ -24,26 +28,29 @@ def test_group_stops_in_reverse_and_timeouts_add_up():
 def test_order_between_groups_applies_to_all_their_members():
     found = plan(
         "groups:\n  g: {members: [a, b]}\n  h: {members: [c, d]}\n"
-        "constraints:\n  - order: [g, h]\n"
+        "constraints:\n  order: [{first: g, then: h}]\n"
     )
 
     assert found == {"d": (0, 5), "c": (1, 10), "b": (2, 15), "a": (3, 20)}
 
 
 def test_parallel_dependents_count_once():
-    found = plan("constraints:\n  - order: [a, b]\n  - order: [a, c]\n")
+    found = plan("constraints:\n  order: [{first: a, then: b}, {first: a, then: c}]\n")
 
     assert found["a"] == (1, 10)
 
 
 def test_clone_that_keeps_running_passes_the_order_on_and_costs_no_time():
-    found = plan("clones:\n  bs: {of: b}\nconstraints:\n  - order: [a, bs, c]\n")
+    found = plan(
+        "clones:\n  bs: {resource: b}\n"
+        "constraints:\n  order: [{first: a, then: bs}, {first: bs, then: c}]\n"
+    )
 
     assert found == {"c": (0, 5), "a": (1, 10), "d": (0, 5)}
 
 
 def test_promotable_clone_has_time_to_demote():
-    found = plan("clones:\n  bs: {of: b, promotable: true}\n")
+    found = plan("clones:\n  bs: {resource: b, promotable: true}\n")
 
     assert found["b"] == (0, 25)
 

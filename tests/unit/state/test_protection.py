@@ -6,7 +6,7 @@ from clusterd.model.resource import Release
 from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import Hold, HoldKind
 from clusterd.node.tenure import stops_on
-from clusterd.state.command import ClearHold, Evict, Finalize, SetHold
+from clusterd.state.command import CleanUp, ClearHold, Evict, Finalize, SetHold
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.holdings import holdings, stop_wait
 from clusterd.state.protection import verifications
@@ -20,6 +20,7 @@ MAINTENANCE = SetHold(hold=Hold(kind=HoldKind.MAINTENANCE))
 @pytest.mark.parametrize("operation", ["start", "monitor"])
 def test_cautious_class_applies_until_the_node_reports(operation):
     log = finalized()
+    log.accepted(CleanUp(node=N2))
 
     log.order(N2, operation, DB, exclusive=True)
 

@@ -1,0 +1,42 @@
+"""Release protection, as `status -o wide` and `config apply` show it."""
+
+from collections.abc import Sequence
+
+from clusterd.cli.picture import Ink, Line, Picture, Span, folded, line, table
+from clusterd.state.documents import ProtectionDocument
+from clusterd.state.protection_text import summaries
+
+_BASES = {
+    "explicit": "`release:` setting",
+    "declared": "declared by the agent",
+    "pending": "not inspected yet",
+    "assumed": "assumed",
+    "maintenance": "in maintenance",
+    "unleased": "`on-doubt: freeze`",
+}
+
+
+def protection_summary(documents: Sequence[ProtectionDocument], width: int) -> Picture:
+    """Return one paragraph for each set of equally protected resources."""
+    lines: list[Line] = [line(Span("PROTECTION", Ink.BOLD))]
+    for text, advice in summaries(documents):
+        first, *rest = folded(text, width - 3)
+        lines += [line(" • ", first), *(line("   ", each) for each in rest)]
+        hints = folded(f"→ {advice}", width - 3) if advice else []
+        lines += [line("   ", Span(each, Ink.DIM)) for each in hints]
+    return tuple(lines)
+
+
+def protection_table(documents: Sequence[ProtectionDocument], width: int) -> Picture:
+    """Return one row for each exclusive resource."""
+    rows = [
+        (
+            each["resource"],
+            each["node"] or "",
+            each["release"],
+            "fencing" if each["wait"] is None else f"{each['wait']:.1f} s",
+            ": ".join(filter(None, (_BASES.get(each["basis"]), each["evidence"]))),
+        )
+        for each in documents
+    ]
+    return table(("EXCLUSIVE", "ON", "RELEASE", "WAIT", "BASIS"), rows, width)

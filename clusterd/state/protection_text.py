@@ -1,0 +1,30 @@
+"""Sentences about release protection. Light, because `clusterctl status` imports it."""
+
+from collections.abc import Iterable, Iterator
+
+from clusterd.state.documents import ProtectionDocument
+
+_NAMES_MAX = 8
+
+
+def wait_text(document: ProtectionDocument) -> str:
+    """Return how long a failover waits after the last heartbeat, in words."""
+    if document["basis"] == "maintenance":
+        return "no failover"
+    if document["wait"] is None:
+        has_fencing = document["has_fencing"]
+        return "failover waits for " + ("fencing" if has_fencing else "confirm-off")
+    fenced = ", or until fenced" if document["has_fencing"] else ""
+    return f"failover waits {document['wait']:.1f} s{fenced}"
+
+
+def summaries(documents: Iterable[ProtectionDocument]) -> Iterator[tuple[str, str]]:
+    """Yield a sentence and its advice for each set of equally protected resources."""
+    groups: dict[tuple[str, str], dict[str, None]] = {}
+    for each in documents:
+        text = f"class {each['release']}: {each['mechanism']}; {wait_text(each)}"
+        groups.setdefault((text, each["advice"]), {})[each["resource"]] = None
+    for (text, advice), resources in groups.items():
+        names = list(resources)
+        more = f" and {len(names) - _NAMES_MAX} more" if names[_NAMES_MAX:] else ""
+        yield f"{', '.join(names[:_NAMES_MAX])}{more}: {text}", advice

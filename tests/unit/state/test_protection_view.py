@@ -1,0 +1,88 @@
+"""What operators are told about the protection of exclusive resources."""
+
+import pytest
+
+from clusterd.model.resource import Release
+from clusterd.model.status import Hold, HoldKind
+from clusterd.state.command import Admit, SetHold
+from clusterd.state.health_view import health_document
+from clusterd.state.live import Live
+from clusterd.state.protection_view import protection_documents
+from clusterd.state.views import status_document
+from clusterd.state.vitals import Examined
+from tests.unit.state.log import DB, N1, N2, N3, admitted
+from tests.unit.state.protected import finalized, running
+
+
+def protection(log):
+    (found,) = (
+        e for e in protection_documents(log.state, "fast") if e["resource"] == DB
+    )
+    return found
+
+
+def status(log):
+    live = Live(node=N1, has_quorum=True, freshness=0.0, heard={N2: 0.0, N3: 0.0})
+    return status_document(log.state, live, 0.0)
+
+
+def checks(log, name):
+    found = health_document(log.state, [Examined(node=N1)], "fast")["checks"]
+    return [each for each in found if each["check"] == name]
+
+
+def test_running_resource_shows_its_evidence_wait_and_advice():
+    log = running(Release.STOP)
+
+    found = protection(log)
+
+    assert (found["node"], found["release"], found["basis"]) == (N2, "stop", "evidence")
+    assert found["evidence"] == "unit db.service"
+    assert found["wait"] == pytest.approx((1.0 + 1.0 + 5.0 + 1.25) * 1.01 / 0.99)
+    assert "watchdog" in found["advice"]
+    assert status(log)["resources"][0]["release"] == "stop"
+
+
+def test_resource_that_never_ran_is_described_with_the_cautious_class():
+    found = protection(finalized())
+
+    assert (found["node"], found["release"], found["basis"]) == (
+        None,
+        "stop",
+        "pending",
+    )
+
+
+def test_class_is_marked_as_assumed_before_finalize():
+    found = protection(admitted(N1))
+
+    assert found["basis"] == "assumed"
+    assert "finalize" in found["advice"]
+
+
+def test_health_warns_of_an_observed_mount_until_there_is_a_watchdog():
+    log = running(Release.FENCE)
+    (before,) = checks(log, "fencing")
+
+    log.accepted(Admit(node=N2, boot="n2-boot", watchdog=3.0))
+
+    assert before["verdict"] == "warning"
+    assert checks(log, "fencing")[0]["verdict"] == "ok"
+    assert "failover waits 8.2 s" in checks(log, "protection")[0]["text"]
+
+
+def test_maintenance_is_shown_as_no_failover():
+    log = running(Release.PROCESS)
+
+    log.accepted(SetHold(hold=Hold(kind=HoldKind.MAINTENANCE)))
+
+    assert "no failover" in checks(log, "protection")[0]["text"]
+    assert status(log)["health"] == "OK"
+
+
+def test_resource_that_is_down_in_maintenance_is_not_ok():
+    log = finalized()
+
+    log.accepted(SetHold(hold=Hold(kind=HoldKind.MAINTENANCE)))
+
+    assert status(log)["health"] != "OK"

@@ -11,6 +11,7 @@ from tests.bench import (
     failover,
     fleet,
     heartbeats,
+    killing,
     policy,
     recovery,
     status,
@@ -22,7 +23,16 @@ from tests.lab.topology import lab
 
 OTHERS = {
     each.__name__.rpartition(".")[2]: each
-    for each in (commits, executor, failover, fleet, heartbeats, recovery, status)
+    for each in (
+        commits,
+        executor,
+        failover,
+        fleet,
+        heartbeats,
+        killing,
+        recovery,
+        status,
+    )
 }
 SECONDS = 20.0
 CALLS = 20

@@ -65,6 +65,18 @@ class Descent:
         finally:
             _libc.prctl(_PR_SET_TIMERSLACK, _USUAL, 0, 0, 0)
 
+    def adopt(self, instance: str, pid: int) -> bool:
+        """Give all threads of a running process the instance's slack.
+
+        Returns False if that had no effect: it needs CAP_SYS_NICE, and real-time
+        threads have no slack. Raises OSError if the slack cannot be recorded.
+        """
+        slack = self.of(instance) or self._choose(instance)
+        for thread in procfs.threads(pid):
+            with contextlib.suppress(OSError):
+                Path(f"/proc/{thread}/timerslack_ns").write_bytes(b"%d" % slack)
+        return slack_of(pid) == slack or not procfs.threads(pid)
+
     def _choose(self, instance: str) -> int:
         """Note a slack that no other instance has, nor, most likely, another node."""
         self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)

@@ -13,6 +13,14 @@ def pids() -> list[int]:
     return [int(name) for name in os.listdir("/proc") if name.isdecimal()]  # noqa: PTH208
 
 
+def threads(pid: int) -> list[int]:
+    """Return the thread ids of a process; none if it is gone."""
+    try:
+        return [int(name) for name in os.listdir(f"/proc/{pid}/task")]  # noqa: PTH208
+    except OSError:
+        return []
+
+
 def read(pid: int, name: str) -> bytes:
     """Return /proc/PID/NAME; empty if the process is gone or access is denied.
 

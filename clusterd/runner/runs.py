@@ -17,6 +17,7 @@ from clusterd.runner import orphans
 from clusterd.runner.active import Active, Job, Started
 from clusterd.runner.confidential import Secrets, refusal
 from clusterd.runner.environment import complete
+from clusterd.runner.evidence.inspector import Inspector
 from clusterd.runner.foreign_addresses import ForeignAddresses
 from clusterd.runner.loop import Loop
 from clusterd.runner.output import Output
@@ -56,11 +57,14 @@ class Runs:
         """What of that is to be killed as soon as it has begun."""
         self._belongings = Belongings.beside(settings.socket)
         self._foreign = ForeignAddresses(settings.guard, self._belongings)
+        self._inspector = Inspector(loop, settings, self._belongings.descent)
+        self._inspected: set[str] = set()
+        """Runs whose agent has answered and whose result waits for its evidence."""
         self.results = Results()
 
     def running(self) -> tuple[str, ...]:
         """Return the ids of what is under way."""
-        return (*self._active, *self._waiting)
+        return (*self._active, *self._waiting, *self._inspected)
 
     def groups(self) -> frozenset[int]:
         """Return the process groups of what is under way."""
@@ -77,12 +81,14 @@ class Runs:
 
     def knows(self, run: str) -> bool:
         """Tell whether this run was started before."""
-        is_wanted = run in self._active or run in self._waiting
-        return is_wanted or self.results.get(run) is not None
+        return self._is_under_way(run) or self.results.get(run) is not None
+
+    def _is_under_way(self, run: str) -> bool:
+        return run in self._active or run in self._waiting or run in self._inspected
 
     def start(self, order: Run) -> None:
         """Run an agent; one that is known already is only reported (again)."""
-        if order.run in self._active or order.run in self._waiting:
+        if self._is_under_way(order.run):
             return
         known = self.results.get(order.run)
         if known is not None:
@@ -129,6 +135,7 @@ class Runs:
             if refused := self._foreign.expect(order):
                 self._forgo(order, worker, refused)
                 return
+            self._inspector.begin(order)
             started = self._spawn(job, worker)
         except OSError as fault:
             self._finish(order, _unstarted(order, fault))
@@ -243,7 +250,7 @@ class Runs:
         if active.cgroup is not None:
             enter_cgroup(own_cgroup(active.cgroup), active.child.pid)
             _remove(active.cgroup)
-        self._finish(active.order, active.answered(status))
+        self._finish(active.order, active.answered(status), active.child.pid)
         self._workers.keep(active.worker)
 
     def _hang_up(self, active: Active) -> None:
@@ -265,13 +272,19 @@ class Runs:
         orphans.erase(self._settings.runs, active.record)
         if active.cgroup is not None:
             _remove(active.cgroup)
-        self._finish(active.order, result)
+        self._finish(active.order, result, active.child.pid)
         if active.worker is not None:
             self._hang_up(active)
             self._workers.lose(active.worker)
 
-    def _finish(self, order: Run, result: Exited) -> None:
+    def _finish(self, order: Run, result: Exited, group: int = 0) -> None:
+        """Report the end of a run; `group` is its agent's process group, if any."""
         result = self._foreign.begin(order, result)
+        self._inspected.add(order.run)
+        self._inspector.finish(order, result, group, partial(self._report, order))
+
+    def _report(self, order: Run, result: Exited) -> None:
+        self._inspected.remove(order.run)
         self.results.add(result)
         self._tell(result)
         self._on_end(order, result)

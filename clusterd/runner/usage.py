@@ -8,13 +8,12 @@ from itertools import groupby
 from pathlib import Path
 from urllib.parse import unquote
 
-from clusterd.host.descent import slack_of
+from clusterd.host.descent import marker_of, slack_of
 from clusterd.host.process import file_name
 from clusterd.host.runner_protocol import Used
 
 _TICK = 1 / os.sysconf("SC_CLK_TCK")
 _PAGE = os.sysconf("SC_PAGE_SIZE")
-_MARKER = b"CLUSTERD_RESOURCE="
 _PARENT = b"(clusterd-parent)"
 """What our agents leave to learn how a process ended; no part of the resource."""
 
@@ -81,7 +80,7 @@ def _find_owner(
     if pid not in owners:
         owners[pid] = ""  # Numbers that were reused meanwhile could make a circle.
         parent = processes[pid].parent
-        own = _marked(pid) or kin.get(slack_of(pid) or 0, "")
+        own = marker_of(pid) or kin.get(slack_of(pid) or 0, "")
         owners[pid] = own or _find_owner(parent, processes, owners, kin)
     return owners[pid]
 
@@ -105,15 +104,6 @@ def _processes() -> Iterator[tuple[int, _Process]]:
                     memory=int(words[21]) * _PAGE,
                 ),
             )
-
-
-def _marked(pid: int) -> str:
-    """Return the instance by whose agent it, or an ancestor, was started."""
-    with contextlib.suppress(OSError):
-        for each in Path("/proc", str(pid), "environ").read_bytes().split(b"\0"):
-            if each.startswith(_MARKER):
-                return os.fsdecode(each.removeprefix(_MARKER))
-    return ""
 
 
 def _members(cgroups: Path | None) -> Iterator[tuple[str, frozenset[int]]]:

@@ -81,7 +81,7 @@ class Watch:
             self._links.forget(watched.ip)
 
     def _look(self, instance: str, ip: str) -> None:
-        pids = _read_pids(self._file(instance))
+        pids = read_pids(self._file(instance))
         address = address_in(ip)
         if not pids and address is None:
             return
@@ -135,7 +135,8 @@ class _Watched:
         self.ip: bytes | None = None
 
 
-def _read_pids(file: Path) -> set[int]:
+def read_pids(file: Path) -> set[int]:
+    """Return the pids that an agent wrote to its CLUSTERD_WATCH file."""
     text = ""
     with (
         contextlib.suppress(OSError),

@@ -58,3 +58,12 @@ def test_only_what_the_agent_brings_up_is_noted(
 def test_without_a_note_nothing_is_left_to_end(tmp_path: Path) -> None:
     """Most resources are processes, and nothing else."""
     assert Belongings(tmp_path / "none").end("db")
+
+
+def test_start_with_another_agent_drops_the_old_record(tmp_path):
+    belongings = Belongings(tmp_path)
+    belongings.note("db", UNIT, {})
+
+    belongings.note("db", ("/Process", "start"), {"OCF_RESOURCE_TYPE": "Process"})
+
+    assert list(tmp_path.iterdir()) == []

@@ -1,0 +1,1 @@
+"""Find out which release class the host can enforce for a running resource."""

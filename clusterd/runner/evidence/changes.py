@@ -1,0 +1,143 @@
+"""Changes to the host that killing does not undo: mounts, links, addresses, services.
+
+A snapshot before a start is compared with one after it. Sources: rtnetlink(7),
+linux/if_addr.h, linux/if_link.h.
+"""
+
+import os
+import socket
+import struct
+from collections.abc import Iterator
+from contextlib import closing, suppress
+from dataclasses import dataclass
+
+from clusterd.host.netlink import NetlinkSocket, parse_attributes
+from clusterd.runner.evidence.storage import Mount, storage_mounts
+from clusterd.runner.evidence.store import FENCE, STOP, Evidence
+
+_RTM_GETLINK, _RTM_GETADDR = 18, 22
+_IFADDRMSG = struct.Struct("=BBBBI")
+_IFINFOMSG = struct.Struct("=BBHiII")
+_IFA_ADDRESS, _IFA_LOCAL, _IFA_F_PERMANENT = 1, 2, 0x80
+_IFLA_IFNAME, _IFLA_MASTER, _IFLA_LINKINFO, _IFLA_INFO_KIND = 3, 10, 18, 1
+_RT_SCOPE_LINK = 253
+
+_STARTED_UNITS = "/run/systemd/units"
+"""systemd keeps a link `invocation:UNIT` here for each started unit."""
+_PROCESS_LINKS = ("veth", "tun")
+"""Kinds of link that end with a container's namespace or a process's descriptor."""
+
+
+@dataclass(frozen=True, slots=True)
+class Change:
+    """Something that appeared on the host, and the class that it calls for."""
+
+    evidence: Evidence
+    names: frozenset[str]
+    """A start whose parameters contain one of these words claims the change."""
+    needs_claim: bool = False
+    """The host makes such changes by itself, so an unclaimed one is ignored."""
+
+
+@dataclass(frozen=True, slots=True)
+class Snapshot:
+    """The state of the host at one moment."""
+
+    mounts: tuple[Mount, ...]
+    links: frozenset[int]
+    addresses: frozenset[tuple[int, str]]
+    """Interface index and IP of addresses without a lifetime. Those of the guard, of
+    DHCP and of router advertisements have one."""
+    units: frozenset[str]
+
+
+@dataclass(frozen=True, slots=True)
+class _Link:
+    name: str
+    kind: str
+    master: int
+
+
+def take_snapshot() -> Snapshot:
+    """Read the current state of the host. Raises OSError."""
+    units: list[str] = []
+    with suppress(OSError):
+        units = os.listdir(_STARTED_UNITS)  # noqa: PTH208  # Twice per start.
+    return Snapshot(
+        mounts=storage_mounts(),
+        links=frozenset(index for index, _ in socket.if_nameindex()),
+        addresses=frozenset(_permanent_addresses()),
+        units=frozenset(units),
+    )
+
+
+def changes_since(before: Snapshot) -> Iterator[Change]:
+    """Yield what has appeared since the snapshot, mounts first. Raises OSError."""
+    now = take_snapshot()
+    devices = {mount.device for mount in before.mounts}
+    for mount in now.mounts:
+        if mount.device not in devices:
+            names = frozenset({mount.point, mount.source})
+            yield Change(Evidence(FENCE, str(mount)), names)
+    yield from _network_changes(before, now)
+    for entry in sorted(now.units - before.units):
+        unit = entry.removeprefix("invocation:")
+        if unit != entry and unit.endswith(".service"):
+            stem = unit.removesuffix(".service")
+            names = frozenset({unit, stem, stem.partition("@")[0]})
+            detail = f"its start activated {unit}"
+            yield Change(Evidence(STOP, detail), names, needs_claim=True)
+
+
+def _network_changes(before: Snapshot, now: Snapshot) -> Iterator[Change]:
+    new_links = now.links - before.links
+    new_addresses = now.addresses - before.addresses
+    if not new_links and not new_addresses:
+        return
+    links = dict(_links())
+    uplinked = {e.master for e in links.values() if e.kind not in _PROCESS_LINKS}
+    # A container engine creates a bridge with a gateway address, and a veth for each
+    # container. Other hosts see none of that.
+    visible = {
+        index: link
+        for index, link in links.items()
+        if link.kind != "tun" and (link.kind != "bridge" or index in uplinked)
+    }
+    for index, ip in sorted(new_addresses):
+        if link := visible.get(index):
+            detail = f"address {ip} on {link.name} is not under the lease"
+            yield Change(Evidence(STOP, detail), frozenset({ip}))
+    for index in sorted(new_links):
+        if (link := visible.get(index)) and link.kind not in _PROCESS_LINKS:
+            detail = f"link {link.name} appeared during its start"
+            yield Change(Evidence(STOP, detail), frozenset({link.name}))
+
+
+def _permanent_addresses() -> Iterator[tuple[int, str]]:
+    with closing(NetlinkSocket(socket.NETLINK_ROUTE)) as kernel:
+        for body in kernel.dump(_RTM_GETADDR, bytes(_IFADDRMSG.size)):
+            family, _, flags, scope, index = _IFADDRMSG.unpack_from(body)
+            is_ip = family in (socket.AF_INET, socket.AF_INET6)
+            # The kernel adds link-local IPv6 addresses whenever a link comes up.
+            is_automatic = family == socket.AF_INET6 and scope == _RT_SCOPE_LINK
+            if is_ip and flags & _IFA_F_PERMANENT and not is_automatic:
+                found = parse_attributes(body[_IFADDRMSG.size :])
+                packed = found.get(_IFA_LOCAL) or found[_IFA_ADDRESS]
+                yield index, socket.inet_ntop(family, packed)
+
+
+def _links() -> Iterator[tuple[int, _Link]]:
+    with closing(NetlinkSocket(socket.NETLINK_ROUTE)) as kernel:
+        for body in kernel.dump(_RTM_GETLINK, bytes(_IFINFOMSG.size)):
+            found = parse_attributes(body[_IFINFOMSG.size :])
+            info = parse_attributes(found.get(_IFLA_LINKINFO, b""))
+            link = _Link(
+                name=_text(found.get(_IFLA_IFNAME, b"")),
+                kind=_text(info.get(_IFLA_INFO_KIND, b"")),
+                master=struct.unpack("=I", found.get(_IFLA_MASTER, bytes(4)))[0],
+            )
+            yield _IFINFOMSG.unpack_from(body)[3], link
+
+
+def _text(attribute: bytes) -> str:
+    return attribute.rstrip(b"\0").decode(errors="replace")

@@ -1,0 +1,49 @@
+"""The paths, addresses and names that a run mentions, to attribute host changes."""
+
+import os
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+
+from clusterd.host.netlink import canonical
+from clusterd.host.runner_protocol import Run
+from clusterd.host.units import UnitFacts, UnitLease, unit_of
+
+_PARAMETER, _META = "OCF_RESKEY_", "OCF_RESKEY_CRM_meta_"
+_SEPARATORS = re.compile(r"""[\s,;="']+""")
+
+
+def unit_facts(order: Run) -> UnitFacts | None:
+    """Return the record of the systemd unit behind a run, if there is one."""
+    unit = unit_of(order.argv, order.environment)
+    return UnitLease(unit).facts() if unit else None
+
+
+def claimed_names(order: Run) -> set[str]:
+    """Return the normalized words of a run's parameters, its unit's paths and name."""
+    names = {order.environment.get("OCF_RESOURCE_TYPE", "").lower()}
+    names.add(order.argv[0].rpartition("/")[2])
+    for word in _parameter_words(order):
+        names.add(os.path.normpath(word) if word.startswith("/") else word)
+        names.add(_address(word))
+    if facts := unit_facts(order):
+        names.update(map(os.path.normpath, facts.paths))
+    return names - {""}
+
+
+def mentions_address(order: Run) -> bool:
+    """Return whether a parameter looks like an IP address."""
+    return any(map(_address, _parameter_words(order)))
+
+
+def _parameter_words(order: Run) -> Iterator[str]:
+    for name, value in order.environment.items():
+        if name.startswith(_PARAMETER) and not name.startswith(_META):
+            yield value
+            yield from _SEPARATORS.split(value)
+
+
+def _address(word: str) -> str:
+    with suppress(ValueError):
+        return canonical(word.partition("/")[0])
+    return ""

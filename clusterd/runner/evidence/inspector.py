@@ -1,0 +1,310 @@
+"""Classify a running resource after its start or probe.
+
+The first rule that applies gives the class:
+
+- `fence`: it has a block device open, its start mounted a file system, or it has no
+  processes and names a mount point or block device;
+- `stop`: its start left something else that killing does not undo;
+- `process`: it has processes that the guard will kill;
+- `kernel`: the guard holds an address for it;
+- `stop`: nothing was found that the host can enforce.
+"""
+
+import socket
+import time
+from collections.abc import Callable
+from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
+
+from clusterd.host.agent_addresses import address_of
+from clusterd.host.cgroups import cgroup_members
+from clusterd.host.descent import Descent
+from clusterd.host.guard_protocol import encode, parse_object
+from clusterd.host.process import file_name
+from clusterd.host.runner_protocol import Exited, Run
+from clusterd.host.units import unit_of
+from clusterd.runner.evidence import storage
+from clusterd.runner.evidence.changes import Snapshot, changes_since, take_snapshot
+from clusterd.runner.evidence.claims import claimed_names, mentions_address, unit_facts
+from clusterd.runner.evidence.processes import (
+    AdoptionError,
+    Process,
+    ProcessFinder,
+    last_pid,
+    lasting,
+    pids_since,
+)
+from clusterd.runner.evidence.store import (
+    FENCE,
+    KERNEL,
+    PROCESS,
+    STOP,
+    Evidence,
+    EvidenceStore,
+)
+from clusterd.runner.loop import Loop
+from clusterd.runner.settings import Settings
+from clusterd.runner.watch import read_pids
+
+SETTLE_TIME = 0.25
+"""Seconds to watch processes that a start left in the agent's process group. They may
+be a daemon started with `&`, or stragglers that are about to exit."""
+
+_POLL_INTERVAL = 0.01
+_GUARD_TIMEOUT = 0.5
+_MAX_GUARD_REPLY = 1 << 20
+"""Bytes. Older guards list the addresses of all resources."""
+_MAX_DETAIL = 200
+
+_RUNNING = {"start": (0, 190), "monitor": (0, 8, 190, 191), "status": (0,)}
+_STOPPED = {"stop": (0,), "monitor": (7,), "status": (1, 2, 3)}
+"""Exit codes by action: OCF for `monitor`, LSB for `status`."""
+
+
+@dataclass(slots=True)
+class _Inspection:
+    """The state of the host when a run began, and the starts that overlap it."""
+
+    order: Run
+    first_pid: int = 0
+    watch_stamp: tuple[int, int] | None = None
+    snapshot: Snapshot | None = None
+    overlapping: list[Run] = field(default_factory=list)
+    error: OSError | None = None
+    agent_group: int = 0
+    settle_until: float = 0.0
+
+    @property
+    def is_start(self) -> bool:
+        return self.order.argv[-1] == "start"
+
+
+class Inspector:
+    """Adds release evidence to the results of runs that ask for it."""
+
+    def __init__(self, loop: Loop, settings: Settings, descent: Descent) -> None:
+        self._loop = loop
+        self._settings = settings
+        self._finder = ProcessFinder(settings.cgroup, descent)
+        self._store = EvidenceStore(settings.folder / "evidence")
+        self._inspections: dict[str, _Inspection] = {}
+        self._starts: dict[str, Run] = {}
+        """All starts under way, also of resources that are not inspected."""
+
+    def begin(self, order: Run) -> None:
+        """Record the state of the host just before the agent is spawned."""
+        if order.argv[-1] == "start":
+            for other in self._inspections.values():
+                other.overlapping.append(order)
+            self._starts[order.run] = order
+        if not order.inspect:
+            return
+        inspection = self._inspections[order.run] = _Inspection(order)
+        inspection.overlapping += (e for e in self._starts.values() if e is not order)
+        if _is_address_agent(order):
+            return
+        try:
+            inspection.first_pid = last_pid()
+            inspection.watch_stamp = _stamp(self._watch_file(order))
+            if inspection.is_start:
+                inspection.snapshot = take_snapshot()
+        except OSError as error:
+            inspection.error = error
+
+    def finish(
+        self, order: Run, result: Exited, group: int, report: Callable[[Exited], None]
+    ) -> None:
+        """Call `report` with the result and its evidence, within `SETTLE_TIME`.
+
+        `group` is the process group of the agent that has just answered.
+        """
+        action = order.argv[-1]
+        if result.status in _STOPPED.get(action, ()):
+            self._store.forget(order.instance)
+        if self._starts.pop(order.run, None) is not None:
+            self._finder.invalidate()
+        inspection = self._inspections.get(order.run)
+        if inspection is None or result.status not in _RUNNING.get(action, ()):
+            self._inspections.pop(order.run, None)
+            report(result)
+            return
+        inspection.agent_group = group
+        inspection.settle_until = time.monotonic() + SETTLE_TIME
+        self._conclude(inspection, result, report)
+
+    def _conclude(
+        self, inspection: _Inspection, result: Exited, report: Callable[[Exited], None]
+    ) -> None:
+        try:
+            evidence = self._classify(inspection)
+        except OSError as error:
+            evidence = Evidence(STOP, f"inspection failed: {error.strerror}")
+        if evidence is None:
+            again = partial(self._conclude, inspection, result, report)
+            self._loop.after(_POLL_INTERVAL, again)
+            return
+        order = inspection.order
+        del self._inspections[order.run]
+        detail = "".join(c if c.isprintable() else "?" for c in evidence.detail)
+        evidence = replace(evidence, detail=detail[:_MAX_DETAIL])
+        evidence = self._store.merge(order.instance, evidence)
+        report(
+            replace(result, evidence=evidence.release, evidence_detail=evidence.detail)
+        )
+
+    def _classify(self, inspection: _Inspection) -> Evidence | None:
+        """Return the evidence; None if it is too early to tell. Raises OSError."""
+        order = inspection.order
+        if inspection.error is not None:
+            raise inspection.error
+        if _is_address_agent(order):
+            unheld = Evidence(STOP, "the guard does not hold its address")
+            return self._held_address(order) or unheld
+        found = self._find_processes(inspection)
+        if found is None:
+            return None
+        pids, by_processes = found
+        if device := storage.open_block_device(pids):
+            return Evidence(FENCE, device)
+        change = _attributed_change(inspection)
+        if change is not None and change.release == FENCE:
+            return change
+        if not pids and (named := storage.named_storage(claimed_names(order))):
+            return Evidence(FENCE, named)
+        return (
+            change
+            or by_processes
+            or self._held_address(order)
+            or Evidence(STOP, "no process or leased address found")
+        )
+
+    def _find_processes(
+        self, inspection: _Inspection
+    ) -> tuple[list[int], Evidence | None] | None:
+        """Return the resource's pids and what they imply; None if too early to tell."""
+        order = inspection.order
+        if facts := unit_facts(order):
+            if not facts.has_processes:
+                return [], Evidence(STOP, f"killing does not stop unit {facts.name}")
+            members = [pid for each in facts.cgroups for pid in cgroup_members(each)]
+            return members, Evidence(PROCESS, f"unit {facts.name}")
+        pids = self._finder.in_cgroup(order.instance)
+        reported = self._reported(inspection)
+        try:
+            for process in reported:
+                if process.pid not in pids:
+                    pids |= self._finder.adopt(order.instance, process.pid)
+        except AdoptionError as error:
+            return [*pids, *(each.pid for each in reported)], Evidence(STOP, str(error))
+        processes = self._own_processes(inspection, pids, search=not reported)
+        if not processes and not reported:
+            unit = unit_of(order.argv, order.environment)
+            return [], Evidence(STOP, f"no process of {unit} found") if unit else None
+        is_settled = (
+            reported
+            or any(each.group != inspection.agent_group for each in processes)
+            or time.monotonic() >= inspection.settle_until
+        )
+        if not is_settled:
+            return None
+        pids = {each.pid for each in (*reported, *processes)}
+        main = (reported or processes)[0]
+        others = f" and {len(pids) - 1} more" if len(pids) > 1 else ""
+        detail = f"process {main.pid} ({main.command}){others}"
+        return sorted(pids), Evidence(PROCESS, detail)
+
+    def _own_processes(
+        self, inspection: _Inspection, known: set[int], *, search: bool
+    ) -> list[Process]:
+        """Return the lasting processes among `known` and those the run accounts for.
+
+        With `search`, fall back on a scan for processes that are older than the run.
+        """
+        instance, finder = inspection.order.instance, self._finder
+        new = pids_since(inspection.first_pid)
+        if not inspection.is_start:
+            # What a probe leaves behind is not the service that it found.
+            processes = lasting(known.difference(new))
+            if not processes and search:
+                processes = lasting(finder.anywhere(instance).difference(new))
+            return processes
+        processes = lasting(known | finder.among(instance, new))
+        if not processes:  # A daemon may have forked and exited while we looked.
+            newer = set(pids_since(inspection.first_pid)).difference(new)
+            processes = lasting(finder.among(instance, newer))
+        if not processes and search and instance in self._store:
+            processes = lasting(finder.anywhere(instance))  # It was already running.
+        return processes
+
+    def _reported(self, inspection: _Inspection) -> list[Process]:
+        """Return the processes that this run wrote to CLUSTERD_WATCH.
+
+        The pids in an older file may have been reused by unrelated processes.
+        """
+        file = self._watch_file(inspection.order)
+        is_fresh = _stamp(file) != inspection.watch_stamp
+        return lasting(read_pids(file)) if is_fresh else []
+
+    def _watch_file(self, order: Run) -> Path:
+        return self._settings.watch / file_name(order.instance)
+
+    def _held_address(self, order: Run) -> Evidence | None:
+        """Return `kernel` evidence if the guard holds an address for the instance."""
+        if self._settings.guard is None or not mentions_address(order):
+            return None
+        try:
+            with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as guard:
+                guard.settimeout(_GUARD_TIMEOUT)
+                guard.connect(str(self._settings.guard))
+                guard.send(encode({"verb": "status", "resource": order.instance}))
+                held = parse_object(guard.recv(_MAX_GUARD_REPLY)).get("held")
+        except (OSError, ValueError):
+            return Evidence(STOP, "the guard did not confirm an address")
+        for each in held if isinstance(held, list) else ():
+            if each["resource"] == order.instance:
+                return Evidence(KERNEL, f"{each['address']} on {each['nic']}")
+        return None
+
+
+def _is_address_agent(order: Run) -> bool:
+    """Return whether the agent is known to add an address and do nothing else.
+
+    Its background processes announce the address, and it is never the cause of an
+    overlapping start's mount.
+    """
+    environment = order.environment
+    agent = (
+        environment.get("OCF_RESOURCE_PROVIDER"),
+        environment.get("OCF_RESOURCE_TYPE"),
+    )
+    return agent == ("clusterd", "VIP") or bool(address_of(environment))
+
+
+def _attributed_change(inspection: _Inspection) -> Evidence | None:
+    """Return the most serious change during a start that the start may have made.
+
+    A change belongs to the overlapping starts that name it, or else to all of them.
+    """
+    if inspection.snapshot is None:
+        return None
+    changes = list(changes_since(inspection.snapshot))
+    if not changes:
+        return None
+    own = claimed_names(inspection.order)
+    others = set[str]().union(*map(claimed_names, inspection.overlapping))
+    address_starts = filter(_is_address_agent, inspection.overlapping)
+    own = own.difference(*map(claimed_names, address_starts))  # It only binds to those.
+    for change in changes:
+        is_unclaimed = not change.needs_claim and change.names.isdisjoint(others)
+        if is_unclaimed or not change.names.isdisjoint(own):
+            return change.evidence
+    return None
+
+
+def _stamp(file: Path) -> tuple[int, int] | None:
+    try:
+        status = file.stat()
+    except FileNotFoundError:
+        return None
+    return status.st_ino, status.st_mtime_ns

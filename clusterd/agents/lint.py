@@ -45,7 +45,9 @@ ROLES = frozenset({"started", "stopped", "promoted", "unpromoted", "master", "sl
 _OLD_ROLES = {"master": "Promoted", "slave": "Unpromoted"}
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
 _ORDER = {
-    "resource-agent": {"version", "longdesc", "shortdesc", "parameters", "actions"},
+    "resource-agent": {
+        *("version", "longdesc", "shortdesc", "parameters", "actions", "special"),
+    },
     "parameters": {"parameter"},
     "parameter": {
         *("longdesc", "shortdesc", "content", "deprecated", "replaced-with"),

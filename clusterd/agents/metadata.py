@@ -16,8 +16,13 @@ SIZE_MAX = 1 << 20
 
 ELEMENTS_MAX = 20_000
 
+RELEASE_TAG = "clusterd-release"
+"""The `tag` of the `<special>` element, OCF's place for vendor extensions."""
+
 _PRIVATE = frozenset({"password", "passwd", "user"})
 """Secret if an agent marks nothing as private. Source: Pacemaker."""
+
+_RELEASE_CLASSES = ("kernel", "process", "stop", "fence")
 
 _ROLES = {"master": "promoted", "slave": "unpromoted"}
 
@@ -61,6 +66,7 @@ def parse_metadata(xml: bytes | str, agent: AgentName) -> AgentMetadata:
         description=_text(root, "longdesc"),
         parameters=tuple(parameters),
         operations=tuple(_advice(e, agent) for e in root.iterfind(".//action")),
+        release=_release(root, agent),
     )
 
 
@@ -102,6 +108,24 @@ def _refuse_dangerous(data: bytes, agent: AgentName) -> None:
     if place >= 0:
         line = data.count(b"\n", 0, place) + 1
         raise MetadataError(agent, "entities are not allowed", line)
+
+
+def _release(root: etree._Element, agent: AgentName) -> str:
+    """Return the declared release class; empty if there is none."""
+    declarations = root.findall(f"special[@tag='{RELEASE_TAG}']")
+    if not declarations:
+        return ""
+    if len(declarations) > 1:
+        message = f"`{RELEASE_TAG}` is declared more than once"
+        raise MetadataError(agent, message, _line(declarations[1]))
+    value = (declarations[0].text or "").strip()
+    if value not in _RELEASE_CLASSES:
+        message = (
+            f"unknown release class `{value[:40]}` in `{RELEASE_TAG}`; "
+            f"use one of: {', '.join(_RELEASE_CLASSES)}"
+        )
+        raise MetadataError(agent, message, _line(declarations[0]))
+    return value
 
 
 def _parameter(element: etree._Element, agent: AgentName) -> Parameter:

@@ -168,4 +168,5 @@ def _agent(metadata: AgentMetadata) -> Json:
             }
             for each in metadata.operations
         ],
+        "release": metadata.release,
     }

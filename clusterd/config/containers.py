@@ -29,10 +29,13 @@ from clusterd.model.resource import (
     Clone,
     OperationSpec,
     Primitive,
+    Release,
     Ruled,
 )
 
 AGENT = AgentName("ocf", "clusterd", "Container")
+_BEYOND_KILLING = ("stop", "fence")
+"""Release classes of the agent inside that killing the container does not satisfy."""
 OPERATIONS = (
     OperationSpec(name="start", timeout=120.0),
     OperationSpec(name="stop", timeout=60.0),
@@ -133,6 +136,7 @@ def _copy(bundle: Bundle, number: int | None) -> Primitive:
         params=params,
         operations=OPERATIONS,
         unique=(("ip",),) if "ip" in params else (),
+        declared_release=Release.PROCESS.value,
     )
     if bundle.child is None:
         return container
@@ -164,6 +168,11 @@ def _inhabited(
         reloadable=(),
         unique=container.unique,
         private=tuple(f"{_PASSED_ON}{name}" for name in inside.private),
+        declared_release=(
+            inside.declared_release
+            if inside.declared_release in _BEYOND_KILLING
+            else container.declared_release
+        ),
     )
 
 

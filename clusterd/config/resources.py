@@ -116,6 +116,7 @@ def read_primitive(
         reloadable=_reloadable(described),
         unique=_unique(described),
         private=described.secret_parameters if described else (),
+        declared_release=described.release if described else "",
     )
 
 

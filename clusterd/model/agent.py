@@ -102,6 +102,8 @@ class AgentMetadata:
     description: str = ""
     parameters: tuple[Parameter, ...] = ()
     operations: tuple[OperationAdvice, ...] = ()
+    release: str = ""
+    """The release class that the agent declares, as a value of `Release`, or empty."""
 
     @property
     def secret_parameters(self) -> tuple[str, ...]:

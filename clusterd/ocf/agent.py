@@ -60,6 +60,9 @@ class Agent:
     is_reusable = False
     """No action leaves anything in its process: so one can carry out many, also for
     other resources: that costs a sixth. To be written as `is_reusable = True`."""
+    release = ""
+    """The least cautious release class that is safe for its resources: `kernel`,
+    `process`, `stop` or `fence`. Empty: the node's evidence alone decides."""
 
     def __init__(self, call: Call) -> None:
         """Read the parameters; raises NotConfigured that names all wrong ones."""

@@ -6,7 +6,8 @@ from clusterd.ocf.parameter import Parameter
 OCF_VERSION = "1.1"
 _GRAMMAR = """\
 <!DOCTYPE resource-agent [
-  <!ELEMENT resource-agent (version, longdesc, shortdesc, parameters, actions)>
+  <!ELEMENT resource-agent (version, longdesc, shortdesc, parameters, actions,
+    special?)>
   <!ATTLIST resource-agent name CDATA #REQUIRED version CDATA #IMPLIED>
   <!ELEMENT version (#PCDATA)>
   <!ELEMENT longdesc (#PCDATA)>
@@ -26,6 +27,8 @@ _GRAMMAR = """\
   <!ELEMENT action EMPTY>
   <!ATTLIST action name CDATA #REQUIRED timeout CDATA #IMPLIED
     interval CDATA #IMPLIED depth CDATA #IMPLIED role CDATA #IMPLIED>
+  <!ELEMENT special (#PCDATA)>
+  <!ATTLIST special tag CDATA #REQUIRED>
 ]>"""
 """What may stand below, as OCF 1.1 has it. Tools of the field (`ocf-tester`) accept
 only what is valid, and the grammar they bring along knows nothing newer than 1.0."""
@@ -49,7 +52,12 @@ def metadata(agent: type[Agent]) -> str:
         lines += _parameter(parameter)
     lines += ["  </parameters>", "  <actions>"]
     lines += [_action(operation) for operation in operations(agent)]
-    lines += ["  </actions>", "</resource-agent>"]
+    lines.append("  </actions>")
+    # Bypass descriptors: an agent may have a parameter or a method of this name.
+    release = next(vars(e)["release"] for e in agent.__mro__ if "release" in vars(e))
+    if isinstance(release, str) and release:
+        lines.append(f'  <special tag="clusterd-release">{quote(release)}</special>')
+    lines.append("</resource-agent>")
     return "\n".join(lines) + "\n"
 
 

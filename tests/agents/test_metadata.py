@@ -54,7 +54,7 @@ def test_metadata_is_ocf_1_1(name: str) -> None:
 
     assert root.tag == "resource-agent"
     assert root.get("name") == name
-    assert [child.tag for child in root] == [
+    assert [child.tag for child in root if child.tag != "special"] == [
         "version",
         "longdesc",
         "shortdesc",
@@ -107,6 +107,8 @@ def test_metadata_is_valid_by_the_fields_own_schema(name: str) -> None:
     for parameter in root.iterfind("parameters/parameter"):
         for new in ("reloadable", "unique-group", "private"):
             parameter.attrib.pop(new, "")
+    # The standard allows `<special>`; the schema of resource-agents lacks it.
+    etree.strip_elements(root, "special")
 
     schema.assertValid(root)
 
@@ -180,3 +182,15 @@ def test_an_agent_finds_its_kit_without_being_installed(
 
     assert outcome.code == 0
     assert f'name="{name}"' in outcome.stdout
+
+
+def test_shipped_agents_declare_their_release_class():
+    path = "special[@tag='clusterd-release']"
+    declared = {name: metadata(name).findtext(path) for name in NAMES}
+
+    processes = ("ApiService", "Container", "HAProxy", "Process", "RabbitMQ")
+    assert {name: value for name, value in declared.items() if value} == {
+        "VIP": "kernel",
+        "Filesystem": "fence",
+        **dict.fromkeys(processes, "process"),
+    }

@@ -400,3 +400,24 @@ def test_podman_container_is_process_and_is_killed(node, name, folder):
     assert node.count("sleep 1005") == 1
     node.kill(name)
     assert node.count("sleep 1005") == 0
+
+
+def test_units_are_classified_by_what_killing_them_achieves(node, disk):
+    oneshot = "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart="
+    node.host.add(
+        {
+            "plain.service": "[Service]\nExecStart=/bin/sleep 1006\nRestart=always\n",
+            "once.service": f"{oneshot}/bin/true\n",
+            "mounts.service": f"{oneshot}/bin/mount {disk} /srv/disk\n",
+        }
+    )
+    expected = {"plain": "process", "once": "stop", "mounts": "fence"}
+
+    assert {unit: node.unit(unit, "start").evidence for unit in expected} == expected
+    for unit in expected:
+        node.script(unit, "stop", "true")  # Drops the evidence of the start.
+    assert {unit: node.unit(unit, "status").evidence for unit in expected} == expected
+
+    node.kill("plain")
+    assert node.count("/bin/sleep 1006") == 0
+    assert node.host.run("systemctl", "start", "plain")[0] != 0

@@ -46,7 +46,7 @@ class AgentOperationDocument(TypedDict):
 
 
 class AgentDocument(TypedDict):
-    """One agent's metadata."""
+    """One agent's metadata. `release`: the class that it declares, or empty."""
 
     name: str
     version: str
@@ -54,6 +54,7 @@ class AgentDocument(TypedDict):
     description: str
     parameters: list[AgentParameterDocument]
     operations: list[AgentOperationDocument]
+    release: str
 
 
 @click.group(cls=Noun)
@@ -153,6 +154,7 @@ def _document(metadata: AgentMetadata) -> AgentDocument:
             }
             for each in metadata.operations
         ],
+        "release": metadata.release,
     }
 
 
@@ -175,9 +177,11 @@ def _picture(agent: AgentDocument, width: int | None) -> Picture:
         )
         for each in agent["operations"]
     ]
+    release = agent["release"]
     return (
         line(f"{agent['name']} {agent['version']}".rstrip()),
         line(agent["summary"]),
+        *([line(f"Release class: {release}")] if release else []),
         EMPTY,
         *table(("PARAMETER", "KIND", "DEFAULT", "MEANING"), parameters, width),
         EMPTY,

@@ -54,3 +54,11 @@ def test_a_finding_has_its_line() -> None:
     line = 1 + broken[: broken.index('type="text"')].count("\n")
 
     assert [each.line for each in lint_metadata(broken, SHOP)] == [line]
+
+
+def test_release_declaration_is_accepted_only_with_a_known_class():
+    special = '</actions><special tag="clusterd-release">{}</special>'
+
+    assert errors(GOOD.replace("</actions>", special.format("stop"))) == []
+    (error,) = errors(GOOD.replace("</actions>", special.format("halt")))
+    assert "unknown release class `halt`" in error

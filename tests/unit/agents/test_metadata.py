@@ -162,3 +162,34 @@ def test_unusable_metadata_says_why_and_where(text: str, line: int, words: str) 
 def test_deep_nesting_is_an_error_and_not_a_crash() -> None:
     """libxml2 has a limit; reaching it must not end the process."""
     assert "not well-formed" in refused("<a>" * 100_000).message
+
+
+def _declaring(*values):
+    specials = (f'\n<special tag="clusterd-release">{v}</special>' for v in values)
+    return f"<resource-agent>{''.join(specials)}</resource-agent>"
+
+
+@pytest.mark.parametrize("release", ["kernel", "process", "stop", "fence"])
+def test_declared_release_class_is_read(release):
+    assert parse(_declaring(f" {release}\n")).release == release
+
+
+def test_special_element_of_another_vendor_declares_nothing():
+    text = '<resource-agent><special tag="rgmanager">x</special></resource-agent>'
+
+    assert parse(text).release == ""
+
+
+@pytest.mark.parametrize(
+    ("values", "line", "words"),
+    [
+        (["reboot"], 2, "unknown release class `reboot`"),
+        ([""], 2, "unknown release class"),
+        (["stop", "kernel"], 3, "more than once"),
+    ],
+)
+def test_invalid_release_declaration_is_refused(values, line, words):
+    error = refused(_declaring(*values))
+
+    assert error.line == line
+    assert words in error.message

@@ -244,3 +244,22 @@ def test_an_address_that_another_resource_has_is_told() -> None:
 
     (told,) = loaded.diagnostics
     assert "`vip` has the address 192.0.3.2, too" in told.message
+
+
+@pytest.mark.parametrize(
+    ("inside", "expected"), [("", "process"), ("kernel", "process"), ("fence", "fence")]
+)
+def test_bundle_declares_process_unless_its_agent_needs_more(inside, expected):
+    agent = AgentMetadata(
+        name=AgentName("ocf", "acme", "Db"), release=inside, operations=VIP.operations
+    )
+    text = (
+        "resources: {db: {agent: 'ocf:acme:Db'}}\n"
+        "bundles: {box: {image: registry.example/db, resource: db}}\n"
+    )
+    loaded = load(text, file="site.yaml", metadata={str(agent.name): agent})
+
+    (bundle,) = loaded.configuration.resources
+    assert bundle.child.declared_release == inside
+    (clone,) = runnable(loaded.configuration).resources
+    assert {each.declared_release for each in primitives_of(clone)} == {expected}

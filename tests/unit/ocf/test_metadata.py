@@ -71,3 +71,20 @@ def test_the_actions_every_agent_has_are_listed_too() -> None:
 def test_times_are_written_with_their_unit(span: float, text: str) -> None:
     """Bare numbers are read as seconds by some and milliseconds by others."""
     assert seconds(span) == text
+
+
+def test_release_attribute_becomes_a_valid_special_element():
+    class Route(Example):
+        release = "stop"
+
+    validating = etree.XMLParser(dtd_validation=True)
+    root = etree.fromstring(metadata(Route).encode(), validating)
+
+    assert root.findtext("special[@tag='clusterd-release']") == "stop"
+
+
+def test_parameter_named_release_declares_no_class():
+    class Deployment(Example):
+        release = Text(help="The version to run.")
+
+    assert etree.fromstring(metadata(Deployment).encode()).find("special") is None

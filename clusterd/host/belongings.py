@@ -3,20 +3,25 @@
 Neither is found by following the agent's processes. The runner records it before the
 agent can bring it up, and the guard reads the record when the lease ends.
 
-A record is `unit NAME` or `address RECORD`. This format is frozen: runners and guards
-of different versions work together during an upgrade.
+A record is `unit NAME` or `address IP`. This format is frozen, because runners and
+guards of different versions work together during an upgrade. Anything else that is
+known about an address goes into a second file, `INSTANCE.address`.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import closing
+from functools import cache
 from pathlib import Path
 
 from clusterd.host.agent_addresses import address_of, remove_address
 from clusterd.host.descent import Descent
+from clusterd.host.netlink import Addresses
 from clusterd.host.process import file_name
 from clusterd.host.unit_files import is_systemd_running
 from clusterd.host.units import UnitLease, unit_of
 
 _ADDRESS, _UNIT = "address ", "unit "
+_DETAILS = ".address"
 
 
 class Belongings:
@@ -36,34 +41,41 @@ class Belongings:
         self, instance: str, argv: Sequence[str], environment: Mapping[str, str]
     ) -> None:
         """Record what this agent call may bring up. Raises OSError."""
-        record = _record_for(argv, environment)
-        if record and record != self._record(instance):
-            self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-            file = self._folder / file_name(instance)
-            draft = file.with_suffix(".new")
-            draft.write_text(record, encoding="utf-8")
-            draft.replace(file)
-        elif not record and argv[-1] == "start":
+        file = self._folder / file_name(instance)
+        if unit := unit_of(argv, environment):
+            _write(file, f"{_UNIT}{unit}")
+        elif address := address_of(environment):
+            ip = address.partition(" ")[0]
+            if address == ip:
+                file.with_suffix(_DETAILS).unlink(missing_ok=True)
+            else:
+                _write(file.with_suffix(_DETAILS), address)
+            _write(file, f"{_ADDRESS}{ip}")
+        elif argv[-1] == "start":
             # The name may have belonged to a resource with another agent, whose unit
             # or address is now the host's own.
-            (self._folder / file_name(instance)).unlink(missing_ok=True)
+            file.unlink(missing_ok=True)
 
     def end(self, instance: str) -> bool:
-        """Remove it by force; return True if nothing was left. Raises OSError."""
-        record = self._record(instance)
-        if record.startswith(_ADDRESS):
-            return remove_address(record.removeprefix(_ADDRESS))
-        unit = _unit_in(record)
-        return unit is None or unit.kill()
+        """Remove it by force; return False if something was left, or on an error."""
+        return not self.end_all([instance])
 
     def end_all(self, instances: Iterable[str]) -> set[str]:
-        """Call `end` for each instance; return those that had something, or failed."""
+        """Remove all by force; return the instances that had something, or failed."""
         remaining = set()
+        local_ips = cache(_local_ips)  # One dump, however many addresses are gone.
         for instance in instances:
             try:
-                if not self.end(instance):
-                    remaining.add(instance)
+                record = self._record(instance)
+                if record.startswith(_ADDRESS):
+                    ip = record.removeprefix(_ADDRESS)
+                    is_gone = ip not in local_ips() or self._remove(instance, ip)
+                else:
+                    unit = _unit_in(record)
+                    is_gone = unit is None or unit.kill()
             except OSError:
+                is_gone = False
+            if not is_gone:
                 remaining.add(instance)
         return remaining
 
@@ -78,17 +90,32 @@ class Belongings:
             unit.unblock()
 
     def _record(self, instance: str) -> str:
-        try:
-            return (self._folder / file_name(instance)).read_text(encoding="utf-8")
-        except FileNotFoundError:
-            return ""
+        return _read(self._folder / file_name(instance))
+
+    def _remove(self, instance: str, ip: str) -> bool:
+        details = _read(self._folder / f"{file_name(instance)}{_DETAILS}")
+        # An older runner changes the record without updating the details.
+        return remove_address(details if details.startswith(f"{ip} ") else ip)
 
 
-def _record_for(argv: Sequence[str], environment: Mapping[str, str]) -> str:
-    if unit := unit_of(argv, environment):
-        return f"{_UNIT}{unit}"
-    address = address_of(environment)
-    return f"{_ADDRESS}{address}" if address else ""
+def _read(file: Path) -> str:
+    try:
+        return file.read_text(encoding="utf-8")
+    except FileNotFoundError:
+        return ""
+
+
+def _write(file: Path, text: str) -> None:
+    if _read(file) != text:
+        file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        draft = file.with_suffix(".new")
+        draft.write_text(text, encoding="utf-8")
+        draft.replace(file)
+
+
+def _local_ips() -> set[str]:
+    with closing(Addresses()) as addresses:
+        return {each.address.ip for each in addresses.all()}
 
 
 def _unit_in(record: str) -> UnitLease | None:

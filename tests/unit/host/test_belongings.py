@@ -67,3 +67,15 @@ def test_start_with_another_agent_drops_the_old_record(tmp_path):
     belongings.note("db", ("/Process", "start"), {"OCF_RESOURCE_TYPE": "Process"})
 
     assert list(tmp_path.iterdir()) == []
+
+
+def test_address_record_keeps_the_format_that_older_guards_read(tmp_path):
+    environment = {
+        "OCF_RESOURCE_TYPE": "IPaddr2",
+        "OCF_RESKEY_ip": "192.0.2.9",
+        "OCF_RESKEY_nic": "eth0",
+    }
+
+    Belongings(tmp_path).note("vip", ("/IPaddr2", "start"), environment)
+
+    assert (tmp_path / "vip").read_text() == "address 192.0.2.9"

@@ -2,7 +2,7 @@
 
 import socket
 from collections.abc import Callable, Mapping
-from contextlib import nullcontext, suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
 from pathlib import Path
 
@@ -198,12 +198,22 @@ class Runs:
             mark = orphans.mark(self._settings.runs)
             marked = {**environment, orphans.MARK: mark}
             try:
-                with self._belongings.descent.handed_down(job.order.instance):
+                with self._descent_of(job.order):
                     child = launch(start.argv, marked, stdin=job.told.stdin)
             except OSError:
                 orphans.erase(self._settings.runs, mark)
                 raise
             return Started(child, mark, cgroup)
+
+    def _descent_of(self, order: Run) -> AbstractContextManager[None]:
+        """Return the context in which a new process gets its resource's timer slack.
+
+        The teardown's agents get none. The guard spares them by their environment,
+        and would kill a child that clears it, such as `runuser -l`.
+        """
+        if order.environment.get("CLUSTERD_TEARDOWN") == "1":
+            return nullcontext()
+        return self._belongings.descent.handed_down(order.instance)
 
     def _cgroup_of(self, job: Job) -> Path | None:
         """Return where the processes of a run belong; None: where the runner is."""

@@ -421,3 +421,17 @@ def test_units_are_classified_by_what_killing_them_achieves(node, disk):
     node.kill("plain")
     assert node.count("/bin/sleep 1006") == 0
     assert node.host.run("systemctl", "start", "plain")[0] != 0
+
+
+def test_kill_pass_spares_a_teardown_child_with_a_cleared_environment(nodes, name):
+    node, gate = nodes["plain"], f"/run/{name}"
+    node.script(name, "start", DAEMON)
+    child = f"env -i sh -c 'touch {gate}.ready; {_wait_for(gate)}'"
+    teardown = {"CLUSTERD_TEARDOWN": "1"}
+    stop = node.send_script(name, "stop", child, environment=teardown)
+    node.sh(_wait_for(f"{gate}.ready"))
+
+    node.kill(name)
+
+    node.sh(f"touch {gate}")
+    assert node.result(stop).status == 0

@@ -32,7 +32,7 @@ pytestmark = [
 
 TREE = Path(__file__).resolve().parents[2]
 DAEMON = "setsid sleep 1000 >/dev/null 2>&1 &"
-CGROUPS = "/sys/fs/cgroup/evidence"
+CGROUPS = f"/sys/fs/cgroup/evidence-{os.getpid()}"
 KILL = """
 import json, sys, time
 from pathlib import Path
@@ -119,6 +119,14 @@ def host(folder):
         )
         assert booted.run("sh", "-ec", f"{network}; mkdir {CGROUPS}") == (0, "")
         yield booted
+        emptied = f"grep -q 'populated 0' {CGROUPS}/cgroup.events"
+        booted.run(
+            "sh",
+            "-c",
+            f"echo 1 >{CGROUPS}/cgroup.kill || exit;"
+            f"until {emptied}; do sleep 0.01; done;"
+            f"find {CGROUPS} -depth -type d -delete",
+        )
 
 
 def _enter(host):
@@ -294,8 +302,8 @@ def test_service_started_through_systemctl_is_stop(node):
         ("ip address add 192.0.2.20/24 dev eth0", "stop"),
         ("ip link add mac0 link eth0 type macvlan", "stop"),
         ("ip link add br0 type bridge; ip address add 10.88.0.1/16 dev br0", "process"),
-        ("ip link add veth0 type veth", "process"),
-        ("mkdir /srv/tmp; mount -t tmpfs none /srv/tmp", "process"),
+        ("ip link add box0 type veth peer name box1", "process"),
+        ("mkdir -p /srv/tmp; mount -t tmpfs none /srv/tmp", "process"),
     ],
     ids=["address", "macvlan", "container-bridge", "veth", "tmpfs"],
 )
@@ -390,7 +398,8 @@ def test_shipped_agents_show_the_class_they_declare(any_node, name, disk):
 
 
 def test_podman_container_is_process_and_is_killed(node, name, folder):
-    node.sh("mount -t tmpfs none /srv\n" + filled_store(folder))
+    node.sh("mkdir -p /srv/containers; mount -t tmpfs none /srv/containers")
+    node.sh(filled_store(folder))
     options = LIMITS.replace("--network=host", "")
     container = {"image": IMAGE, "command": "sleep 1005", "options": options}
 

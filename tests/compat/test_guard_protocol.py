@@ -10,7 +10,8 @@ import pytest
 
 from clusterd.guard.memory import MemoryFile
 from clusterd.host import guard_protocol
-from tests.compat.release import differences, fixture
+from tests.compat import guard_session
+from tests.compat.release import ROOT, differences, fixture
 
 REQUESTS = fixture("guard-requests")
 
@@ -48,3 +49,10 @@ def test_state_files_are_read_and_written_with_the_released_keys(tmp_path):
     written = json.loads((tmp_path / "new.sock.held").read_bytes())
     assert differences(held, written) == []
     assert (tmp_path / "new.sock.until").read_bytes()[:8] == struct.pack("=d", 812.5)
+
+
+@pytest.mark.lab
+def test_real_guard_answers_like_the_released_one(tmp_path):
+    session = guard_session.run(tmp_path, ROOT)
+
+    assert differences(fixture("guard-session"), session) == []

@@ -1,14 +1,19 @@
 """A host whose process 1 is systemd, over the files of this machine."""
 
+import os
 import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
+
+from clusterd.host.cgroups import mounted
+from clusterd.host.units import kill_cgroup
 
 BOOT_SECONDS = 30.0
 SYSTEMD = Path("/lib/systemd/systemd")
@@ -16,8 +21,9 @@ SYSTEMD = Path("/lib/systemd/systemd")
 _INIT = r"""
 set -e
 mount --make-rprivate /
-mount -t tmpfs t /mnt
-mkdir /mnt/upper /mnt/work /mnt/root
+mount --bind "$1" /mnt
+shift
+mkdir -p /mnt/upper /mnt/work /mnt/root
 mount -t overlay -o lowerdir=/,upperdir=/mnt/upper,workdir=/mnt/work o /mnt/root
 cd /mnt/root
 mount -t proc proc proc
@@ -27,12 +33,15 @@ mount -t tmpfs run run -o mode=755
 mount --rbind /dev dev
 # Only what the tests write, and the file systems that the overlay does not show.
 for folder in "$@"; do mkdir -p ".$folder"; mount --rbind "$folder" ".$folder"; done
-rm -rf etc/systemd/system/*.wants
+if [ ! -e etc/systemd/system/lab.target ]; then
+    rm -rf etc/systemd/system/*.wants
+    printf '[Unit]\nRequires=basic.target\n' >etc/systemd/system/lab.target
+fi
 mkdir -p old
 pivot_root . old
 umount -l old
 export container=lab
-exec /lib/systemd/systemd --unit=basic.target --log-target=null
+exec /lib/systemd/systemd --unit=lab.target --log-target=null
 """
 
 
@@ -62,10 +71,21 @@ class SystemdHost:
     def add(self, units: Mapping[str, str]) -> None:
         """Write units, and let systemd read them."""
         for name, text in units.items():
-            self.run(
-                "sh", "-c", f'printf "%s" "$1" >/etc/systemd/system/{name}', "-", text
-            )
+            self.write(f"/etc/systemd/system/{name}", text)
         self.run("systemctl", "daemon-reload")
+
+    def write(self, path: str, text: str, mode: int = 0o644) -> None:
+        """Write a file of the host, with its directories."""
+        file = Path(f"/proc/{self.pid}/root{path}")
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.write_text(text)
+        file.chmod(mode)
+
+    def until(self, condition: str) -> None:
+        """Wait until a shell command succeeds there."""
+        loop = f"until {condition}; do sleep 0.05; done"
+        code, said = self.run("timeout", "30", "sh", "-c", loop)
+        assert code == 0, f"{condition}: {said[-2000:]}"
 
     def state(self, unit: str) -> str:
         """Return what systemd says of a unit."""
@@ -73,23 +93,54 @@ class SystemdHost:
 
 
 @contextmanager
-def systemd_host(shown: Sequence[Path]) -> Iterator[SystemdHost]:
-    """Boot a host that sees these folders, too; switch it off afterwards."""
+def host_disk() -> Iterator[Path]:
+    """Provide the storage for what a host writes, so that it can be booted again."""
+    with tempfile.TemporaryDirectory(prefix="clusterd-host-", dir="/dev/shm") as name:
+        yield Path(name)
+
+
+@contextmanager
+def systemd_host(
+    shown: Sequence[Path], disk: Path | None = None
+) -> Iterator[SystemdHost]:
+    """Boot a host that sees these folders, too; switch it off afterwards.
+
+    It boots into `lab.target`: `systemctl add-wants lab.target UNIT` enables a unit.
+    """
     kinds = ("--mount", "--pid", "--net", "--uts", "--ipc", "--cgroup")
     words = ["unshare", *kinds, "--fork", "--kill-child", "sh", "-c", _INIT, "init"]
-    outer = subprocess.Popen(
-        [*words, *map(str, shown)],
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.DEVNULL,
-        stderr=subprocess.PIPE,
-    )
+    with ExitStack() as stack:
+        disk = disk or stack.enter_context(host_disk())
+        cgroup = stack.enter_context(_own_cgroup())
+        join = ("sh", "-c", 'echo $$ >"$0/cgroup.procs" && exec "$@"', cgroup)
+        outer = subprocess.Popen(
+            [*join, *words, disk, *shown],
+            stdin=subprocess.DEVNULL,
+            stdout=subprocess.DEVNULL,
+            stderr=subprocess.PIPE,
+        )
+        try:
+            host = SystemdHost(pid=_first(outer))
+            _await_boot(host)
+            yield host
+        finally:
+            outer.send_signal(signal.SIGKILL)
+            outer.communicate()
+
+
+@contextmanager
+def _own_cgroup() -> Iterator[Path]:
+    """Provide a cgroup for one host: units of the same name must not share theirs."""
+    cgroup = Path(tempfile.mkdtemp(prefix="clusterd-host-", dir=mounted()))
+    cgroup.chmod(0o755)
     try:
-        host = SystemdHost(pid=_first(outer))
-        _await_boot(host)
-        yield host
+        yield cgroup
     finally:
-        outer.send_signal(signal.SIGKILL)
-        outer.communicate()
+        deadline = time.monotonic() + BOOT_SECONDS
+        while kill_cgroup(cgroup) and time.monotonic() < deadline:
+            time.sleep(0.02)
+        for folder, _, _ in os.walk(cgroup, topdown=False):
+            Path(folder).rmdir()
 
 
 def is_possible() -> bool:

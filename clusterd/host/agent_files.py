@@ -13,7 +13,7 @@ from pathlib import Path
 
 from clusterd.agents import fence, lsb
 from clusterd.host.process import is_python_on
-from clusterd.host.unit_files import find_unit, is_systemd_running
+from clusterd.host.unit_files import find_unit, is_systemd_running, unit_of_script
 from clusterd.model.agent import AgentName, Standard
 
 UNIT_PROGRAM = "clusterd.runner.unit"
@@ -96,9 +96,12 @@ def argv(
         return (str(file), action)
     if name.standard == "fence":
         return (str(file),)
-    if str(file.parent) == lsb.FOLDER:
-        return (str(file), lsb.argument(action))
-    return (sys.executable, "-m", UNIT_PROGRAM, name.type, lsb.argument(action))
+    program = (sys.executable, "-m", UNIT_PROGRAM)
+    if str(file.parent) != lsb.FOLDER:
+        return (*program, name.type, lsb.argument(action))
+    if unit := unit_of_script(file):
+        return (*program, str(file), unit, lsb.argument(action))
+    return (str(file), lsb.argument(action))
 
 
 def list_agents(folders: Sequence[Path]) -> tuple[AgentName, ...]:

@@ -1,5 +1,7 @@
 """Where the files of systemd units are. Source: systemd.unit(5), unit load path."""
 
+import os
+import re
 from pathlib import Path
 
 from clusterd.agents.unit_name import SUFFIXES, full_name, template
@@ -17,6 +19,17 @@ FOLDERS = (
     Path("/run/systemd/generator.late"),
 )
 
+TRIGGER_KINDS = ("socket", "timer", "path")
+"""The kinds of unit that activate another unit."""
+
+_SYSTEM_BUS = Path("/run/dbus/system_bus_socket")
+_USES_SYSTEMCTL = re.compile(
+    rb"^#!.*init-d-script"
+    rb"|^[^#\n]*(systemctl|init-functions|init-d-script|init\.d/functions|rc\.status)",
+    re.MULTILINE,
+)
+"""An init script calls systemctl itself, or reads a library that redirects to it."""
+
 
 def is_systemd_running() -> bool:
     """Tell whether systemd is process 1."""
@@ -31,6 +44,19 @@ def find_unit(name: str, running: Path = RUNNING) -> Path | None:
     names = [each for each in (unit, template(unit)) if each is not None]
     places = (folder / each for each in names for folder in FOLDERS)
     return next((file for file in places if file.exists()), None)
+
+
+def unit_of_script(script: Path) -> str:
+    """Return the unit that an init script may hand its work to; empty if it cannot."""
+    if not (is_systemd_running() and _SYSTEM_BUS.exists()):
+        return ""
+    try:
+        text = script.read_bytes() if os.access(script, os.X_OK) else b""
+    except OSError:
+        return ""
+    if not (text.startswith(b"#!") and _USES_SYSTEMCTL.search(text)):
+        return ""
+    return full_name(f"{script.name.removesuffix('.sh')}.service") or ""
 
 
 def drop_ins(unit: str) -> Path:

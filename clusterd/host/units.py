@@ -13,6 +13,7 @@ and unit programs of different versions work together during an upgrade.
 
 import json
 import os
+import shlex
 import signal
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -31,6 +32,20 @@ _ARMED_FILE = "clusterd-starts-it"
 _RECORD_FILE = "clusterd-record.json"
 _UNIT_AGENT = "ApiService"
 """The OCF agent that runs the unit named by its parameter `unit`."""
+_INSTRUCTIONS = """\
+clusterd blocks {unit} on this node because it may be running on another one.
+The block is lifted when the cluster starts the unit here.
+
+To start it by hand, during maintenance or after deleting the resource, make sure that
+it runs nowhere else (clusterctl status), then:
+
+    rm {file}
+    systemctl start {unit}
+
+To remove all of clusterd's settings from the unit after deleting the resource:
+
+    clusterctl agent run systemd:{unit} stop
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -75,13 +90,20 @@ class UnitLease:
             return
         self._directory.mkdir(exist_ok=True)
         draft = self._record.with_suffix(f".{os.getpid()}")
-        draft.write_text(json.dumps(asdict(facts), default=str), encoding="utf-8")
+        draft.write_text(_encode(facts), encoding="utf-8")
         draft.replace(self._record)
 
     @property
     def is_blocked(self) -> bool:
         """Whether the block file exists."""
         return self.block_file.exists()
+
+    @property
+    def instructions(self) -> str:
+        """The text of the block file, for the operator whose start it has refused."""
+        return _INSTRUCTIONS.format(
+            unit=self.unit, file=shlex.quote(str(self.block_file))
+        )
 
     def arm(self) -> None:
         """Prepare the block file, so that blocking is a rename. Raises OSError.
@@ -90,7 +112,7 @@ class UnitLease:
         """
         if not self._armed.exists():
             self._directory.mkdir(exist_ok=True)
-            self._armed.touch()
+            self._armed.write_text(self.instructions, encoding="utf-8")
 
     def block(self) -> None:
         """Make every start of the unit and its workers fail. Idempotent, never raises.
@@ -101,12 +123,17 @@ class UnitLease:
             return
         with suppress(OSError):
             self.arm()
+        with suppress(OSError):  # An empty file blocks just as well.
             self._armed.replace(self.block_file)
 
     def unblock(self) -> None:
         """Allow starts again. Idempotent, never raises."""
         with suppress(OSError):
             self.block_file.replace(self._armed)
+
+    def files_when_blocked(self, facts: UnitFacts) -> dict[Path, str]:
+        """Return the block file and the record, with their contents."""
+        return {self.block_file: self.instructions, self._record: _encode(facts)}
 
     def forget(self) -> None:
         """Remove the block and the record: the unit is no longer under a lease."""
@@ -211,10 +238,19 @@ def kill_cgroup(group: Path) -> bool:
     try:
         (group / "cgroup.kill").write_text("1", encoding="ascii")
     except OSError:  # Before Linux 5.14, or the cgroup has just been removed.
-        for pid in _pids(group):
-            with suppress(ProcessLookupError):
-                os.kill(pid, signal.SIGKILL)
+        signal_cgroup(group, signal.SIGKILL)
     return True
+
+
+def signal_cgroup(group: Path, number: int) -> None:
+    """Send a signal to every process in a cgroup tree."""
+    for pid in _pids(group):
+        with suppress(ProcessLookupError):
+            os.kill(pid, number)
+
+
+def _encode(facts: UnitFacts) -> str:
+    return json.dumps(asdict(facts), default=str)
 
 
 def _pids(group: Path) -> Iterator[int]:

@@ -60,10 +60,12 @@ class Unit:
     def recognise(self) -> None:
         """Find its main process, if systemd has started another one than we know.
 
+        An exclusive unit is always checked: a new drop-in may have overridden ours.
         Raises NotRunning, NotInstalled, Failed.
         """
         known = recall(self._call)
-        if known is None or not known.is_alive:
+        is_exclusive = bool(self._call.environment.get("CLUSTERD_GUARD"))
+        if is_exclusive or known is None or not known.is_alive:
             self._ask("status")
 
     def _ask(self, action: str) -> Process:
@@ -71,7 +73,7 @@ class Unit:
         file = self._call.file("unit")
         remove(file)
         self._act(action, watch=file)
-        pid = read_text(file).strip()
+        pid = read_text(file).partition("\n")[0]
         process = identify(int(pid)) if pid else None
         if process is None:
             raise Failed(f"{self._name} has no main process")

@@ -1,22 +1,35 @@
-"""Actions on a systemd unit: `python -m clusterd.runner.unit UNIT ACTION`.
+"""Actions on a systemd unit: `python -m clusterd.runner.unit [SCRIPT] UNIT ACTION`.
 
-Speaks to systemd over D-Bus and to the caller as an init script does: exit codes of
-LSB, the reason on stderr. It never polls: jobs and units announce their ends.
-A unit on its way (activating, deactivating) is no failure: it is waited for, up to
-the time limit in CLUSTERD_TIMEOUT (seconds).
+Talks to systemd over D-Bus and answers like an init script: LSB exit codes, the reason
+on stderr. A unit that is activating or deactivating is waited for, up to the limit in
+CLUSTERD_TIMEOUT (seconds). SCRIPT is an init script that may hand its work to the unit;
+it is run for the action, and its exit code counts.
+
+CLUSTERD_GUARD is set for exclusive resources. Those stay blocked after a stop (see
+`host.units`), and no process of theirs may outlive it.
 """
 
 import os
 import signal
+import subprocess
 import sys
 import time
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 from clusterd.agents.unit_name import full_name
-from clusterd.host.unit_files import drop_ins, is_systemd_running
-from clusterd.host.unit_starts import UnitStart
+from clusterd.host.unit_drop_ins import (
+    DAEMON_UNIT,
+    drop_in_text,
+    is_resource,
+    remove_drop_in,
+    write_drop_in,
+)
+from clusterd.host.unit_files import is_systemd_running
+from clusterd.host.units import UnitLease, is_populated, kill_cgroup, signal_cgroup
+from clusterd.runner.unit_family import CLUSTER_UNITS, DOWN, UP, Family, Unit
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -29,24 +42,16 @@ NOT_INSTALLED_STATUS = 150
 DONE, FAILED, UNIMPLEMENTED, NOT_INSTALLED = 0, 1, 3, 5
 """Answers to all else."""
 
-_DROP_IN = "50-clusterd.conf"
-_OURS = """\
-[Unit]
-Description=%s (kept by clusterd)
-"""
-_ORDER = "Before=clusterd.service\n"
-_NO_RESTART = """\
-[Service]
-Restart=no
-"""
-_UP = ("active", "reloading", "refreshing")
-_DOWN = ("inactive", "failed")
-_ON_ITS_WAY = ("activating", "deactivating", "maintenance")
+_ACTIONS = ("status", "start", "stop", "reload")
 _ABSENT = ("not-found", "bad-setting", "error", "masked")
+_AFTER_DAEMON = CLUSTER_UNITS | {"multi-user.target", "graphical.target"}
+"""Ordering a unit both after one of these and before the daemon makes a cycle."""
 _RESERVE = 0.3
 """Seconds before the limit at which a job is withdrawn; then the runner kills us."""
 _DEFAULT_LIMIT = 100.0
-_AGAIN = 0.1
+_RECONNECT_DELAY = 0.1
+_POLL_INTERVAL = 0.02
+_ATTEMPTS = 3
 
 
 class Gone(Exception):
@@ -61,173 +66,355 @@ class Refused(Exception):
         self.name = name
 
 
+class EnforcementError(Exception):
+    """The unit cannot be put under the cluster's control."""
+
+
 def main(arguments: Sequence[str]) -> int:
     """Carry out the action; return the exit code."""
-    if len(arguments) != 2:
-        return _tell("usage: UNIT ACTION", FAILED)
-    name, action = arguments
+    if len(arguments) not in (2, 3):
+        return _tell("usage: [SCRIPT] UNIT ACTION", FAILED)
+    *scripts, name, action = arguments
+    script = "".join(scripts)
     unit = full_name(name)
     if unit is None:
         return _missing(action, f"`{name}` is no name of a unit")
     if action not in _ACTIONS:
+        if script:
+            return _run_script(script, action)
         return _tell(f"a unit has no action `{action}`", UNIMPLEMENTED)
     try:
         from clusterd.runner.unit_bus import Bus  # noqa: PLC0415  # Only here needed.
     except ImportError:
+        if script:
+            return _run_script(script, action)
         return _missing(action, "the Python package jeepney is not installed")
+    if action == "stop" and _is_exclusive():
+        UnitLease(unit).block()  # At once: the bus may be slow, or down.
     limit = float(os.environ.get("CLUSTERD_TIMEOUT") or _DEFAULT_LIMIT)
     deadline = time.monotonic() + limit - min(_RESERVE, limit / 10)
     while True:
         try:
             with Bus(deadline) as bus:
-                return _act(bus, unit, action)
+                return _act(bus, unit, action, script)
         except Gone as fault:
             # After `daemon-reexec` or a restart of the bus it is there again soon.
             if not is_systemd_running():
                 return _missing(action, "systemd does not run here")
-            print(f"{unit}: {fault}; asking again", file=sys.stderr)  # noqa: T201  # A program.
-            time.sleep(_AGAIN)
+            _log(f"{unit}: {fault}; asking again")
+            time.sleep(_RECONNECT_DELAY)
 
 
-def _act(bus: "Bus", unit: str, action: str) -> int:
+def _act(bus: "Bus", name: str, action: str, script: str) -> int:
+    failed = UNKNOWN if action == "status" else FAILED
     try:
-        path = bus.load(unit)
-        state = bus.unit_property(path, "LoadState")
+        unit = Unit(bus, name)
+        if script and action == "start" and unit.get("LoadState") == "not-found":
+            bus.reload()  # systemd generates the unit of a new script only now.
+            unit = Unit(bus, name)
+        state = unit.get("LoadState")
+        # A unit can go on running after its file was removed or masked.
+        if state in _ABSENT and not (action == "stop" and unit.state not in DOWN):
+            if script:
+                return _run_script(script, action)
+            return _missing(action, f"{name}: systemd says {state}")
+        code: int = getattr(_Resource(bus, name, unit, script), action)()
     except Refused as fault:
         if fault.name.endswith(("NoSuchUnit", "LoadFailed", "InvalidName")):
-            return _missing(action, f"{unit}: {fault}")
-        return _tell(f"{unit}: {fault}", UNKNOWN if action == "status" else FAILED)
-    if state in _ABSENT and (state == "not-found" or action != "stop"):
-        return _missing(action, f"{unit}: systemd says {state}")
-    try:
-        return _ACTIONS[action](bus, unit, path)
-    except Refused as fault:
-        return _tell(f"{unit}: {fault}", UNKNOWN if action == "status" else FAILED)
+            return _missing(action, f"{name}: {fault}")
+        return _tell(f"{name}: {fault}", failed)
     except TimeoutError:
         bus.withdraw()
         signal.pause()  # It is for the runner to say that the time is up.
         return FAILED
+    except (EnforcementError, OSError) as error:
+        return _tell(f"cannot put {name} under cluster control: {error}", failed)
+    return code
 
 
-def _status(bus: "Bus", unit: str, path: str) -> int:
-    state = bus.settled(path, _ON_ITS_WAY)
-    if state in _UP:
-        # One that we did not start would be restarted when the guard has killed it.
-        if os.environ.get("CLUSTERD_GUARD") and not _drop_in(unit).is_file():
-            _override(unit)
-            bus.reload()
-        _watch(bus, path)
+class _Resource:
+    """The actions on one unit and its workers; each returns an LSB exit code."""
+
+    def __init__(self, bus: "Bus", name: str, unit: Unit, script: str) -> None:
+        self._bus = bus
+        self._name = name
+        self._unit = unit
+        self._script = script
+        self._lease = UnitLease(name)
+        self._family = Family(bus, unit, is_exclusive=_is_exclusive())
+
+    def status(self) -> int:
+        """Report the state; put an exclusive unit that runs under the lease."""
+        if self._script:
+            code = _run_script(self._script, "status")
+            if code == RUNNING and self._unit.state in DOWN:
+                return self._without_unit()
+            if code != RUNNING and not self._is_active():
+                return code
+        if _is_exclusive() and self._is_active():
+            self._enforce()  # Before waiting: the lease may end meanwhile.
+        code, reason = self._health()
+        if _is_exclusive():
+            if code != DEAD:
+                self._enforce()
+            self._record(is_running=code != DEAD)
+        if code != RUNNING:
+            return _tell(reason, code)
+        self._watch()
         return RUNNING
-    if UnitStart(unit).is_called_off:
-        _stop(bus, unit, path)  # No stop follows a probe that finds nothing.
-    return _tell(f"{unit} is {_described(bus, path, state)}", DEAD)
 
-
-def _start(bus: "Bus", unit: str, path: str) -> int:
-    if _override(unit):
-        bus.reload()
-    with UnitStart(unit).pending():
-        result = bus.job("StartUnit", unit)
-    state = bus.settled(path, _ON_ITS_WAY)
-    if result == "done" and state in _UP:
-        _watch(bus, path)
+    def start(self) -> int:
+        """Take control of the unit, lift the block and start it."""
+        self._enforce()
+        family = self._family
+        is_hollow = self._unit.does_nothing and not family.workers
+        if _is_exclusive() and is_hollow and family.shared:
+            raise EnforcementError(
+                f"it only wants {', '.join(family.shared)}, which other units want"
+                f" too; add `PartOf={self._unit.name}` there, or manage that unit"
+            )
+        self._lease.record(replace(family.facts(self._name), is_starting=True))
+        if self._lease.is_blocked:
+            for each in family.members:
+                self._bus.reset_failed(each.name)
+            self._lease.unblock()
+        # A socket refuses to start once its service runs.
+        self._restart_failed_triggers(".socket")
+        code = self._start_units()
+        if self._script and code == DONE and self._unit.state in DOWN:
+            return self._without_unit()
+        self._lease.record(family.facts(self._name))
+        if code != DONE:
+            return code
+        health, reason = self._health()
+        if health != RUNNING:
+            return _tell(f"{reason} at once", FAILED)
+        self._restart_failed_triggers(".timer", ".path")
+        self._watch()
         return DONE
-    if result == "done":
-        return _tell(f"{unit} is {_described(bus, path, state)} at once", FAILED)
-    return _tell(f"{unit}: the start ended with `{result}`", FAILED)
 
-
-def _stop(bus: "Bus", unit: str, path: str) -> int:
-    """Stop it and give it back to systemd.
-
-    The order goes first, or at shutdown the job would wait for us. The rest of the
-    drop-in stays while it could come up: the lease may end before there is a job.
-    """
-    start = UnitStart(unit)
-    if _drop_in(unit).is_file():
-        if start.is_called_off or bus.unit_property(path, "ActiveState") not in _DOWN:
-            with suppress(OSError):  # A full disk must not fail a stop.
-                _override(unit, order="")
+    def stop(self) -> int:
+        """Stop the unit and its workers; block an exclusive one, give back another."""
+        if _is_exclusive():
+            try:
+                self._enforce()
+            except (EnforcementError, OSError) as error:  # It must still be stopped.
+                _log(f"{self._name} may not stay blocked: {error}")
+        units = self._family.instances()
+        groups = {group for each in units if (group := each.cgroup())}
+        is_shutdown = self._bus.is_shutting_down()
+        code = DONE
+        if self._script and not is_shutdown:
+            code = _run_script(self._script, "stop")
+        for each in units:
+            if not self._stop_unit(each, is_shutdown=is_shutdown):
+                return _tell(f"the stop had no effect: {each.describe()}", FAILED)
+        if self._script and is_shutdown:
+            # Its `systemctl stop` would wait for the daemon: see `_stop_unit`.
+            if self._write_drop_in(self._unit, ordered=False):
+                self._bus.reload()
+            code = _run_script(self._script, "stop")
+        if _is_exclusive():
+            self._end_leftovers(groups)
+            with suppress(OSError):  # A full /run must not fail a stop.
+                self._record(is_running=False)
         else:
-            _remove_override(unit)
-        bus.reload()
-    result = bus.job("StopUnit", unit)
-    start.forget()
-    if _remove_override(unit):
-        bus.reload()
-    state = bus.settled(path, _ON_ITS_WAY)
-    if state in _UP:
-        return _tell(f"{unit}: the stop ended with `{result}`, it is {state}", FAILED)
-    return DONE
+            self._give_back()
+        return code
 
+    def reload(self) -> int:
+        """Have the unit reload its configuration."""
+        if self._script:
+            return _run_script(self._script, "reload")
+        result = self._bus.job("ReloadUnit", self._name)
+        if result == "done":
+            return DONE
+        return _tell(f"{self._name}: the reload ended with `{result}`", FAILED)
 
-def _reload(bus: "Bus", unit: str, _path: str) -> int:
-    result = bus.job("ReloadUnit", unit)
-    if result == "done":
+    def _is_active(self) -> bool:
+        return any(e.state not in DOWN for e in (self._unit, *self._family.daemons))
+
+    def _health(self) -> tuple[int, str]:
+        """Return the answer to `status`, and the reason if it is not RUNNING."""
+        unit, daemons = self._unit, self._family.daemons
+        is_up = unit.settled() in UP
+        states = {each: each.settled() for each in daemons}
+        reason = unit.describe()
+        if unit.does_nothing and daemons:  # Its own state says nothing.
+            if is_up:
+                reason = daemons[0].describe()
+            is_up = any(state in UP for state in states.values())
+        if not is_up:
+            groups = (each.cgroup() for each in (unit, *daemons))
+            if _is_exclusive() and any(map(is_populated, filter(None, groups))):
+                return UNKNOWN, f"{reason}, but processes are left"
+            return DEAD, reason
+        known = self._lease.facts()
+        for each, state in states.items():
+            if state == "failed" and known and each.name in known.running:
+                return UNKNOWN, each.describe()
+        return RUNNING, ""
+
+    def _record(self, *, is_running: bool) -> None:
+        facts, known = self._family.facts(self._name), self._lease.facts()
+        if is_running and known:
+            facts = replace(
+                facts, running=tuple(sorted({*facts.running, *known.running}))
+            )
+        self._lease.record(facts)
+
+    def _without_unit(self) -> int:
+        """Drop the record: the init script runs its service without the unit."""
+        self._lease.forget()
         return DONE
-    return _tell(f"{unit}: the reload ended with `{result}`", FAILED)
 
+    def _enforce(self) -> None:
+        """Install the drop-ins and check their effect. Raises EnforcementError."""
+        self._lease.arm()
+        members = self._family.members
+        has_reloaded, problem = False, ""
+        for _ in range(_ATTEMPTS):  # A reload can reveal further drop-ins.
+            written = [self._write_drop_in(each) for each in members]
+            if self._name != self._unit.name:  # Earlier versions used the alias.
+                written.append(remove_drop_in(self._name))
+            problem = next(filter(None, map(self._enforcement_problem, members)), "")
+            if not any(written) and (has_reloaded or not problem):
+                break
+            self._bus.reload()
+            has_reloaded = True
+        if problem:
+            raise EnforcementError(problem)
 
-_ACTIONS = {"status": _status, "start": _start, "stop": _stop, "reload": _reload}
+    def _write_drop_in(self, unit: Unit, *, ordered: bool = True) -> bool:
+        text = drop_in_text(
+            unit.name,
+            self._lease.block_file,
+            is_worker=unit is not self._unit,
+            ordered=ordered and not unit.related("After") & _AFTER_DAEMON,
+        )
+        return write_drop_in(unit.name, text, unit.get("DropInPaths"))
 
+    def _enforcement_problem(self, unit: Unit) -> str:
+        """Return why the effective settings would let the unit start when blocked."""
+        wanted = ("AssertPathExists", False, True, str(self._lease.block_file))
+        hint = f"see `systemctl cat {unit.name}`"
+        if wanted not in (tuple(each[:4]) for each in unit.get("Asserts")):
+            return f"systemd does not apply clusterd's assertion; {hint}"
+        if unit.kind == "service" and (
+            unit.specific("Restart") != "no"
+            or any(unit.specific("RestartForceExitStatus") or ())
+        ):
+            return f"systemd would still restart it; {hint}"
+        return ""
 
-def _described(bus: "Bus", path: str, state: str) -> str:
-    """Return the state with what its main process ended with, if there is one."""
-    result = bus.service_property(path, "Result")
-    if not isinstance(result, str) or result in ("", "success"):
-        return state
-    status = bus.service_property(path, "ExecMainStatus")
-    return f"{state} ({result}, exit status {status})"
+    def _give_back(self) -> None:
+        known = self._lease.facts()
+        names = {self._name, *(each.name for each in self._family.members)}
+        self._lease.forget()
+        names.update(e for e in (known.units if known else ()) if not is_resource(e))
+        removed = [remove_drop_in(each) for each in names]
+        if any(removed):
+            self._bus.reload()
 
+    def _start_units(self) -> int:
+        if self._script:
+            code = _run_script(self._script, "start")
+        elif (result := self._bus.job("StartUnit", self._name)) == "done":
+            code = DONE
+        else:
+            code = _tell(f"{self._name}: the start ended with `{result}`", FAILED)
+        if code == DONE:
+            for each in self._family.started:  # They need not be ordered before it.
+                each.await_job()
+        return code
 
-def _watch(bus: "Bus", path: str) -> None:
-    """Let the runner notice the end of the main process at once."""
-    file = os.environ.get("CLUSTERD_WATCH", "")
-    pid = bus.service_property(path, "MainPID") if file else 0
-    if isinstance(pid, int) and pid > 0:
-        draft = Path(f"{file}.{os.getpid()}")
-        draft.write_text(f"{pid}\n", encoding="ascii")
-        draft.replace(file)
+    def _restart_failed_triggers(self, *suffixes: str) -> None:
+        """Restart the triggers that hit their rate limit while the unit was blocked."""
+        members = self._family.members
+        names = {name for each in members for name in each.related("TriggeredBy")}
+        for name in sorted(names):
+            if name.endswith(suffixes) and Unit(self._bus, name).state == "failed":
+                self._bus.reset_failed(name)
+                with suppress(Refused):
+                    self._bus.job("StartUnit", name)
 
+    def _stop_unit(self, unit: Unit, *, is_shutdown: bool) -> bool:
+        """Stop one unit and wait for it; return whether it is down.
 
-def _drop_in(unit: str) -> Path:
-    return drop_ins(unit) / _DROP_IN
-
-
-def _override(unit: str, order: str = _ORDER) -> bool:
-    """Take the unit into our hands; tell whether systemd has to read that.
-
-    It must not be restarted behind our back, and at shutdown it must outlive us.
-    """
-    text = _OURS % unit + order + UnitStart(unit).assertion
-    text += _NO_RESTART if unit.endswith(".service") else ""
-    file = _drop_in(unit)
-    if file.is_file() and file.read_text(encoding="utf-8") == text:
+        During a shutdown its stop job is ordered after that of the daemon, which in
+        turn waits for this stop. So the job is told to ignore its ordering.
+        """
+        if is_shutdown:
+            self._await_dependents(unit)
+        mode = "ignore-dependencies" if is_shutdown else "replace"
+        for _ in range(_ATTEMPTS):  # A trigger's start job can replace the stop job.
+            try:
+                self._bus.job("StopUnit", unit.name, mode)
+            except Refused as error:
+                if not error.name.endswith("NoSuchUnit"):
+                    raise
+            if unit.settled() in DOWN:
+                return True
         return False
-    file.parent.mkdir(parents=True, exist_ok=True)
-    file.write_text(text, encoding="utf-8")
-    file.chmod(0o644)
-    return True
+
+    def _await_dependents(self, unit: Unit) -> None:
+        """Let the host's own services that are ordered after `unit` stop first."""
+        give_up = time.monotonic() + self._bus.seconds_left() / 2
+        for name in sorted(unit.related("Before") - CLUSTER_UNITS):
+            if not name.endswith(".service"):
+                continue
+            other = Unit(self._bus, name)
+            if DAEMON_UNIT not in other.related("Before"):
+                while other.state not in DOWN and other.has_job:
+                    if time.monotonic() > give_up:
+                        return
+                    time.sleep(_POLL_INTERVAL)
+
+    def _end_leftovers(self, groups: set[Path]) -> None:
+        """End what `KillMode=` spared: SIGTERM, and SIGKILL after half of the time."""
+        kill_at = time.monotonic() + self._bus.seconds_left() / 2
+        for group in groups:
+            signal_cgroup(group, signal.SIGTERM)
+        while groups := set(filter(is_populated, groups)):
+            self._bus.seconds_left()
+            if time.monotonic() > kill_at:
+                for group in groups:
+                    kill_cgroup(group)
+            time.sleep(_POLL_INTERVAL)
+
+    def _watch(self) -> None:
+        """Let the runner notice the end of a main process at once."""
+        file = os.environ.get("CLUSTERD_WATCH", "")
+        units = (self._unit, *self._family.daemons) if file else ()
+        if pids := [pid for each in units if (pid := each.specific("MainPID"))]:
+            draft = Path(f"{file}.{os.getpid()}")
+            draft.write_text("".join(f"{pid}\n" for pid in pids), encoding="ascii")
+            draft.replace(file)
 
 
-def _remove_override(unit: str) -> bool:
-    file = _drop_in(unit)
-    if not file.is_file():
-        return False
-    file.unlink()
-    return True
+def _is_exclusive() -> bool:
+    return bool(os.environ.get("CLUSTERD_GUARD"))
+
+
+def _run_script(script: str, action: str) -> int:
+    code = subprocess.call([script, action])  # noqa: S603  # The configured agent.
+    return code if code >= 0 else 128 - code
+
+
+def _log(text: str) -> None:
+    print(text, file=sys.stderr)  # noqa: T201  # A program.
 
 
 def _missing(action: str, why: str) -> int:
     """Say so; a unit that does not exist is as good as stopped."""
     if action == "stop":
-        print(why, file=sys.stderr)  # noqa: T201  # A program.
+        _log(why)
         return DONE
     return _tell(why, NOT_INSTALLED_STATUS if action == "status" else NOT_INSTALLED)
 
 
 def _tell(reason: str, code: int) -> int:
-    print(f"ocf-exit-reason:{reason}", file=sys.stderr)  # noqa: T201  # A program.
+    _log(f"ocf-exit-reason:{reason}")
     return code
 
 

@@ -6,7 +6,6 @@ Source: org.freedesktop.systemd1(5).
 import contextlib
 import time
 from collections import deque
-from collections.abc import Sequence
 from types import TracebackType
 
 from jeepney import (  # type: ignore[import-untyped]  # It ships no types.
@@ -26,7 +25,6 @@ from jeepney.io.blocking import (  # type: ignore[import-untyped]  # It ships no
 from clusterd.runner.unit import Gone, Refused
 
 _SYSTEMD = "org.freedesktop.systemd1"
-_UNIT, _SERVICE = f"{_SYSTEMD}.Unit", f"{_SYSTEMD}.Service"
 _MANAGER = DBusAddress(
     "/org/freedesktop/systemd1", bus_name=_SYSTEMD, interface=f"{_SYSTEMD}.Manager"
 )
@@ -87,25 +85,41 @@ class Bus:
         """Return the object of a unit."""
         return str(self._ask(new_method_call(_MANAGER, "LoadUnit", "s", (unit,)))[0])
 
-    def unit_property(self, path: str, name: str) -> str:
-        """Return a property that every unit has."""
-        return str(self._property(path, _UNIT, name))
-
-    def service_property(self, path: str, name: str) -> str | int | None:
-        """Return a property of services; None for other kinds of units."""
+    def get(self, path: str, interface: str, name: str) -> object:
+        """Return a property of `Unit`, `Service`...; None if it has no such one."""
+        place = DBusAddress(path, _SYSTEMD, interface=f"{_SYSTEMD}.{interface}")
         try:
-            value = self._property(path, _SERVICE, name)
-        except Refused:
-            return None
-        return value if isinstance(value, str | int) else None
+            variant = self._ask(Properties(place).get(name))[0]
+        except Refused as error:
+            if error.name.endswith(("UnknownProperty", "UnknownInterface")):
+                return None
+            raise
+        assert isinstance(variant, tuple), "a variant is its signature and its value"
+        return variant[1]
+
+    def is_shutting_down(self) -> bool:
+        """Tell whether the host is being shut down or rebooted."""
+        return self.get(_MANAGER.object_path, "Manager", "SystemState") == "stopping"
+
+    def units(self, pattern: str) -> list[str]:
+        """Return the names of the loaded units that match a glob pattern."""
+        call = new_method_call(_MANAGER, "ListUnitsByPatterns", "asas", ([], [pattern]))
+        rows = self._ask(call)[0]
+        assert isinstance(rows, list), "the method returns an array"
+        return [row[0] for row in rows]
+
+    def reset_failed(self, unit: str) -> None:
+        """Clear the failed state and the start rate limit of a loaded unit."""
+        with contextlib.suppress(Refused):
+            self._ask(new_method_call(_MANAGER, "ResetFailedUnit", "s", (unit,)))
 
     def reload(self) -> None:
         """Let systemd read its files again."""
         self._ask(new_method_call(_MANAGER, "Reload"))
 
-    def job(self, method: str, unit: str) -> str:
+    def job(self, method: str, unit: str, mode: str = "replace") -> str:
         """Let systemd do something with a unit; return the result of that job."""
-        order = new_method_call(_MANAGER, method, "ss", (unit, "replace"))
+        order = new_method_call(_MANAGER, method, "ss", (unit, mode))
         job = self._job = str(self._ask(order)[0])
         while True:
             for message in self._heard():
@@ -114,11 +128,16 @@ class Bus:
                     self._job = None
                     return str(message.body[3])
 
-    def settled(self, path: str, on_its_way: Sequence[str]) -> str:
-        """Return the state of a unit once it is none of these."""
-        while (state := self.unit_property(path, "ActiveState")) in on_its_way:
-            self._heard()
-        return state
+    def wait(self) -> None:
+        """Wait until a unit changes or a job ends."""
+        self._heard()
+
+    def seconds_left(self) -> float:
+        """Return the time until the deadline. Raises TimeoutError after it."""
+        left = self._deadline - time.monotonic()
+        if left <= 0:
+            raise TimeoutError
+        return left
 
     def withdraw(self) -> None:
         """Cancel the job that was not waited for to its end."""
@@ -134,18 +153,12 @@ class Bus:
         assert self._connection is not None, "used inside `with`"
         return self._connection
 
-    def _property(self, path: str, interface: str, name: str) -> object:
-        place = DBusAddress(path, bus_name=_SYSTEMD, interface=interface)
-        variant = self._ask(Properties(place).get(name))[0]
-        assert isinstance(variant, tuple), "a variant is its signature and its value"
-        return variant[1]
-
     def _heard(self) -> list[Message]:
         """Wait for signals; return those that came, oldest first."""
         try:
             if not self._signals:
                 message = self._connected.recv_until_filtered(
-                    self._signals, timeout=self._left()
+                    self._signals, timeout=self.seconds_left()
                 )
                 return [message]
         except (EOFError, ConnectionError) as fault:
@@ -156,7 +169,9 @@ class Bus:
 
     def _ask(self, message: Message) -> tuple[object, ...]:
         try:
-            reply = self._connected.send_and_get_reply(message, timeout=self._left())
+            reply = self._connected.send_and_get_reply(
+                message, timeout=self.seconds_left()
+            )
         except (EOFError, ConnectionError) as fault:
             raise Gone("the bus hung up") from fault
         if reply.header.message_type is MessageType.error:
@@ -166,9 +181,3 @@ class Bus:
                 raise Gone(text)
             raise Refused(name, text)
         return tuple(reply.body)
-
-    def _left(self) -> float:
-        left = self._deadline - time.monotonic()
-        if left <= 0:
-            raise TimeoutError
-        return left

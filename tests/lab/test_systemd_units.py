@@ -97,32 +97,28 @@ def test_a_start_without_end_is_a_timeout_and_withdrawn(host: SystemdHost) -> No
     assert host.state("never") == "inactive"
 
 
-def _until(host: SystemdHost, condition: str) -> None:
-    loop = f"until {condition}; do sleep 0.02; done"
-    assert host.run("timeout", "20", "sh", "-c", loop)[0] == 0, condition
-
-
 @pytest.mark.parametrize("then", ["monitor", "start", "stop"])
 def test_a_start_that_is_queued_ends_with_the_lease(
     host: SystemdHost, then: str
 ) -> None:
-    """It has no process yet that could be killed. Afterwards nothing is in the way."""
+    """It has no process yet that could be killed. A start or a stop lifts the block."""
     start = "CLUSTERD_RESOURCE=it $0 -m clusterd.runner.unit queued start"
     host.run("mkfifo", "/run/gate")
     host.run(
         "setsid", "-f", "sh", "-c", f"exec >/dev/null 2>&1; {start}", sys.executable
     )
-    _until(host, "systemctl list-jobs | grep -q queued")
+    host.until("systemctl list-jobs | grep -q queued")
 
     assert host.run(sys.executable, "-c", AS_THE_GUARD, "queued") == (0, "")
     host.run("sh", "-c", "systemctl daemon-reload; echo >/run/gate")
-    _until(host, "! systemctl list-jobs | grep -q queued")
+    host.until("! systemctl list-jobs | grep -q queued")
 
     assert host.state("queued") == "inactive"
     host.run("sh", "-c", "rm /run/gate; systemctl reset-failed")
     code, text = host.clusterctl("run", "systemd:queued", then)
     assert code == (2 if then == "monitor" else 0), text
-    assert host.run("systemctl", "restart", "queued") == (0, "")
+    is_blocked = host.run("systemctl", "restart", "queued")[0] != 0
+    assert is_blocked == (then == "monitor")
     host.clusterctl("run", "systemd:queued", "stop")
 
 
@@ -139,8 +135,8 @@ def test_a_unit_ends_with_the_lease_by_any_name(
 
     assert host.run(sys.executable, "-c", AS_THE_GUARD, name) == (0, "")
 
-    _until(host, f"systemctl is-failed {unit}")
-    assert host.run("systemctl", "restart", unit) == (0, ""), "an operator still may"
+    host.until(f"systemctl is-failed {unit}")
+    assert "Assertion failed" in host.run("systemctl", "restart", unit)[1]
     host.clusterctl("run", f"systemd:{name}", "stop")
 
 

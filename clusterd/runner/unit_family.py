@@ -1,0 +1,249 @@
+"""A resource's systemd unit and the worker units that do its work.
+
+A unit that runs a daemon has no workers. A *wrapper* (a target or a oneshot service,
+such as Debian's `postgresql.service`) and a *trigger* (a socket, timer or path unit)
+have their work done by other units. docs/explanation/systemd-units.md has the rules.
+"""
+
+from collections.abc import Iterator
+from functools import cached_property
+from pathlib import Path
+
+from clusterd.agents.unit_name import full_name
+from clusterd.host.cgroups import mounted
+from clusterd.host.unit_drop_ins import DAEMON_UNIT, is_resource
+from clusterd.host.unit_files import TRIGGER_KINDS
+from clusterd.host.units import UnitFacts, is_populated
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Any
+
+    from clusterd.runner.unit_bus import Bus
+
+UP = ("active", "reloading", "refreshing")
+DOWN = ("inactive", "failed")
+CLUSTER_UNITS = frozenset({DAEMON_UNIT, "clusterd-drain.service"})
+
+_WANTS = ("Wants", "Requires", "BindsTo", "Upholds")
+_WANTED_BY = ("WantedBy", "RequiredBy", "BoundBy", "UpheldBy")
+_START_COMMANDS = ("ExecStartPre", "ExecStart", "ExecStartPost")
+_STOP_COMMANDS = ("ExecStop", "ExecStopPost")
+_NO_OPS = ("true", "echo")
+_WORKER_KINDS = ("service", "target", "mount", *TRIGGER_KINDS)
+
+
+class Unit:
+    """The effective properties of a loaded unit. Source: org.freedesktop.systemd1(5).
+
+    A template is represented by an instance that is never started.
+    """
+
+    def __init__(self, bus: "Bus", name: str) -> None:
+        self._bus = bus
+        self.is_template = "@." in name
+        self.path = bus.load((full_name(name) or name) if self.is_template else name)
+        self.name = name if self.is_template else str(self.get("Id"))
+        self.kind = self.name.rpartition(".")[2]
+
+    def get(self, name: str) -> "Any":  # A D-Bus variant.
+        """Return a property that all units have; None if this systemd lacks it."""
+        return self._bus.get(self.path, "Unit", name)
+
+    def specific(self, name: str) -> "Any":  # A D-Bus variant.
+        """Return a property of this kind of unit; None if there is no such property."""
+        return self._bus.get(self.path, self.kind.capitalize(), name)
+
+    def related(self, *dependencies: str) -> set[str]:
+        """Return the names of the units in these dependency lists."""
+        return {name for each in dependencies for name in self.get(each) or ()}
+
+    @property
+    def state(self) -> str:
+        """The current `ActiveState`."""
+        return str(self.get("ActiveState"))
+
+    @property
+    def has_job(self) -> bool:
+        """Whether a job is queued or running for it."""
+        return bool(self.get("Job")[0])
+
+    def settled(self) -> str:
+        """Wait until it is neither activating nor deactivating; return its state."""
+        while (state := self.state) not in (*UP, *DOWN):
+            self._bus.wait()
+        return state
+
+    def await_job(self) -> None:
+        """Wait until it has no job."""
+        while self.has_job:
+            self._bus.wait()
+
+    def describe(self) -> str:
+        """Return its name and state, with the exit status if it failed."""
+        told, result = f"{self.name} is {self.state}", self.specific("Result")
+        if self.kind != "service" or result in (None, "", "success"):
+            return told
+        return f"{told} ({result}, exit status {self.specific('ExecMainStatus')})"
+
+    @cached_property
+    def is_wrapper(self) -> bool:
+        """Whether it is a target or a oneshot service, which run no daemon."""
+        return self.kind == "target" or (
+            self.kind == "service" and self.specific("Type") == "oneshot"
+        )
+
+    @cached_property
+    def does_nothing(self) -> bool:
+        """Whether it is a wrapper whose own start has no effect."""
+        return self.is_wrapper and all(
+            Path(argv[0]).name in _NO_OPS for argv in self.commands(*_START_COMMANDS)
+        )
+
+    @property
+    def is_daemon(self) -> bool:
+        """Whether it is a service that is meant to keep running."""
+        return self.kind == "service" and not self.is_wrapper and not self.is_template
+
+    def commands(self, *settings: str) -> list[list[str]]:
+        """Return the command lines of these `Exec` settings, program first."""
+        lines = (line for each in settings for line in self.specific(each) or ())
+        return [[program, *argv[1:]] for program, argv, *_ in lines]
+
+    def cgroup(self) -> Path | None:
+        """Return its cgroup; None if it has none, or the host has no cgroup v2."""
+        group = self.specific("ControlGroup")
+        try:
+            return mounted() / group.lstrip("/") if group else None
+        except OSError:
+            return None
+
+    def paths(self) -> Iterator[str]:
+        """Yield the absolute paths in its command lines, or those of its mount."""
+        if self.kind == "mount":
+            words = [self.specific("What"), self.specific("Where")]
+        else:
+            lines = self.commands(*_START_COMMANDS, *_STOP_COMMANDS)
+            words = [word for line in lines for each in line for word in each.split()]
+        for word in words:
+            path = word.rpartition("=")[2].strip("\"';")
+            if path.startswith("/"):
+                yield path
+
+    def needs_stop(self) -> bool:
+        """Tell whether killing its processes would leave a part of it active."""
+        if self.kind != "service":
+            return self.kind != "target"
+        group = self.cgroup()
+        if not self.is_wrapper and group is not None and is_populated(group):
+            return False
+        stops = self.commands(*_STOP_COMMANDS)
+        return any(Path(argv[0]).name not in _NO_OPS for argv in stops)
+
+
+class Family:
+    """A unit and its workers, as systemd has loaded them now."""
+
+    def __init__(self, bus: "Bus", main: Unit, *, is_exclusive: bool) -> None:
+        """Find the workers; a trigger has some only if the resource is exclusive."""
+        self._bus = bus
+        self.main = main
+        self.workers: list[Unit] = []
+        self.started: list[Unit] = []
+        """The workers that a start of the unit starts."""
+        self.shared: list[str] = []
+        """Services that it wants, but that other units want too."""
+        self._is_exclusive = is_exclusive
+        parents = [main]
+        for parent in parents:
+            for worker, is_wanted in self._workers_of(parent):
+                parents.append(worker)
+                self.workers.append(worker)
+                if is_wanted and (parent is main or parent in self.started):
+                    self.started.append(worker)
+
+    @property
+    def members(self) -> list[Unit]:
+        """The unit, then its workers."""
+        return [self.main, *self.workers]
+
+    @property
+    def daemons(self) -> list[Unit]:
+        """The workers that are started with the unit and are meant to keep running."""
+        return [each for each in self.started if each.is_daemon]
+
+    def instances(self) -> list[Unit]:
+        """Return the members, with each template replaced by its current instances."""
+        found = []
+        for each in self.members:
+            if each.is_template:
+                names = self._bus.units(each.name.replace("@.", "@*."))
+                found += [Unit(self._bus, name) for name in names]
+            else:
+                found.append(each)
+        return found
+
+    def facts(self, name: str) -> UnitFacts:
+        """Return what the guard needs to know; `name` is the configured one."""
+        members = [each for each in self.members if not each.is_template]
+        groups = tuple(filter(None, (each.cgroup() for each in members)))
+        active = [each for each in members if each.state in UP]
+        # A trigger among the workers is harmless once its service is blocked.
+        essential = [e for e in active if e is self.main or e.kind not in TRIGGER_KINDS]
+        return UnitFacts(
+            name=name,
+            cgroups=groups,
+            has_processes=any(map(is_populated, groups))
+            and not any(each.needs_stop() for each in essential),
+            paths=tuple(sorted({path for each in members for path in each.paths()})),
+            units=tuple(each.name for each in self.members),
+            running=tuple(each.name for each in self.daemons if each in active),
+        )
+
+    def _workers_of(self, parent: Unit) -> Iterator[tuple[Unit, bool]]:
+        """Yield each new worker of `parent`, and whether `parent` starts it."""
+        if parent.kind in TRIGGER_KINDS:
+            if parent is self.main and self._is_exclusive:
+                for name in filter(self._is_candidate, _activated_by(parent)):
+                    yield Unit(self._bus, name), False
+            return
+        parts = parent.related("ConsistsOf", "PropagatesStopTo")
+        wanted = parent.related(*_WANTS)
+        if parent.is_wrapper:
+            names = parts | {each for each in wanted if each.endswith(".service")}
+        else:
+            names = parts & wanted
+        for name in filter(self._is_candidate, sorted(names)):
+            unit = Unit(self._bus, name)
+            if unit.get("LoadState") != "loaded":
+                continue
+            if name in parts or self._works_only_for(unit, parent):
+                yield unit, name in wanted
+
+    def _is_candidate(self, name: str) -> bool:
+        return (
+            name.rpartition(".")[2] in _WORKER_KINDS
+            and name not in CLUSTER_UNITS
+            and all(name != each.name for each in self.members)
+            and not is_resource(name)
+        )
+
+    def _works_only_for(self, unit: Unit, wrapper: Unit) -> bool:
+        """Tell a worker that lacks `PartOf=` from a service that the host provides."""
+        if not wrapper.does_nothing and unit.name in wrapper.related("After"):
+            return False  # A prerequisite of the wrapper's own command.
+        siblings = {e for e in wrapper.related(*_WANTS) if e.endswith(".service")}
+        family = {each.name for each in self.members} | siblings
+        outsiders = unit.related(*_WANTED_BY) - family
+        if unit.name in wrapper.related("After"):
+            outsiders |= unit.related("TriggeredBy")  # Such as `dbus.service`.
+        if outsiders:
+            self.shared.append(unit.name)
+        return not outsiders
+
+
+def _activated_by(trigger: Unit) -> list[str]:
+    if trigger.kind == "socket" and trigger.specific("Accept"):
+        prefix = trigger.name.removesuffix(".socket").partition("@")[0]
+        return [f"{prefix}@.service"]
+    return sorted(trigger.related("Triggers"))

@@ -66,6 +66,7 @@ class Code(Enum):
     CIB_TWIN = ("C167", "Two resources of a CIB have the same id.")
     CIB_VALUE = ("C168", "An attribute of a CIB has a value without meaning.")
     CIB_OBSOLETE = ("C169", "A resource of a CIB that nothing can run any more.")
+    ENABLED_UNIT = ("C180", "systemd may start an exclusive resource by itself.")
 
     @property
     def number(self) -> str:

@@ -8,12 +8,16 @@ import socket
 from dataclasses import replace
 
 from clusterd import __version__
+from clusterd.api.fencing_check import pointed_at
+from clusterd.config.diagnostic import Code, Diagnostic, Severity
 from clusterd.daemon.engine import Engine
 from clusterd.daemon.paths import Paths
 from clusterd.host.agent_files import find_agent
 from clusterd.host.clock import boot_time, is_synchronised, wall_time
 from clusterd.host.echo import NoEcho, lost_size
 from clusterd.host.secret_files import missing_secrets
+from clusterd.host.unit_boot import enabled_units
+from clusterd.model.configuration import Configuration
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.net.addresses import links_of, split_address
@@ -21,6 +25,7 @@ from clusterd.net.faults import PeerUnreachable
 from clusterd.net.keyring import load_credentials
 from clusterd.net.statistics import PeerStatistics
 from clusterd.net.tls import load_certificate
+from clusterd.state.formats import FORMAT_2
 from clusterd.state.vitals import Examined, Vitals
 from clusterd.wire.codec import decode, encode
 from clusterd.wire.faults import DecodeFault
@@ -51,7 +56,32 @@ async def answer(engine: Engine, paths: Paths, question: bytes) -> bytes:
     """Answer another member; nothing to a question that only newer versions know."""
     if question != QUESTION:
         return b"{}"
-    return encode(await _member(engine, paths), Vitals)
+    vitals = await _member(engine, paths)
+    if engine.state().format < FORMAT_2:  # An older member rejects unknown fields.
+        vitals = replace(vitals, enabled_units={})
+    return encode(vitals, Vitals)
+
+
+async def enabled_unit_warnings(
+    configuration: Configuration, text: str, file: str
+) -> list[Diagnostic]:
+    """Return a warning for each exclusive resource with a unit enabled here."""
+    enabled = await asyncio.to_thread(enabled_units, configuration)
+    return [
+        replace(
+            pointed_at(
+                f"`{resource}` may start outside the cluster's control:"
+                f" systemd has {', '.join(units)} enabled on this node",
+                text,
+                file,
+            ),
+            code=Code.ENABLED_UNIT,
+            severity=Severity.WARNING,
+            hint=f"run `systemctl disable {' '.join(units)}`;"
+            " `clusterctl cluster health` checks every node",
+        )
+        for resource, units in enabled.items()
+    ]
 
 
 def _machine(node: NodeName, paths: Paths) -> Vitals:
@@ -87,6 +117,7 @@ async def _member(engine: Engine, paths: Paths) -> Vitals:
         lost_sizes={
             name: size for name, size in zip(peers, sizes, strict=True) if size
         },
+        enabled_units=await asyncio.to_thread(enabled_units, state.configuration),
         missing_agents=tuple(sorted(missing)),
         missing_secrets=missing_secrets(
             paths.secrets,

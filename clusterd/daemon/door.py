@@ -16,6 +16,7 @@ from clusterd.config.containers import runnable
 from clusterd.config.loader import Loaded, load
 from clusterd.daemon import direct
 from clusterd.daemon.balancers import Wanted, ask_balancers
+from clusterd.daemon.checkup import enabled_unit_warnings
 from clusterd.daemon.engine import Engine
 from clusterd.daemon.lifecycle import Lifecycle
 from clusterd.daemon.metrics import Metrics
@@ -135,7 +136,12 @@ class DaemonDoor:
         loaded = await self._load(text, file)
         if loaded.configuration is None:
             return loaded
-        return replace(loaded, configuration=runnable(loaded.configuration))
+        warnings = await enabled_unit_warnings(loaded.configuration, text, file)
+        return replace(
+            loaded,
+            configuration=runnable(loaded.configuration),
+            diagnostics=(*loaded.diagnostics, *warnings),
+        )
 
     async def _load(self, text: str, file: str) -> Loaded:
         engine = self._engine

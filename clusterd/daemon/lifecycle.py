@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import shutil
 import socket
 import ssl
 from collections.abc import Callable
@@ -21,6 +22,7 @@ from clusterd.api.protocol import Exit, Fault
 from clusterd.api.remote import RemoteService
 from clusterd.daemon import direct
 from clusterd.daemon.addresses import AddressFault, own_address
+from clusterd.daemon.boot_blocks import keep_boot_blocks
 from clusterd.daemon.checkup import examine
 from clusterd.daemon.codec import WireCodec
 from clusterd.daemon.departure import break_off, depart, step_down
@@ -92,6 +94,7 @@ class Lifecycle:
         self._remote: RemoteService | None = None
         self._keys: Keys | None = None
         self._watch: asyncio.Task[None] | None = None
+        self._boot_blocks: asyncio.Task[None] | None = None
         self.engine: Engine | None = None
 
     async def start(self, remote: RemoteService) -> None:
@@ -114,6 +117,8 @@ class Lifecycle:
             await step_down(self.engine)
         if self._watch is not None:
             self._watch.cancel()
+        if self._boot_blocks is not None:
+            self._boot_blocks.cancel()
         if self._enrol is not None:
             await self._enrol.stop()
             self._enrol = None
@@ -294,6 +299,9 @@ class Lifecycle:
             meet=engine.network.meet_anew,
         )
         self._watch = asyncio.create_task(own.look_after())
+        self._boot_blocks = asyncio.create_task(
+            keep_boot_blocks(engine, self._paths.boot_blocks, self._tell)
+        )
         return engine
 
     async def _open_remote(self, address: str, context: ssl.SSLContext) -> None:
@@ -377,6 +385,7 @@ def _forget(paths: Paths) -> None:
     for file in (paths.identity, *_all_files(paths.keys), *_log_files(paths.log)):
         with contextlib.suppress(FileNotFoundError):
             file.unlink()
+    shutil.rmtree(paths.boot_blocks, ignore_errors=True)
 
 
 def _all_files(folder: Path) -> list[Path]:

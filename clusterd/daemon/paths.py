@@ -43,6 +43,11 @@ class Paths:
         return self.data / "transitions"
 
     @property
+    def boot_blocks(self) -> Path:
+        """The files that `clusterd-boot-block.service` installs at boot."""
+        return self.data / "boot-blocks"
+
+    @property
     def door(self) -> Path:
         """The local API socket."""
         return self.run / "api.sock"

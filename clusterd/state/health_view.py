@@ -131,6 +131,17 @@ def _agents(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
             yield "error", text, f"clusterctl secret set {name}"
 
 
+def _units(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
+    for each in vitals:
+        for resource, units in each.enabled_units.items():
+            text = (
+                f"{resource} may start outside the cluster's control on {each.node}:"
+                f" systemd has {', '.join(units)} enabled"
+            )
+            fix = f"on {each.node}: systemctl disable {' '.join(units)}"
+            yield "warning", text, fix
+
+
 def _fencing(state: Replicated, _: Sequence[Vitals]) -> Iterator[Finding]:
     if _has_device(state):
         return
@@ -221,6 +232,7 @@ _CHECKS: tuple[tuple[str, str, Check], ...] = (
     ("clocks", "synchronised, and the same everywhere", _clocks),
     ("votes", "a majority survives the loss of a node", _votes),
     ("agents", "every node has the agents that are configured", _agents),
+    ("units", "no systemd unit of an exclusive resource is enabled", _units),
     ("fencing", "nothing waits for a fencing device", _fencing),
     ("versions", "the same on every node", _versions),
     ("certificates", f"good for more than {CERTIFICATE_DAYS} days", _certificates),

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from clusterd.model.names import NodeName
+from clusterd.model.names import NodeName, ResourceName
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -31,6 +31,8 @@ class Vitals:
     lost_sizes: Mapping[NodeName, int] = field(default_factory=dict)
     missing_agents: tuple[str, ...] = ()
     missing_secrets: tuple[str, ...] = ()
+    enabled_units: Mapping[ResourceName, tuple[str, ...]] = field(default_factory=dict)
+    """By exclusive resource, the enabled systemd units that would start it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.systemd_host import SystemdHost, is_possible, systemd_host
+from tests.lab.systemd_host import SystemdHost, host_disk, is_possible, systemd_host
 
 pytestmark = [
     pytest.mark.lab,
@@ -20,6 +20,7 @@ pytestmark = [
 TREE = Path(__file__).resolve().parents[2]
 UNITS = TREE / "packaging/systemd"
 PROGRAMS = Path(sys.prefix) / "bin"
+SHOWN = (TREE, Path(sys.prefix), Path(sys.base_prefix))
 PATIENCE = 30.0
 CONFIGURATION = """\
 cluster: {name: demo}
@@ -35,17 +36,20 @@ resources:
 @pytest.fixture
 def host() -> Iterator[SystemdHost]:
     """Boot a host that runs the service, and found a cluster of one there."""
-    files = UNITS.glob("*.service")
-    web = "[Service]\nExecStart=/bin/sh -c 'sleep 1002 & wait'\n"
-    with systemd_host((TREE, Path(sys.prefix), Path(sys.base_prefix))) as booted:
-        booted.add(
-            {e.name: e.read_text().replace("/usr/bin", str(PROGRAMS)) for e in files}
-        )
-        booted.add({"web.service": web})
-        code, said = booted.run("systemctl", "start", "clusterd", "clusterd-drain")
-        assert code == 0, said
-        ctl(booted, "cluster init --cluster demo --address 127.0.0.1:7400")
+    with systemd_host(SHOWN) as booted:
+        install(booted)
         yield booted
+
+
+def install(host: SystemdHost) -> None:
+    """Install and start the packaged units, and bootstrap a cluster of one."""
+    files = UNITS.glob("*.service")
+    units = {e.name: e.read_text().replace("/usr/bin", str(PROGRAMS)) for e in files}
+    web = "[Service]\nExecStart=/bin/sh -c 'sleep 1002 & wait'\n"
+    host.add({**units, "web.service": web})
+    code, said = host.run("systemctl", "start", "clusterd", "clusterd-drain")
+    assert code == 0, said
+    ctl(host, "cluster init --cluster demo --address 127.0.0.1:7400")
 
 
 def ctl(host: SystemdHost, words: str) -> str:
@@ -140,7 +144,6 @@ def test_containers_outlive_the_farewell_of_their_machine(host: SystemdHost) -> 
     """Engines name their scopes; systemd stops those that begin earlier later."""
     for engine in ("libpod", "docker"):
         order, scope = f"{engine}-.scope.d/clusterd.conf", f"{engine}-5e12.scope"
-        host.run("mkdir", f"/etc/systemd/system/{engine}-.scope.d")
         host.add({order: (UNITS / order).read_text()})
         words = ("systemd-run", "--scope", f"--unit={scope}", "systemctl", "show")
 
@@ -148,3 +151,80 @@ def test_containers_outlive_the_farewell_of_their_machine(host: SystemdHost) -> 
 
         assert code == 0, said
         assert "clusterd-drain.service" in said
+
+
+REBOOTED = """\
+cluster: {name: demo}
+resources:
+  base: {agent: systemd:base}
+  found: {agent: systemd:found}
+  script: {agent: lsb:script}
+  wrapper: {agent: systemd:wrapper}
+groups:
+  stack: {members: [base, found, script, wrapper]}
+"""
+
+
+def logging_unit(name, dependencies=""):
+    """Return a service that logs its start, and its stop with the daemon's state."""
+    return (
+        f"[Unit]\n{dependencies}\n[Service]\nExecStart=/bin/sleep 1000\n"
+        f"ExecStartPre=/bin/sh -c 'echo start {name} >>/var/log/units'\n"
+        f"ExecStop=/bin/sh -c 'echo stop {name} $(systemctl is-active clusterd)"
+        " >>/var/log/units'\n"
+    )
+
+
+def test_reboot_stops_units_in_order_and_enabled_units_stay_down_at_boot() -> None:
+    """Covers a unit found running, an init script and a wrapper with a worker."""
+    with host_disk() as disk:
+        with systemd_host(SHOWN, disk) as host:
+            install(host)
+            script = "#!/bin/sh\n. /lib/lsb/init-functions\nexit 1\n"
+            host.write("/etc/init.d/script", script, 0o755)
+            host.add(
+                {
+                    **{
+                        f"{e}.service": logging_unit(e)
+                        for e in ("base", "found", "script")
+                    },
+                    "worker.service": logging_unit("worker", "PartOf=wrapper.service"),
+                    "wrapper.service": "[Unit]\nWants=worker.service\n[Service]\n"
+                    "Type=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true\n",
+                    "nightly.timer": "[Timer]\nOnActiveSec=1ms\nAccuracySec=1ms\n"
+                    "Unit=found.service\n",
+                }
+            )
+            enabled = ("base", "wrapper", "nightly.timer", "clusterd")
+            host.run("systemctl", "add-wants", "lab.target", *enabled)
+            host.run("systemctl", "start", "base", "found")
+            host.write("/etc/demo.yaml", REBOOTED)
+
+            applied = ctl(host, "config apply /etc/demo.yaml --yes --wait")
+            health = host.run(f"{PROGRAMS}/clusterctl", "cluster", "health")[1]
+
+            for unit in ("base.service", "wrapper.service", "nightly.timer"):
+                assert f"systemctl disable {unit}" in applied
+                assert f"systemctl disable {unit}" in health
+            assert "script.service" not in health
+            host.until("test -d /var/lib/clusterd/boot-blocks/worker.service.d")
+            host.run("sh", "-c", ": >/var/log/units; systemctl reboot")
+            deadline = time.monotonic() + PATIENCE
+            while Path(f"/proc/{host.pid}").exists():
+                if time.monotonic() > deadline:
+                    told = "systemctl list-jobs; ps ax; journalctl -n 40"
+                    pytest.fail(host.run("sh", "-c", told)[1])
+                time.sleep(0.1)
+
+        with systemd_host(SHOWN, disk) as host:
+            host.until("systemctl is-active clusterd")
+            ctl(host, "wait")
+            host.until("systemctl is-active worker")
+            log = host.run("cat", "/var/log/units")[1].splitlines()
+            journal = host.run("journalctl", "-b", "-u", "clusterd")[1]
+
+    order = ["base", "found", "script", "worker"]
+    assert log[:4] == [f"stop {each} active" for each in reversed(order)]
+    assert log[4:] == [f"start {each}" for each in order]
+    for each in ("base", "found", "script", "wrapper"):
+        assert f"{each} started on" in journal, "the cluster started it, not systemd"

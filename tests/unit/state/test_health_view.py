@@ -38,7 +38,7 @@ def test_a_cluster_that_is_well_has_one_line_for_each_check() -> None:
     document = health_document(state, [Examined(node=N2, vitals=WELL)])
 
     names = [e["check"] for e in document["checks"] if e["check"] != "protection"]
-    assert len(names) == len(set(names)) == 10
+    assert len(names) == len(set(names)) == 11
     assert {each["verdict"] for each in document["checks"]} == {"ok"}
 
 
@@ -50,6 +50,7 @@ def test_a_cluster_that_is_well_has_one_line_for_each_check() -> None:
         ({"is_synchronised": False}, "clocks", "nothing keeps the clock of n2"),
         ({"missing_agents": ("ocf:clusterd:VIP",)}, "agents", "which vip needs"),
         ({"missing_secrets": ("ipmi",)}, "agents", "n2 has no secret ipmi"),
+        ({"enabled_units": {"vip": ("web.socket",)}}, "units", "web.socket enabled"),
         ({"version": "0.10.0"}, "versions", "n1 runs 0.2.0, others 0.10.0"),
         ({"certificate_ends_wall": START_WALL - 1}, "certificates", "has expired"),
         ({"disk_free": 2**20}, "disk", "1 MiB free"),

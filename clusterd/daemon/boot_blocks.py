@@ -1,0 +1,41 @@
+"""Keep the boot-time blocks of exclusive systemd units up to date."""
+
+import asyncio
+from collections.abc import Callable
+from pathlib import Path
+
+from clusterd.daemon.engine import Engine
+from clusterd.host.unit_boot import boot_blocks, save_boot_blocks
+from clusterd.host.unit_files import is_systemd_running
+from clusterd.model.configuration import Configuration
+from clusterd.model.note import Level, Note
+
+_MIN_INTERVAL = 1.0
+"""Seconds between two updates, however often the state changes."""
+
+
+async def keep_boot_blocks(
+    engine: Engine, directory: Path, tell: Callable[[Note], None]
+) -> None:
+    """Update `directory` after each change of the state, until cancelled.
+
+    Not only the configuration counts: a unit's workers are known after its probe.
+    """
+    last_error = ""
+    while is_systemd_running():
+        state = engine.state()
+        try:
+            if state.versions:  # Otherwise the log may not have been replayed yet.
+                await asyncio.to_thread(_update, directory, state.configuration)
+            last_error = ""
+        except OSError as error:
+            if str(error) != last_error:
+                text = f"cannot save the boot-time blocks of systemd units: {error}"
+                tell(Note(name="boot-blocks", level=Level.WARNING, text=text))
+            last_error = str(error)
+        await asyncio.sleep(_MIN_INTERVAL)
+        await engine.runtime.changed(state.index)
+
+
+def _update(directory: Path, configuration: Configuration) -> None:
+    save_boot_blocks(directory, boot_blocks(configuration))

@@ -1,0 +1,148 @@
+"""Units of exclusive resources at boot: find the enabled ones, and block them all.
+
+`/run` is empty after a boot, so the blocks of `host.units` are gone and systemd would
+start an enabled unit beside the instance on another node. The daemon therefore keeps a
+copy of the blocks on disk, which `clusterd-boot-block.service` installs at boot.
+"""
+
+import re
+import shutil
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from pathlib import Path
+
+from clusterd.agents.unit_name import full_name, template
+from clusterd.host.agent_files import argv
+from clusterd.host.files import write_whole
+from clusterd.host.unit_drop_ins import DROP_IN, drop_in_text
+from clusterd.host.unit_files import (
+    FOLDERS,
+    RUNNING,
+    TRIGGER_KINDS,
+    find_unit,
+    is_systemd_running,
+    real_name,
+)
+from clusterd.host.units import UnitFacts, UnitLease, unit_of
+from clusterd.model.configuration import Configuration
+from clusterd.model.exclusive import farewells
+from clusterd.model.names import ResourceName
+from clusterd.model.resource import primitives_of
+
+_ACTIVATES = re.compile(r"^\s*(?:Unit|Service)\s*=\s*(\S+)", re.MULTILINE)
+
+
+def exclusive_units(configuration: Configuration) -> dict[ResourceName, str]:
+    """Return the unit of each managed exclusive resource that has one on this node."""
+    if not is_systemd_running():
+        return {}
+    leased = {
+        n for n, each in farewells(configuration).items() if each and each.is_leased
+    }
+    found = {}
+    for top in configuration.resources:
+        for each in primitives_of(top):
+            metas = (each.meta, top.meta, configuration.resource_defaults)
+            managed = (meta.is_managed for meta in metas if meta.is_managed is not None)
+            if each.name not in leased or not next(managed, True):
+                continue
+            environment = {
+                "OCF_RESOURCE_TYPE": each.agent.type,
+                "OCF_RESKEY_unit": each.params.get("unit", ""),
+            }
+            if unit := unit_of(argv(each.agent, (), "start") or (), environment):
+                found[each.name] = unit
+    return found
+
+
+def enabled_units(configuration: Configuration) -> dict[ResourceName, tuple[str, ...]]:
+    """Return, by exclusive resource, the enabled units that would start it here.
+
+    These are its own unit, its workers, and the sockets, timers and paths that
+    activate either. Reads files only; the links are those of `systemctl enable`.
+    """
+    units = exclusive_units(configuration)
+    links = set(_enabling_links()) if units else set()
+    starters: dict[str, set[tuple[str, str]]] = {}
+    for wanted_by, name in links:
+        for started in {real_name(name), *_activated_by(name)}:
+            starters.setdefault(started, set()).add((wanted_by, name))
+    found = {}
+    for resource, unit in units.items():
+        facts = UnitLease(unit).facts()
+        family = {unit, real_name(unit), *(facts.units if facts else ())}
+        names = {
+            name
+            for member in family
+            for wanted_by, name in starters.get(member, ())
+            if wanted_by not in family
+        }
+        if names:
+            found[resource] = tuple(sorted(names))
+    return found
+
+
+def boot_blocks(configuration: Configuration) -> dict[Path, str]:
+    """Return the files that block the exclusive units, relative to the unit directory.
+
+    A unit without a record is left out: the cluster has never probed it on this node.
+    """
+    workers: dict[Path, str] = {}
+    resources: dict[Path, str] = {}
+    for unit in exclusive_units(configuration).values():
+        lease = UnitLease(unit)
+        facts = lease.facts()
+        if facts is None:
+            continue
+        resources |= lease.files_when_blocked(UnitFacts(name=unit, units=facts.units))
+        for index, name in enumerate(facts.units):
+            text = drop_in_text(
+                name, lease.block_file, is_worker=index > 0, ordered=False
+            )
+            (workers if index else resources)[RUNNING / f"{name}.d" / DROP_IN] = text
+    return {path.relative_to(RUNNING): e for path, e in (workers | resources).items()}
+
+
+def save_boot_blocks(directory: Path, files: Mapping[Path, str]) -> None:
+    """Make `directory` hold exactly these files. Raises OSError."""
+    wanted = {path.parent.name for path in files}
+    for each in directory.glob("*"):
+        if each.name not in wanted:
+            shutil.rmtree(each)
+    for each in directory.glob("*/*"):
+        if each.relative_to(directory) not in files:
+            each.unlink()
+    for path, text in files.items():
+        file = directory / path
+        if not file.exists() or file.read_bytes() != text.encode():
+            file.parent.mkdir(parents=True, exist_ok=True)
+            write_whole(file, text.encode(), mode=0o644)
+
+
+def _enabling_links() -> Iterator[tuple[str, str]]:
+    """Yield who wants a unit, and that unit, for each link that is not the vendor's."""
+    for folder in FOLDERS:
+        if folder.is_relative_to("/etc") or folder.is_relative_to("/run"):
+            for kind in ("wants", "requires", "upholds"):
+                for link in folder.glob(f"*.{kind}/*"):
+                    yield link.parent.stem, link.name
+
+
+def _activated_by(trigger: str) -> Iterable[str]:
+    """Return the unit that a socket, timer or path unit activates; else nothing."""
+    stem, _, kind = trigger.rpartition(".")
+    file = find_unit(trigger) if kind in TRIGGER_KINDS else None
+    if file is None:
+        return ()
+    drop_ins = {
+        each.name: each
+        for folder in reversed(FOLDERS)
+        for name in filter(None, (template(trigger), trigger))
+        for each in folder.glob(f"{name}.d/*.conf")
+    }
+    named = [f"{stem}.service"]
+    for each in (file, *(drop_ins[name] for name in sorted(drop_ins))):
+        with suppress(OSError):
+            named += _ACTIVATES.findall(each.read_text("utf-8", errors="replace"))
+    unit = full_name(named[-1].replace("%i", stem.partition("@")[2]))
+    return (real_name(unit),) if unit else ()

@@ -34,6 +34,7 @@ SERVICES = {
     "/usr/lib/ocf/resource.d/heartbeat/redis": "resource-agents",
     "/usr/sbin/mariadbd": "mariadb-server",
     "/usr/sbin/rabbitmq-server": "rabbitmq-server",
+    "/usr/bin/curl": "curl",
     "/usr/bin/faketime": "faketime",
     "/usr/bin/podman": "podman",
     "/usr/sbin/runc": "runc",
@@ -55,8 +56,10 @@ def main() -> None:
     try:
         # Two at once would fight over one environment; the second one waits.
         fcntl.flock(folder, fcntl.LOCK_EX)
-        # Without them their tests are skipped: no reason to stop here.
-        _debian_packages(SERVICES if extras and _may_install() else {})
+        if not extras:
+            _debian_packages({})
+        elif _may_install():  # Otherwise the tests that need them are skipped.
+            _debian_packages(SERVICES)
         _environment()
         _install(extras)
     finally:

@@ -1,0 +1,89 @@
+"""Pytest plugin that sorts tests into tiers and skips what cannot run here.
+
+`scripts/test` runs one pytest process per tier; see tests/README.md.
+"""
+
+import functools
+import json
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+TIERS = ("fast", "smoke", "lab")
+LAB_PROGRAMS = ("bridge", "haproxy", "ip", "nft", "nsenter", "pgrep", "unshare")
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--tier", choices=TIERS, help="run only the tests of this tier")
+    parser.addoption("--long", action="store_true", help="also run tests marked long")
+    parser.addoption(
+        "--outcomes",
+        type=Path,
+        metavar="FILE",
+        help="write the passed, failed and skipped tests to FILE as JSON",
+    )
+
+
+def tier_of(item: pytest.Item) -> str:
+    """Return the one tier that runs this test."""
+    if item.get_closest_marker("smoke"):
+        return "smoke"
+    if item.get_closest_marker("process") or item.get_closest_marker("lab"):
+        return "lab"
+    return "fast"
+
+
+@pytest.hookimpl(tryfirst=True)  # Before xdist reads the group markers.
+def pytest_collection_modifyitems(
+    config: pytest.Config, items: list[pytest.Item]
+) -> None:
+    if tier := config.getoption("--tier"):
+        others = [item for item in items if tier_of(item) != tier]
+        config.hook.pytest_deselected(items=others)
+        items[:] = [item for item in items if tier_of(item) == tier]
+    for item in items:
+        if tier_of(item) != "fast":
+            # With `-n`, two clusters at once would disturb each other's timing.
+            item.add_marker(pytest.mark.xdist_group("machine"))
+        if item.get_closest_marker("long") and not config.getoption("--long"):
+            item.add_marker(pytest.mark.skip(reason="marked long; add --long"))
+        elif item.get_closest_marker("lab") and (reason := _why_no_lab()):
+            item.add_marker(pytest.mark.skip(reason=reason))
+
+
+def pytest_terminal_summary(
+    terminalreporter: pytest.TerminalReporter, config: pytest.Config
+) -> None:
+    file = config.getoption("--outcomes")
+    if file is None or hasattr(config, "workerinput"):
+        return
+    stats = terminalreporter.stats
+    failures = [*stats.get("failed", ()), *stats.get("error", ())]
+    outcomes = {
+        "passed": len(stats.get("passed", ())),
+        "failed": sorted({report.nodeid for report in failures}),
+        "skipped": {
+            report.nodeid: report.longrepr[2].removeprefix("Skipped: ")
+            for report in stats.get("skipped", ())
+        },
+    }
+    file.write_text(json.dumps(outcomes))
+
+
+@functools.cache
+def _why_no_lab() -> str:
+    """Return why this process cannot build lab hosts, or "" if it can."""
+    if os.geteuid() != 0:
+        return "the lab needs root"
+    if missing := [name for name in LAB_PROGRAMS if shutil.which(name) is None]:
+        return f"the lab needs these programs in PATH: {', '.join(missing)}"
+    namespaces = ("--net", "--mount", "--pid", "--uts", "--ipc", "--fork")
+    probe = subprocess.run(
+        ["unshare", *namespaces, "true"], capture_output=True, text=True, check=False
+    )
+    return (
+        f"the lab needs namespaces: {probe.stderr.strip()}" if probe.returncode else ""
+    )

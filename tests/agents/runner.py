@@ -4,7 +4,6 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -24,7 +23,6 @@ class Outcome:
     code: int | None
     stdout: str
     stderr: str
-    seconds: float
     let_go: bool
 
     @property
@@ -104,7 +102,6 @@ def execute(
 
     After `timeout` the whole group is killed without a warning.
     """
-    begun = time.monotonic()
     process = subprocess.Popen(
         command,
         env=dict(environment),
@@ -131,7 +128,6 @@ def execute(
         code=code,
         stdout=stdout,
         stderr=stderr,
-        seconds=time.monotonic() - begun,
         let_go=out_ended and err_ended,
     )
 

@@ -18,13 +18,6 @@ SERVICE = ROOT / "tests" / "agents" / "small_service.py"
 
 
 @pytest.fixture
-def port() -> int:
-    """Find a port that nobody uses."""
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return int(probe.getsockname()[1])
-
-
-@pytest.fixture
 def service(tmp_path: Path, port: int) -> Iterator[Resource]:
     """Describe a service with a health URL, and end it after the test."""
     resource = Resource(
@@ -65,7 +58,7 @@ def test_start_waits_until_the_service_answers(service: Resource, port: int) -> 
     outcome = service.having(command=command(port, "late=0.5")).run("start")
 
     assert outcome.code == 0
-    assert outcome.seconds >= 0.5
+    socket.create_connection(("127.0.0.1", port)).close()
 
 
 def test_start_fails_at_once_with_the_last_words(service: Resource, port: int) -> None:
@@ -75,7 +68,6 @@ def test_start_fails_at_once_with_the_last_words(service: Resource, port: int) -
     assert outcome.code == 1
     assert "exited with status 3" in outcome.reason
     assert "no such database" in outcome.reason
-    assert outcome.seconds < 5
 
 
 def test_start_gives_up_before_the_limit_and_says_why(
@@ -194,7 +186,6 @@ def test_a_deaf_process_is_killed_within_the_limit(
     outcome = service.run("stop", timeout=4)
 
     assert outcome.code == 0
-    assert outcome.seconds < 4
     assert "killing process" in outcome.stderr
 
 

@@ -3,7 +3,6 @@
 import os
 import signal
 import subprocess
-import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
@@ -15,6 +14,7 @@ import pytest
 from tests.agents.image import IMAGE, LIMITS, find_runtime, make_archive, podman
 from tests.agents.namespaces import two_machines
 from tests.agents.runner import AGENTS, PATH, Resource
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.process
 
@@ -247,10 +247,11 @@ def test_nothing_in_the_container_outlives_an_action_that_is_killed(
     stubborn = inhabited.having(agent_hangs="stop")
     codes = [hanging.run("start", timeout=60).code]
     codes += [hanging.run("monitor", timeout=2).code]
-    deadline = time.monotonic() + 10.0
-    while (found := _processes(inhabited)) != SERVING:
-        assert time.monotonic() < deadline, found
-        time.sleep(0.05)  # Nothing announces the end of a stranger's process.
+    wait_until(
+        "only the service",
+        lambda: _processes(inhabited) == SERVING,
+        describe=lambda: _processes(inhabited),
+    )
 
     codes += [stubborn.run(action, timeout=20).code for action in ("stop", "monitor")]
 

@@ -6,7 +6,7 @@ import pytest
 
 from tests.agents.runner import AGENTS, Resource
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.smoke]
 
 
 def dummy(directory: Path, **parameters: str) -> Resource:

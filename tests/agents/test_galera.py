@@ -5,10 +5,10 @@ import shutil
 import signal
 import subprocess
 import tempfile
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -18,6 +18,7 @@ from clusterd.ocf.testing.cluster import Cluster
 from tests.agents.namespaces import two_machines
 from tests.agents.runner import AGENTS, PATH, Resource
 from tests.agents.test_kit import judged
+from tests.waiting import wait_until
 
 SYSTEM = "/usr/sbin:/usr/bin"
 pytestmark = [
@@ -114,11 +115,7 @@ def _client(node: Resource, text: str) -> subprocess.Popen[bytes]:
     )
 
 
-def _wait(what: str, is_so: Callable[[], bool]) -> None:
-    until = time.monotonic() + 60
-    while not is_so():
-        assert time.monotonic() < until, f"waited for {what}"
-        time.sleep(0.2)
+_wait = partial(wait_until, timeout=60, interval=0.2)
 
 
 def _form(nodes: tuple[Resource, Resource]) -> None:

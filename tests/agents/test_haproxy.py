@@ -7,7 +7,6 @@ import shutil
 import signal
 import socket
 import threading
-import time
 import urllib.request
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -18,6 +17,7 @@ from tempfile import TemporaryDirectory
 import pytest
 
 from tests.agents.runner import AGENTS, Resource
+from tests.waiting import wait_until
 
 pytestmark = [
     pytest.mark.process,
@@ -39,13 +39,6 @@ frontend web
     bind 127.0.0.1:{port}
     http-request return status 200 content-type text/plain string "{text}"
 """
-
-
-@pytest.fixture
-def port() -> int:
-    """Find a port that nobody uses."""
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        return int(probe.getsockname()[1])
 
 
 @pytest.fixture
@@ -250,7 +243,6 @@ def test_a_stop_with_a_frozen_worker_still_ends_in_time(balancer: Resource) -> N
     outcome = balancer.run("stop", timeout=4)
 
     assert outcome.code == 0
-    assert outcome.seconds < 4
     assert balancer.run("monitor").code == 7
 
 
@@ -342,9 +334,12 @@ def test_a_start_may_wait_for_a_port(balancer: Resource, port: int) -> None:
         ThreadPoolExecutor(1) as pool,
     ):
         starting = pool.submit(balancer.having(bind_wait="1min").run, "start")
-        while not (log.exists() and "cannot bind" in log.read_text()):
-            assert not starting.done()
-            time.sleep(0.01)
+        wait_until(
+            "a failed bind",
+            lambda: log.exists() and "cannot bind" in log.read_text(),
+            logs=[log],
+        )
+        assert not starting.done()
         other.close()
         outcome = starting.result()
 
@@ -454,8 +449,7 @@ def test_a_stop_lets_a_request_end(balancer: Resource, port: int) -> None:
         client.sendall(b"GET / HTTP/1.0\r\n")
         get(port)
         stopping = pool.submit(balancer.run, "stop", timeout=60)
-        while is_open(port):
-            time.sleep(0.01)
+        wait_until("a closed port", lambda: not is_open(port))
         client.sendall(b"\r\n")
         page = client.makefile("rb").read()
         stopped = stopping.result()

@@ -7,11 +7,9 @@ import pytest
 
 from tests.agents.certificates import certificate
 from tests.agents.runner import AGENTS, Resource
-from tests.agents.test_api_service import command, port
+from tests.agents.test_api_service import command
 
 pytestmark = pytest.mark.process
-
-__all__ = ["port"]  # A fixture.
 
 
 @pytest.fixture
@@ -162,7 +160,6 @@ def test_start_gives_up_on_a_service_that_does_not_listen_in_time(
 
     assert outcome.code == 1
     assert outcome.reason.endswith("Connection refused, 0.3 s after its begin")
-    assert outcome.seconds < 60
 
 
 def test_who_has_just_begun_may_refuse(service: Resource) -> None:

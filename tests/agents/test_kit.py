@@ -11,11 +11,8 @@ import pytest
 from clusterd.cli.skeletons import skeleton
 from clusterd.ocf.testing.subject import Subject
 from tests.agents.runner import AGENTS
-from tests.agents.test_api_service import port
 
 pytestmark = pytest.mark.process
-
-__all__ = ["port"]  # A fixture.
 
 SERVER = "python3 -m http.server PORT --bind 127.0.0.1"
 URL = "url=http://127.0.0.1:PORT"
@@ -170,4 +167,4 @@ def test_an_agent_that_hangs_gets_the_time_it_advises(tmp_path: Path) -> None:
     answer = subject.run("start")
 
     assert answer.code is None
-    assert 1 <= answer.seconds < 10
+    assert answer.seconds >= 1

@@ -4,13 +4,13 @@ import os
 import shlex
 import socket
 import sys
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 from tests.agents.runner import AGENTS, Resource
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.process
 
@@ -203,8 +203,10 @@ def _ended(told: Resource, go: Path) -> int:
     assert told.run("start").code == 0
     pid = told.pid()
     go.touch()
-    while Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z":
-        time.sleep(0.01)
+    stat = Path(f"/proc/{pid}/stat")
+    wait_until(
+        "a zombie", lambda: stat.read_text().rpartition(")")[2].split()[0] == "Z"
+    )
     return pid
 
 

@@ -4,10 +4,10 @@ import os
 import shutil
 import signal
 import tempfile
-import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -16,6 +16,7 @@ from clusterd.ocf.testing.cluster import Cluster
 from tests.agents.namespaces import machines
 from tests.agents.runner import AGENTS, PATH, Outcome, Resource, execute
 from tests.agents.test_kit import judged
+from tests.waiting import wait_until
 
 PROGRAMS = Path("/usr/lib/rabbitmq/bin")
 PATIENCE = 360
@@ -87,12 +88,7 @@ def ctl(node: Resource, program: str, *words: str) -> Outcome:
     return execute([*node.inside, program, *words], environment, timeout=60)
 
 
-def wait(what: str, is_so: Callable[[], bool], seconds: float = 120) -> None:
-    """Wait until it is so."""
-    until = time.monotonic() + seconds
-    while not is_so():
-        assert time.monotonic() < until, f"waited for {what}"
-        time.sleep(0.2)
+wait = partial(wait_until, timeout=120, interval=0.2)
 
 
 def examine(node: Resource) -> Outcome:

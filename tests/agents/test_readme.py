@@ -2,13 +2,13 @@
 
 import os
 import re
-import socket
 import subprocess
 from pathlib import Path
 
 import pytest
 
 from tests.agents.runner import AGENTS, PATH, ROOT, Resource
+from tests.loopback import reserve_port
 
 pytestmark = pytest.mark.process
 
@@ -58,8 +58,7 @@ def test_every_block_is_used_here() -> None:
 def test_the_session_says_what_the_readme_shows(workshop: Path) -> None:
     """Line by line, with a free port for PORT."""
     (session,) = [text for kind, _, text in FENCE.findall(README) if kind == "console"]
-    with socket.create_server(("127.0.0.1", 0)) as probe:
-        session = session.replace("PORT", str(probe.getsockname()[1]))
+    session = session.replace("PORT", str(reserve_port()))
     lines = session.splitlines()
     commands = [line[2:] for line in lines if line.startswith("$ ")]
     shown = [line for line in lines if not line.startswith("$ ")]

@@ -22,7 +22,8 @@ from statistics import median, quantiles
 import grpc
 
 from clusterd.api.client import LocalClient
-from tests.process.lone_daemon import free_port, machines
+from tests.loopback import reserve_port
+from tests.process.lone_daemon import machines
 
 SIZE = 800
 SECONDS = 5.0
@@ -98,7 +99,7 @@ def _clusterd() -> Iterator[Callable[[], Change]]:
 
 @contextlib.contextmanager
 def _bare() -> Iterator[Callable[[], Change]]:
-    ports = [str(free_port()) for _ in range(2)]
+    ports = [str(reserve_port()) for _ in range(2)]
     with contextlib.ExitStack() as stack:
         folder = stack.enter_context(tempfile.TemporaryDirectory())
 
@@ -128,7 +129,7 @@ def _bare() -> Iterator[Callable[[], Change]]:
 
 @contextlib.contextmanager
 def _etcd() -> Iterator[Callable[[], Change]]:
-    ports = [(free_port(), free_port()) for _ in range(3)]
+    ports = [(reserve_port(), reserve_port()) for _ in range(3)]
     names = [f"e{n}" for n in range(3)]
     peers = [f"http://127.0.0.1:{peer}" for _, peer in ports]
     whole = ",".join(f"{n}={at}" for n, at in zip(names, peers, strict=True))

@@ -10,7 +10,6 @@ import shlex
 import shutil
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from subprocess import CompletedProcess
@@ -21,6 +20,7 @@ from clusterd.api.protocol import Fault, Json
 from clusterd.state.documents import HistoryDocument, StatusDocument
 from tests.lab.host import Host, LabFault
 from tests.lab.topology import Lab
+from tests.waiting import wait_until
 
 ROOT = Path(__file__).resolve().parents[2]
 BIN = Path(sys.prefix) / "bin"
@@ -84,14 +84,20 @@ class Cluster:
 
     def _await(self, node: Host, process: subprocess.Popen[bytes]) -> None:
         door = self._door(node)
-        deadline = time.monotonic() + 20.0
-        while not door.is_socket() or not self._answers(node):
-            if process.poll() is not None or time.monotonic() > deadline:
-                words = self.log_of(node).read_text().splitlines()[-5:]
+        log = self.log_of(node)
+
+        def answers() -> bool:
+            if door.is_socket() and self._answers(node):
+                return True
+            if process.poll() is not None:
+                lines = log.read_text().splitlines()[-5:]
                 raise LabFault(
-                    "\n".join([f"clusterd does not start on {node.name}:", *words])
+                    "\n".join([f"clusterd does not start on {node.name}:", *lines])
                 )
-            time.sleep(0.05)  # Nothing announces it outside systemd.
+            return False
+
+        what = f"an answer from clusterd on {node.name}"
+        wait_until(what, answers, interval=0.05, logs=[log], error=LabFault)
 
     def log_of(self, node: Host) -> Path:
         """Return where the daemon of a node writes."""
@@ -223,13 +229,16 @@ class Cluster:
         ]
 
     def wait(self, what: str, is_so: Callable[[], bool], limit: float) -> None:
-        """Look again and again until it is so. Raises LabFault after `limit` s."""
-        deadline = time.monotonic() + limit
-        while not is_so():
-            if time.monotonic() > deadline:
-                found = "; ".join(self.complaints())
-                raise LabFault(f"not within {limit:g} s: {what}; now {found}")
-            time.sleep(PERIOD)
+        """Poll `is_so`. After `limit` seconds, raise LabFault with the daemon logs."""
+        wait_until(
+            what,
+            is_so,
+            timeout=limit,
+            interval=PERIOD,
+            describe=lambda: "; ".join(self.complaints()),
+            logs=[self.log_of(node) for node in self.lab.nodes],
+            error=LabFault,
+        )
 
     def _askable(self, avoid: Host | None) -> list[Host]:
         return [each for each in reversed(self.lab.alive()) if each is not avoid]

@@ -3,13 +3,11 @@
 import contextlib
 from collections.abc import Iterator, Sequence
 
-import pytest
-
 from tests.lab import beacon
 from tests.lab.arp import ArpWitness
 from tests.lab.cluster import Cluster
 from tests.lab.holders import Holders
-from tests.lab.host import Host, LabFault
+from tests.lab.host import Host
 from tests.lab.storm.ledger import Ledger
 from tests.lab.topology import VIP, lab
 
@@ -91,20 +89,15 @@ def configure(
 
 @contextlib.contextmanager
 def scene_of(prefix: Sequence[str] = ()) -> Iterator[Scene]:
-    """Raise it, with `prefix` before each daemon's command; or skip the test."""
-    try:
-        with lab() as built:
-            cluster = Cluster(built)
-            cluster.prefix = prefix
-            assert built.client is not None
-            _form(cluster, built.client)
-            found = Scene(cluster, built.client)
-            try:
-                cluster.wait("everything runs", found.is_whole, LIMIT)
-                yield found
-            finally:
-                found.stop()
-    except LabFault as fault:
-        if "may we use namespaces" in str(fault):
-            pytest.skip(str(fault))
-        raise
+    """Build the scene, with `prefix` before each daemon's command line."""
+    with lab() as built:
+        cluster = Cluster(built)
+        cluster.prefix = prefix
+        assert built.client is not None
+        _form(cluster, built.client)
+        found = Scene(cluster, built.client)
+        try:
+            cluster.wait("everything runs", found.is_whole, LIMIT)
+            yield found
+        finally:
+            found.stop()

@@ -162,7 +162,8 @@ def stricken() -> Iterator[Stricken]:
 
 @pytest.fixture(autouse=True)
 def well(stricken: Stricken) -> Iterator[None]:
-    """Hand on a cluster that is well; never, meanwhile, was the VIP on two nodes."""
+    """Check health before and after the test, and that the VIP never overlapped."""
+    stricken.until("a healthy cluster before the test", stricken.is_well)
     begun = boot_now()
     yield
     stricken.until("all well again", stricken.is_well_again)

@@ -73,6 +73,15 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         yield built
 
 
+@pytest.fixture(autouse=True)
+def healthy(cluster: Cluster) -> None:
+    cluster.wait(
+        "a healthy cluster before the test",
+        lambda: cluster.is_well(cluster.status()),
+        PATIENCE,
+    )
+
+
 def homes(
     cluster: Cluster, bundle: str = "web", role: str = "", *, lost: Host | None = None
 ) -> dict[str, str]:

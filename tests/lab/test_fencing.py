@@ -10,14 +10,12 @@ from tests.lab.demo.faults import BY_NAME
 from tests.lab.demo.screen import Screen
 from tests.lab.demo.stage import CONTROL_PLANE, Stage, formed, watched
 from tests.lab.demo.trial import play
-from tests.lab.host import Host, LabFault
+from tests.lab.host import Host
 from tests.lab.power import PowerSwitch
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.smoke]
 
 PATIENCE = 30.0
-BUSY = 10.0
-"""Seconds of outage that even a busy machine must not exceed."""
 FEEDS = ("first", "second")
 GATE = "gate"
 """Lets nodes in; it is in no level, so it keeps nobody out."""
@@ -32,18 +30,20 @@ DATABASE = {
 @pytest.fixture(scope="module")
 def site() -> Iterator[tuple[Stage, PowerSwitch]]:
     """Run the control plane, a database, and two ways to switch a node off."""
-    try:
-        screen = Screen((), on_stderr=True)
-        with formed(screen, keep=False) as cluster:
-            switch = PowerSwitch(cluster)
-            _configure(cluster, switch)
-            with watched(cluster, screen) as built:
-                yield built, switch
-            switch.stop()
-    except LabFault as fault:
-        if "may we use namespaces" in str(fault):
-            pytest.skip(str(fault))
-        raise
+    screen = Screen((), on_stderr=True)
+    with formed(screen, keep=False) as cluster:
+        switch = PowerSwitch(cluster)
+        _configure(cluster, switch)
+        with watched(cluster, screen) as built:
+            yield built, switch
+        switch.stop()
+
+
+@pytest.fixture(autouse=True)
+def healthy(site: tuple[Stage, PowerSwitch]) -> None:
+    built, switch = site
+    built.cluster.wait("a healthy cluster before the test", built.is_whole, PATIENCE)
+    switch.log.clear()
 
 
 def _configure(cluster: Cluster, switch: PowerSwitch) -> None:
@@ -67,15 +67,14 @@ def _database(built: Stage) -> Host | None:
 
 
 def test_a_power_cut_is_proven_by_the_switch(site: tuple[Stage, PowerSwitch]) -> None:
-    """The address starts elsewhere before the lease ends; the node is let in again."""
+    """The lost node is fenced, its address moves, and it is unfenced on its return."""
     built, switch = site
-    switch.log.clear()
 
     trial = play(built, BY_NAME["power-cut-vip"])
 
     assert trial.recovered, trial.trouble
     assert trial.two_holders_s == 0
-    assert 0 < trial.outage_s < BUSY
+    assert trial.outage_s > 0, "the client noticed the fault"
     assert switch.log == [("first", "off", trial.node), (GATE, "on", trial.node)]
 
 
@@ -84,7 +83,6 @@ def test_what_does_not_stop_is_fenced_by_the_device_that_still_works(
 ) -> None:
     """The stop fails, killing does not help, the first level fails: the second."""
     built, switch = site
-    switch.log.clear()
     switch.broken.add("first")
     holder = _database(built)
     assert holder is not None

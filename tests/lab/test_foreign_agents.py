@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.lab.cluster import Cluster
-from tests.lab.host import Host, LabFault
+from tests.lab.host import Host
 from tests.lab.topology import lab
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
@@ -51,24 +51,19 @@ def cluster() -> Iterator[Cluster]:
     ):
         if not there:
             pytest.skip(f"the Debian package {package} is not installed")
-    try:
-        with lab(nodes=3) as built:
-            names = "".join(f"{each.address} {each.name}\n" for each in built.nodes)
-            made = Cluster(built)
-            for node in built.nodes:
-                (node.disk / "srv/hosts").write_text(f"127.0.0.1 localhost\n{names}")
-                (node.disk / "srv/redis.conf").write_text(SERVICE)
-                node.run(["sh", "-ec", PREPARE])
-                made.start(node)
-            made.form()
-            wanted = built.folder / "redis.yaml"
-            wanted.write_text(CONFIGURATION)
-            made.apply(wanted)
-            yield made
-    except LabFault as fault:
-        if "may we use namespaces" in str(fault):
-            pytest.skip(str(fault))
-        raise
+    with lab(nodes=3) as built:
+        names = "".join(f"{each.address} {each.name}\n" for each in built.nodes)
+        made = Cluster(built)
+        for node in built.nodes:
+            (node.disk / "srv/hosts").write_text(f"127.0.0.1 localhost\n{names}")
+            (node.disk / "srv/redis.conf").write_text(SERVICE)
+            node.run(["sh", "-ec", PREPARE])
+            made.start(node)
+        made.form()
+        wanted = built.folder / "redis.yaml"
+        wanted.write_text(CONFIGURATION)
+        made.apply(wanted)
+        yield made
 
 
 def _ask(node: Host, *words: str) -> str:

@@ -48,6 +48,11 @@ def scene() -> Iterator[Scene]:
         yield raised
 
 
+@pytest.fixture(autouse=True)
+def healthy(scene: Scene) -> None:
+    scene.cluster.wait("one swarm before the test", lambda: _is_one_swarm(scene), LIMIT)
+
+
 def _is_one_swarm(scene: Scene) -> bool:
     sizes = sorted(len(each.pids(CHILD)) for each in scene.cluster.lab.nodes)
     return sizes == [0, 0, FORKS] and scene.is_whole()

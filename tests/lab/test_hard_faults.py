@@ -5,7 +5,6 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.lab.host import LabFault
 from tests.lab.scene import LIMIT, Scene, configure, scene_of
 from tests.lab.storm.blows import BY_NAME, Blow
 
@@ -22,6 +21,11 @@ def scene() -> Iterator[Scene]:
         yield raised
 
 
+@pytest.fixture(autouse=True)
+def healthy(scene: Scene) -> None:
+    scene.cluster.wait("a healthy cluster before the test", scene.is_whole, LIMIT)
+
+
 def _play(scene: Scene, blows: list[Blow], *, moves: bool) -> float:
     """Strike the address's node, and heal it; return when that began."""
     node, began = scene.holder(), time.monotonic()
@@ -35,15 +39,19 @@ def _play(scene: Scene, blows: list[Blow], *, moves: bool) -> float:
         time.sleep(LASTS)  # It may go unnoticed.
     for blow in blows:
         blow.heal(scene, node)
-    try:
-        scene.cluster.wait("everything runs", scene.is_whole, LIMIT)
-    except LabFault as fault:
-        raise LabFault(f"{fault}\n{scene.cluster.log_of(node).read_text()}") from fault
+    scene.cluster.wait("everything runs", scene.is_whole, LIMIT)
     return began
 
 
 @pytest.mark.parametrize(
-    "name", ["deaf", "mute", "daemon-stopped", "guard-stopped", "disk-full"]
+    "name",
+    [
+        "deaf",
+        "mute",
+        pytest.param("daemon-stopped", marks=pytest.mark.smoke),
+        "guard-stopped",
+        "disk-full",
+    ],
 )
 def test_another_node_takes_over(scene: Scene, name: str) -> None:
     """The one that had it is silenced before, although nobody there can act."""

@@ -7,7 +7,7 @@ import pytest
 
 from tests.lab.cluster import Cluster
 from tests.lab.holders import Holders
-from tests.lab.host import Host, LabFault
+from tests.lab.host import Host
 from tests.lab.test_witness import ONE_VIP, as_file
 from tests.lab.topology import VIP, lab
 
@@ -75,18 +75,13 @@ def _cut(cluster: Cluster, holder: Host, *, second: bool) -> None:
 
 def test_a_dead_link_costs_nothing() -> None:
     """Neither the first nor the second; status names it, and it heals."""
-    try:
-        with lab(has_two_links=True) as built:
-            cluster = Cluster(built)
-            _form(cluster)
-            config = str(as_file(built.folder, ONE_VIP))
-            cluster.ctl(built.nodes[0], "config", "apply", config, "--yes", "--no-wait")
-            cluster.wait("vip", lambda: bool(cluster.holder(cluster.status())), 30.0)
-            holder = cluster.holder(cluster.status())
-            assert holder is not None
-            _cut(cluster, holder, second=True)
-            _cut(cluster, holder, second=False)
-    except LabFault as fault:
-        if "may we use namespaces" in str(fault):
-            pytest.skip(str(fault))
-        raise
+    with lab(has_two_links=True) as built:
+        cluster = Cluster(built)
+        _form(cluster)
+        config = str(as_file(built.folder, ONE_VIP))
+        cluster.ctl(built.nodes[0], "config", "apply", config, "--yes", "--no-wait")
+        cluster.wait("vip", lambda: bool(cluster.holder(cluster.status())), 30.0)
+        holder = cluster.holder(cluster.status())
+        assert holder is not None
+        _cut(cluster, holder, second=True)
+        _cut(cluster, holder, second=False)

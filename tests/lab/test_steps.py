@@ -2,7 +2,6 @@
 
 import os
 import re
-import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 
@@ -13,6 +12,7 @@ from tests.lab.cluster import ROOT
 from tests.lab.systemd_host import SystemdHost, is_possible, systemd_host
 from tests.lab.topology import NETWORK, VIP, lab
 from tests.lab.tutorial import blocks, words
+from tests.waiting import wait_until
 
 PAGE = ROOT / "docs/explanation/steps-beside-pacemaker.md"
 TUTORIAL = ROOT / "docs/tutorial/three-machines.md"
@@ -49,10 +49,13 @@ def test_pacemakers_steps_lead_to_the_same() -> None:
             code, said = hosts[host].run("bash", "-c", command, timeout=PATIENCE)
             assert code == 0, f"{line}: {said}"
 
-        deadline = time.monotonic() + PATIENCE
-        while "served by" not in _page(hosts["n3"]):
-            assert time.monotonic() < deadline, hosts["n1"].run("pcs", "status")[1]
-            time.sleep(1.0)  # Pacemaker is not ours to wait for by events.
+        wait_until(
+            "a page",
+            lambda: "served by" in _page(hosts["n3"]),
+            timeout=PATIENCE,
+            interval=1.0,
+            describe=lambda: hosts["n1"].run("pcs", "status")[1],
+        )
 
 
 def _page(host: SystemdHost) -> str:

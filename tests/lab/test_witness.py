@@ -6,7 +6,7 @@ import pytest
 
 from tests.lab.cluster import BIN, Cluster
 from tests.lab.holders import Holders
-from tests.lab.host import Host, LabFault
+from tests.lab.host import Host
 from tests.lab.topology import VIP, lab
 
 pytestmark = pytest.mark.lab
@@ -42,39 +42,32 @@ def as_file(folder: Path, text: str) -> Path:
 
 def test_the_survivor_of_two_goes_on_with_a_witness() -> None:
     """Power cut of the address's node: the other one has it, and quorum."""
-    try:
-        with lab() as built:
-            first, second, third = built.nodes
-            cluster = Cluster(built)
-            for node in (first, second):
-                cluster.start(node)
-            cluster.ctl(first, "cluster", "init", "--cluster", "demo")
-            cluster.wait("a coordinator", cluster.has_quorum, 10.0)
-            cluster.ctl(second, "cluster", "join", cluster.token())
-            _witness(cluster, third)
-            cluster.wait("two nodes and a witness", lambda: _is_there(cluster), 30.0)
-            config = str(as_file(built.folder, ONE_VIP))
-            cluster.ctl(first, "config", "apply", config, "--yes", "--no-wait")
-            cluster.wait(
-                "vip", lambda: cluster.holder(cluster.status()) is not None, 30
-            )
-            holder = cluster.holder(cluster.status())
-            assert holder is not None
-            survivor = second if holder is first else first
-            seen = Holders(VIP)
-            assert survivor.pid is not None
-            seen.watch(survivor.name, survivor.pid)
-            try:
-                holder.power_cut()
-                cluster.wait("moved", lambda: survivor.name in seen.now, 30.0)
-            finally:
-                seen.stop()
-            status = cluster.status()
-            companions = third.pids("clusterd.(guard|runner|planner)")
-    except LabFault as fault:
-        if "may we use namespaces" in str(fault):
-            pytest.skip(str(fault))
-        raise
+    with lab() as built:
+        first, second, third = built.nodes
+        cluster = Cluster(built)
+        for node in (first, second):
+            cluster.start(node)
+        cluster.ctl(first, "cluster", "init", "--cluster", "demo")
+        cluster.wait("a coordinator", cluster.has_quorum, 10.0)
+        cluster.ctl(second, "cluster", "join", cluster.token())
+        _witness(cluster, third)
+        cluster.wait("two nodes and a witness", lambda: _is_there(cluster), 30.0)
+        config = str(as_file(built.folder, ONE_VIP))
+        cluster.ctl(first, "config", "apply", config, "--yes", "--no-wait")
+        cluster.wait("vip", lambda: cluster.holder(cluster.status()) is not None, 30)
+        holder = cluster.holder(cluster.status())
+        assert holder is not None
+        survivor = second if holder is first else first
+        seen = Holders(VIP)
+        assert survivor.pid is not None
+        seen.watch(survivor.name, survivor.pid)
+        try:
+            holder.power_cut()
+            cluster.wait("moved", lambda: survivor.name in seen.now, 30.0)
+        finally:
+            seen.stop()
+        status = cluster.status()
+        companions = third.pids("clusterd.(guard|runner|planner)")
 
     assert status is not None
     assert status["quorum"]["has"]

@@ -1,8 +1,8 @@
 """A real `clusterd` with folders of its own, used through a real `clusterctl`.
 
 It needs no namespace as long as nothing it runs touches the network: it listens
-on loopback only. Guard and runner outlive their daemon by design, so the end of a
-test looks for whoever names its folder, and for nobody else.
+on a loopback address of its own. Guard and runner outlive their daemon by design, so
+teardown kills the processes whose command line names its directory.
 """
 
 import contextlib
@@ -10,11 +10,9 @@ import json
 import os
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from subprocess import CompletedProcess
@@ -22,11 +20,15 @@ from typing import cast
 
 from clusterd.model.names import NodeName
 from clusterd.state.documents import ResourceDocument, StatusDocument
+from tests.loopback import reserve_address, reserve_port
+from tests.waiting import wait_until
 
 ROOT = Path(__file__).resolve().parents[2]
 PATIENCE = 30.0
 """Seconds before something that does not happen fails a test."""
 PERIOD = 0.1
+PORT = 17600
+free_port = reserve_port
 UNREACHABLE = 8
 """How `clusterctl` ends when nobody answers at the socket."""
 
@@ -38,7 +40,7 @@ class LoneDaemon:
         """Begin; nothing runs yet."""
         self.folder = folder
         self.name = NodeName(name)
-        self.address = f"127.0.0.1:{free_port()}"
+        self.address = f"{reserve_address()}:{PORT}"
         self.data = folder / "data"
         self.agents = folder / "agents"
         self.agents.mkdir(parents=True, exist_ok=True)
@@ -144,11 +146,9 @@ class LoneDaemon:
         return file
 
     def wait(self, what: str, is_so: Callable[[], bool]) -> None:
-        """Look again and again until it is so."""
-        deadline = time.monotonic() + PATIENCE
-        while not is_so():
-            assert time.monotonic() < deadline, f"never: {what}\n{self.log}"
-            time.sleep(PERIOD)  # The daemon's own door is what is being tested.
+        """Poll `is_so`; on timeout, show the logs of all daemons of the cluster."""
+        logs = sorted(self.folder.parent.glob("*/log"))
+        wait_until(what, is_so, timeout=PATIENCE, interval=PERIOD, logs=logs)
 
     def end(self) -> None:
         """Kill the daemon and the companions it left behind."""
@@ -193,16 +193,3 @@ def _command_lines() -> Iterator[tuple[int, bytes]]:
     for folder in Path("/proc").glob("[0-9]*"):
         with contextlib.suppress(OSError):
             yield int(folder.name), (folder / "cmdline").read_bytes()
-
-
-def free_port() -> int:
-    """Return a port that is free, as the two after it are."""
-    for _ in range(50):
-        with socket.socket() as first, socket.socket() as next_, socket.socket() as end:
-            first.bind(("127.0.0.1", 0))
-            port = int(first.getsockname()[1])
-            with contextlib.suppress(OSError, OverflowError):
-                next_.bind(("127.0.0.1", port + 1))
-                end.bind(("127.0.0.1", port + 2))
-                return port
-    raise AssertionError("no three free ports in a row")

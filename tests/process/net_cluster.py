@@ -72,16 +72,14 @@ class Station:
 
     async def until(
         self, is_so: Callable[[], bool], patience: float = PATIENCE
-    ) -> float:
-        """Wait until it is so; return the seconds that took."""
-        began = time.monotonic()
+    ) -> None:
+        """Wait for a condition without blocking the event loop."""
         async with asyncio.timeout(patience):
             while not is_so():
                 self._changed.clear()
                 # Counters change without a call: look again soon.
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(self._changed.wait(), 0.02)
-        return time.monotonic() - began
 
     async def told(self, name: str, patience: float = PATIENCE) -> Note:
         """Wait for a note of that name; return the first."""
@@ -93,9 +91,9 @@ class Station:
         found = self.network.statistics().get(peer)
         return found is not None and found.connected
 
-    async def connected(self, peer: NodeName, patience: float = PATIENCE) -> float:
-        """Wait for the heartbeat stream to `peer`; return the seconds that took."""
-        return await self.until(lambda: self.is_connected(peer), patience)
+    async def connected(self, peer: NodeName, patience: float = PATIENCE) -> None:
+        """Wait for the heartbeat stream to `peer`."""
+        await self.until(lambda: self.is_connected(peer), patience)
 
     def _on_raft(self, sender: NodeName, messages: tuple[Message, ...]) -> None:
         self.rafts.extend((sender, each) for each in messages)

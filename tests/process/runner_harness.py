@@ -4,7 +4,6 @@ import contextlib
 import socket
 import subprocess
 import sys
-import time
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -23,6 +22,7 @@ from clusterd.host.runner_protocol import (
     decode,
     encode,
 )
+from tests.waiting import wait_until
 
 PATIENCE = 20.0
 """Seconds before a missing answer fails a test: far beyond any real one."""
@@ -114,8 +114,7 @@ class RunnerProcess:
         paths = ("--socket", self.socket, "--scratch", self.folder / "scratch")
         words = [*self.prefix, *command, *map(str, paths), *self.options]
         self._process = subprocess.Popen(words)
-        with contextlib.closing(self._first()):
-            pass
+        wait_until("the runner listens", self._try_connect).close()
 
     def kill(self) -> None:
         """End it as a crash would."""
@@ -146,14 +145,11 @@ class RunnerProcess:
             daemon.close()
         self.kill()
 
-    def _first(self) -> Daemon:
-        give_up = time.monotonic() + PATIENCE
-        while True:
-            try:
-                return Daemon(self.socket)
-            except (ConnectionRefusedError, FileNotFoundError):
-                assert time.monotonic() < give_up, "the runner does not listen"
-                time.sleep(0.01)
+    def _try_connect(self) -> Daemon | None:
+        try:
+            return Daemon(self.socket)
+        except (ConnectionRefusedError, FileNotFoundError):
+            return None
 
 
 @contextlib.contextmanager

@@ -5,13 +5,12 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
 
-from clusterd.host.process import started_at
+from tests.waiting import wait_for_exit, wait_for_text
 
 pytestmark = pytest.mark.process
 
@@ -161,28 +160,12 @@ def test_an_interrupted_run_kills_the_agent(
     command = [sys.executable, "-m", "clusterd.cli.main", *words]
 
     with subprocess.Popen(command, stderr=subprocess.DEVNULL) as running:
-        agent, runner = _numbers(pid_file)
+        agent, runner = map(int, wait_for_text(pid_file).split())
         running.send_signal(number)
         assert running.wait(10) == code
 
-    assert _is_gone(agent)
-    assert _is_gone(runner)
-
-
-def _numbers(file: Path) -> list[int]:
-    deadline = time.monotonic() + 10
-    while time.monotonic() < deadline:
-        if file.exists() and file.read_text().strip():
-            return [int(word) for word in file.read_text().split()]
-        time.sleep(0.01)
-    raise AssertionError(f"{file} was not written")
-
-
-def _is_gone(pid: int) -> bool:
-    deadline = time.monotonic() + 5
-    while started_at(pid) is not None and time.monotonic() < deadline:
-        time.sleep(0.01)
-    return started_at(pid) is None
+    wait_for_exit(agent)
+    wait_for_exit(runner)
 
 
 def test_a_recurring_monitor_has_interval_and_level(shop: Path) -> None:

@@ -40,6 +40,17 @@ def node() -> Iterator[LoneDaemon]:
         yield lone
 
 
+@pytest.fixture(autouse=True)
+def healthy(node: LoneDaemon) -> None:
+    def only_good_runs() -> bool:
+        resources = node.status()["resources"]
+        return [(each["name"], each["state"]) for each in resources] == [
+            ("good", "started")
+        ]
+
+    node.wait("the initial state before the test", only_good_runs)
+
+
 def _with(agent: str, more: str = "") -> str:
     return f'{GOOD}  bad: {{agent: "test:{agent}"{more}}}\n'
 

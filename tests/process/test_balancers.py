@@ -4,7 +4,8 @@ import shutil
 
 import pytest
 
-from tests.process.lone_daemon import free_port, machines
+from tests.loopback import reserve_port
+from tests.process.lone_daemon import machines
 
 pytestmark = [
     pytest.mark.process,
@@ -36,7 +37,7 @@ def test_any_node_asks_the_balancer_wherever_it_runs() -> None:
         first.found()
         assert second.join(first.token()).returncode == 0
         file = first.folder / "haproxy.cfg"
-        file.write_text(CONFIG.format(port=free_port()))
+        file.write_text(CONFIG.format(port=reserve_port()))
         assert first.apply(RESOURCE.format(file=file)).returncode == 0
         first.wait("it runs", lambda: first.resource("lb")["state"] == "started")
         (home,) = first.resource("lb")["nodes"]

@@ -17,11 +17,18 @@ FORBIDDEN, USAGE = 4, 64
 
 
 @pytest.fixture(scope="module")
-def node() -> Iterator[LoneDaemon]:
+def shared() -> Iterator[LoneDaemon]:
     """Run a cluster of one."""
     with machines("n1") as (node,):
         node.found()
         yield node
+
+
+@pytest.fixture
+def node(shared: LoneDaemon) -> LoneDaemon:
+    """Return the shared node once it has quorum."""
+    shared.wait("quorum before the test", lambda: shared.status()["quorum"]["has"])
+    return shared
 
 
 class Desk:

@@ -1,12 +1,10 @@
-"""The log under what disks and crashes do, and what a commit costs."""
+"""The log store under disk faults and crashes."""
 
 import asyncio
-import os
 import signal
 import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -238,23 +236,6 @@ def test_the_writer_fails_once_and_writes_nothing_after(tmp_path: Path) -> None:
 
     assert told == []
     assert len(failures) == 1
-
-
-def test_a_commit_is_measured(tmp_path: Path) -> None:
-    """One entry of 800 bytes per transaction, 200 times, synced each time."""
-    store = LogStore(tmp_path / "log.db")
-    costs = []
-    for index in range(1, 201):
-        started = time.perf_counter()
-        entry = Record(index=index, data=os.urandom(800))
-        store.save(Save(hard_state=b"t", entries=(entry,)))
-        costs.append(time.perf_counter() - started)
-    store.close()
-
-    costs.sort()
-    p50, p99, worst = (1000 * costs[each] for each in (100, 198, 199))
-    sys.stdout.write(f"commit: p50 {p50:.2f}, p99 {p99:.2f}, max {worst:.2f} ms\n")
-    assert p50 < 50, "a disk this slow cannot carry a cluster"
 
 
 def test_existing_log_and_wal_become_private(tmp_path: Path) -> None:

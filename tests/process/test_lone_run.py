@@ -1,7 +1,6 @@
 """One operation without a cluster, through executor and runner."""
 
 import os
-import time
 from pathlib import Path
 
 import pytest
@@ -12,6 +11,7 @@ from clusterd.host.runner_client import RunnerSettings
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import Operation
+from tests.waiting import wait_for_exit, wait_for_text
 
 pytestmark = pytest.mark.process
 
@@ -41,14 +41,6 @@ def run(
         params=params,
     )
     return run_alone(operation, RunnerSettings(folders=(folder,), tools=tools))
-
-
-def gone(pid: int) -> bool:
-    """Wait until a process is gone; False if it stays."""
-    deadline = time.monotonic() + 5
-    while started_at(pid) is not None and time.monotonic() < deadline:
-        time.sleep(0.01)
-    return started_at(pid) is None
 
 
 def test_it_is_what_the_daemon_would_do(tmp_path: Path) -> None:
@@ -88,7 +80,7 @@ def test_one_that_ignores_sigterm_dies_at_its_limit_with_its_children(
 
     assert done.result.outcome is Outcome.TIMEOUT
     assert "did not complete within 0.5s" in done.result.reason
-    assert gone(int(done.stdout))
+    wait_for_exit(int(done.stdout))
 
 
 def test_what_has_a_session_of_its_own_survives(tmp_path: Path) -> None:
@@ -104,15 +96,16 @@ def test_what_has_a_session_of_its_own_survives(tmp_path: Path) -> None:
 
 def test_a_daemon_that_keeps_the_pipe_may_still_write(tmp_path: Path) -> None:
     """The result does not wait for it, nor does it die of SIGPIPE when we leave."""
-    text = f"(sleep 0.5; echo late; echo alive >{tmp_path}/alive) & exit 0"
+    gate, alive = tmp_path / "gate", tmp_path / "alive"
+    os.mkfifo(gate)
+    text = f"(read go <{gate}; echo late; echo alive >{alive}) & exit 0"
 
     done = run(tmp_path, text)
 
-    assert done.result.duration < 0.5
-    deadline = time.monotonic() + 5
-    while not (tmp_path / "alive").exists() and time.monotonic() < deadline:
-        time.sleep(0.01)
-    assert (tmp_path / "alive").exists()
+    assert (done.result.outcome, done.result.code) == (Outcome.DONE, 0)
+    with gate.open("r+b", buffering=0) as opened:
+        opened.write(b"go\n")
+        assert wait_for_text(alive) == "alive"
 
 
 def test_a_stop_that_fails_is_called_once(tmp_path: Path) -> None:

@@ -15,7 +15,7 @@ from jsonschema import Draft202012Validator
 from tests.fakes.console import console
 from tests.process.lone_daemon import ROOT, LoneDaemon, machines
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.smoke]
 
 CONFIGURATION = """\
 cluster: {name: demo}
@@ -92,6 +92,15 @@ def nodes() -> Iterator[list[LoneDaemon]]:
         first.wait("three copies", lambda: len(roles(first)) == 3)
         first.wait("one promoted", lambda: len(promoted(first)) == 1)
         yield built
+
+
+@pytest.fixture(autouse=True)
+def healthy(nodes: list[LoneDaemon]) -> None:
+    expected = ["promoted", "unpromoted", "unpromoted"]
+    nodes[0].wait(
+        "three instances, one promoted, before the test",
+        lambda: sorted(roles(nodes[0]).values()) == expected,
+    )
 
 
 def _by_name(nodes: list[LoneDaemon], name: str) -> LoneDaemon:

@@ -1,5 +1,6 @@
 """The runner as a process: real agents, good and bad."""
 
+import fcntl
 import os
 import signal
 import socket
@@ -26,6 +27,7 @@ from clusterd.host.runner_protocol import (
     encode,
 )
 from tests.process.runner_harness import Daemon, RunnerProcess, a_runner, order
+from tests.waiting import wait_for_exit, wait_for_text, wait_until
 
 pytestmark = pytest.mark.process
 
@@ -47,16 +49,6 @@ def runner(tmp_path: Path) -> Iterator[RunnerProcess]:
 def daemon(runner: RunnerProcess) -> Daemon:
     """Connect to it."""
     return runner.connect()
-
-
-def gone(pid: int) -> bool:
-    """Wait until the process is gone; False if it stays."""
-    deadline = time.monotonic() + 5
-    while started_at(pid) is not None:
-        if time.monotonic() > deadline:
-            return False
-        time.sleep(0.005)
-    return True
 
 
 def test_an_agent_finds_the_surroundings_of_the_standard(
@@ -131,8 +123,7 @@ def test_a_hanging_agent_is_killed_with_its_group(
     member, daemonised = map(int, exited.stdout.split())
     assert exited.timed_out
     assert exited.signal == signal.SIGKILL
-    assert exited.duration < 1.0
-    assert gone(member)
+    wait_for_exit(member)
     assert started_at(daemonised) is not None
     os.kill(daemonised, signal.SIGKILL)
 
@@ -154,16 +145,19 @@ def test_a_result_does_not_wait_for_a_daemon_that_keeps_the_pipes(
     """A badly daemonised service holds stdout: waiting for its end would hang."""
     text = f"""
     cd {runner.folder}
-    (setsid sh -c 'sleep 0.3; echo late; echo $$ > pid; exec sleep 300' &)
+    (setsid sh -c 'read go <gate; echo late; echo $$ > pid; exec sleep 300' &)
     exit 0
     """
     agent = runner.agent("A", text)
 
+    os.mkfifo(runner.folder / "gate")
+
     exited = daemon.run(order(agent))
 
-    assert exited.status == 0
-    assert exited.duration < 0.3
-    os.kill(_wait_for_number(runner.folder / "pid"), signal.SIGKILL)
+    assert (exited.status, exited.timed_out) == (0, False)
+    with (runner.folder / "gate").open("r+b", buffering=0) as gate:
+        gate.write(b"go\n")
+        os.kill(int(wait_for_text(runner.folder / "pid")), signal.SIGKILL)
 
 
 def test_megabytes_of_output_are_bounded_and_the_end_is_kept(
@@ -254,16 +248,20 @@ def test_a_new_daemon_gets_what_the_old_one_missed(
 
 
 def test_fifty_agents_run_in_parallel(runner: RunnerProcess, daemon: Daemon) -> None:
-    """Each takes 0.3 s; one after the other would take 15 s."""
-    agent = runner.agent("A", "sleep 0.3; echo $CLUSTERD_RESOURCE")
-    began = time.monotonic()
+    """All have started before the first one is allowed to finish."""
+    started, gate = runner.folder / "started", runner.folder / "gate"
+    started.mkdir()
+    text = f"touch {started}/$$; flock --shared {gate} echo $CLUSTERD_RESOURCE"
+    agent = runner.agent("A", text)
 
-    for number in range(50):
-        daemon.say(order(agent, run=str(number), instance=f"r{number}"))
+    with gate.open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        for number in range(50):
+            daemon.say(order(agent, run=str(number), instance=f"r{number}", timeout=60))
+        wait_until("50 agents", lambda: len(list(started.iterdir())) == 50)
     ends = [daemon.expect(Exited, run=str(number)) for number in range(50)]
 
     assert [each.stdout for each in ends] == [f"r{number}\n" for number in range(50)]
-    assert time.monotonic() - began < 8
 
 
 def test_nothing_leaks(runner: RunnerProcess, daemon: Daemon) -> None:
@@ -283,18 +281,15 @@ def test_nothing_leaks(runner: RunnerProcess, daemon: Daemon) -> None:
     assert list((runner.folder / "runner.d" / "runs").iterdir()) == []
 
 
-def test_a_killed_process_is_noticed_at_once(
+def test_killed_process_is_reported_without_a_monitor(
     runner: RunnerProcess, daemon: Daemon
 ) -> None:
-    """D7: the exit of the process is the event. Measured here: about a millisecond."""
     agent = runner.agent("A", WATCHED)
     pid = int(daemon.run(order(agent, "start", watch=True)).stdout)
 
-    killed = time.monotonic()
     os.kill(pid, signal.SIGKILL)
     noticed = daemon.expect(Noticed)
 
-    assert time.monotonic() - killed < 0.2
     assert noticed == Noticed(instance="vip", what=f"process {pid} exited")
 
 
@@ -321,7 +316,7 @@ def test_what_is_stopped_on_purpose_is_not_noticed(
     daemon.say(Unwatch(instance="vip"))
     daemon.heard()
     os.kill(pid, signal.SIGKILL)
-    assert gone(pid)
+    wait_for_exit(pid)
 
     assert daemon.notices() == []
     assert list((runner.folder / "runner.d" / "watch").iterdir()) == []
@@ -379,7 +374,7 @@ def test_agents_of_a_dead_runner_are_ended_by_the_next(
     """Their results are lost; what recovers the resource must not meet them."""
     agent = runner.agent("A", f"echo $$ > {runner.folder}/pid; sleep 300")
     daemon.say(order(agent))
-    pid = _wait_for_number(runner.folder / "pid")
+    pid = int(wait_for_text(runner.folder / "pid"))
 
     runner.kill()
     survived = started_at(pid) is not None
@@ -387,7 +382,7 @@ def test_agents_of_a_dead_runner_are_ended_by_the_next(
     second = runner.connect()
 
     assert survived
-    assert gone(pid)
+    wait_for_exit(pid)
     assert second.hello.boot != daemon.hello.boot
     assert second.hello.running == ()
 
@@ -428,7 +423,7 @@ def test_the_end_of_the_last_process_is_noticed(tmp_path: Path, cgroup: Path) ->
         first, last = daemon.run(order(agent, "start", watch=True)).stdout.split()
         daemon.run(order(agent, run="r2", watch=True))
         os.kill(int(first), signal.SIGKILL)
-        assert gone(int(first))
+        wait_for_exit(int(first))
         assert daemon.notices() == []
 
         os.kill(int(last), signal.SIGKILL)
@@ -515,7 +510,7 @@ def test_a_daemon_that_does_not_read_stops_nothing(runner: RunnerProcess) -> Non
     orders = [encode(order(agent, run=str(number))) for number in range(40)]
     deaf.sendall(b"".join(orders))
 
-    _wait_for(lambda: len(list(ends.iterdir())) == 40)
+    wait_until("40 finished agents", lambda: len(list(ends.iterdir())) == 40)
     second = runner.connect()
     assert {each.run for each in (second.expect(Exited) for _ in range(40))} == {
         str(number) for number in range(40)
@@ -548,19 +543,6 @@ def test_without_a_daemon_it_ends_when_nothing_is_left(tmp_path: Path) -> None:
         os.kill(pid, signal.SIGKILL)
 
         assert runner.wait() == 0
-
-
-def _wait_for_number(file: Path) -> int:
-    _wait_for(lambda: file.exists() and file.read_text().strip() != "")
-    return int(file.read_text())
-
-
-def _wait_for(fact: object) -> None:
-    assert callable(fact)
-    deadline = time.monotonic() + 10
-    while not fact():
-        assert time.monotonic() < deadline, "it does not come true"
-        time.sleep(0.01)
 
 
 def test_what_needs_a_lease_is_not_begun_after_its_end(

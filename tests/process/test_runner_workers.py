@@ -1,6 +1,5 @@
 """Agents that keep nothing in their process share one."""
 
-import time
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -9,6 +8,7 @@ import pytest
 from clusterd.host.runner_protocol import Exited, Kill
 from clusterd.runner.workers import IDLE_MAX
 from tests.process.runner_harness import PATIENCE, RunnerProcess, a_runner, order
+from tests.waiting import wait_until
 
 pytestmark = pytest.mark.process
 
@@ -24,6 +24,7 @@ class Shared(Agent):
     is_reusable = True
     word = Text(help="What it says.")
     takes = Seconds("0s", help="How long a monitor takes.")
+    gate = Text(help="Directory in which it signs in and waits for the file `open`.")
     leaves = Text(help="What it leaves behind.")
     operations = offers(Operation("start", timeout=9), Operation("monitor", timeout=9))
 
@@ -35,6 +36,10 @@ class Shared(Agent):
         "Say who it is."
         print(os.getpid(), self.call.instance, self.word, end="")
         time.sleep(self.takes)
+        if self.gate:
+            os.mkdir(f"{self.gate}/{os.getpid()}")
+            while not os.path.exists(f"{self.gate}/open"):
+                time.sleep(0.05)
         if self.leaves:
             subprocess.Popen(self.leaves.split(), stdout=subprocess.DEVNULL)
         if self.word == "bad":
@@ -110,17 +115,19 @@ def test_many_at_once_need_few_processes(runner: RunnerProcess, agent: Path) -> 
 
 
 def test_slow_ones_do_not_hold_up_others(runner: RunnerProcess, agent: Path) -> None:
-    """One after the other they would take six seconds."""
+    """All have started before the first one is allowed to finish."""
     daemon = runner.connect()
-    began = time.monotonic()
+    gate = runner.folder / "gate"
+    gate.mkdir()
 
     for number in range(20):
-        slow = {"OCF_RESKEY_takes": "300ms"}
-        daemon.say(order(agent, run=str(number), environment=slow))
+        gated = {"OCF_RESKEY_gate": str(gate)}
+        daemon.say(order(agent, run=str(number), environment=gated, timeout=60))
+    wait_until("20 agents", lambda: len(list(gate.iterdir())) == 20)
+    (gate / "open").touch()
     ends = [daemon.expect(Exited, run=str(number)) for number in range(20)]
 
     assert {each.status for each in ends} == {0}
-    assert time.monotonic() - began < 3
 
 
 def test_any_action_can_be_the_next(runner: RunnerProcess, agent: Path) -> None:
@@ -175,10 +182,7 @@ def test_a_process_that_nobody_asks_ends(runner: RunnerProcess, agent: Path) -> 
 
     daemon.run(order(agent, run="1"))
     assert len(children(runner)) == 1
-    deadline = time.monotonic() + IDLE_MAX + PATIENCE
-    while children(runner) and time.monotonic() < deadline:
-        time.sleep(0.05)
+    wait_until("no worker", lambda: not children(runner), timeout=IDLE_MAX + PATIENCE)
 
-    assert children(runner) == []
     assert len(list(Path(f"/proc/{runner.pid}/fd").iterdir())) == before
     assert list((runner.folder / "runner.d" / "runs").iterdir()) == []

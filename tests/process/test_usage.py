@@ -14,7 +14,8 @@ import pytest
 
 from clusterd.runner.usage import measure
 from clusterd.state.documents import UsageDocument
-from tests.process.lone_daemon import LoneDaemon, free_port, machines
+from tests.loopback import reserve_port
+from tests.process.lone_daemon import LoneDaemon, machines
 
 pytestmark = pytest.mark.process
 
@@ -86,7 +87,7 @@ def test_metrics_have_what_resources_use() -> None:
     with machines("n1") as (machine,):
         machine.found()
         _run_job(machine)
-        door = f"127.0.0.1:{free_port()}"
+        door = f"127.0.0.1:{reserve_port()}"
         machine.stop()
         machine.start("--metrics", door)
 

@@ -11,7 +11,7 @@ from clusterd.daemon.exposition import Exposition
 from clusterd.daemon.lifecycle import Lifecycle
 from clusterd.daemon.paths import Paths
 from tests.fakes.door import FakeDoor
-from tests.process.lone_daemon import free_port
+from tests.loopback import reserve_port
 
 
 def _answer(folder: Path, request: bytes) -> tuple[str, dict[str, str], str]:
@@ -83,7 +83,7 @@ def test_an_agent_check_needs_no_http() -> None:
     async def ask(*requests: bytes) -> list[bytes]:
         door = FakeDoor.with_nodes("n1")
         exposition = Exposition(_no_metrics, lambda: None, door.state)
-        port = free_port()
+        port = reserve_port()
         await exposition.start(f"127.0.0.1:{port}")
         answers = []
         for request in requests:

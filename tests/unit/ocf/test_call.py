@@ -37,10 +37,10 @@ def test_the_limit_is_in_milliseconds_and_20_s_by_default() -> None:
 
 def test_what_remains_is_never_negative() -> None:
     """It is used as a timeout."""
-    call = Call("stop", {"OCF_RESKEY_CRM_meta_timeout": "1000"})
+    call = Call("stop", {"OCF_RESKEY_CRM_meta_timeout": "1000000"})
 
-    assert 0.5 < call.remaining() <= 1.0
-    assert call.remaining(reserve=5) == 0.0
+    assert 500 < call.remaining() <= 1000
+    assert call.remaining(reserve=5000) == 0.0
 
 
 def test_state_files_lie_in_the_runners_folder(tmp_path: Path) -> None:

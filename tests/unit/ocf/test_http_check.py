@@ -146,9 +146,9 @@ def test_what_does_not_speak_http_is_told(text: bytes) -> None:
 
 def test_a_trickle_of_bytes_does_not_prolong_the_limit() -> None:
     """The limit is for everything, not for each read."""
-    drops = [b"x"] * 8
-    with server(b"HTTP/1.1 200 OK\r\n\r\n", *drops, pause=0.1) as url:
-        begun = time.monotonic()
-        with pytest.raises(TimeoutError):
-            ask(url, seconds=0.3)
-        assert time.monotonic() - begun < 0.6
+    drops = [b"x"] * 100  # With a limit for each read, this answer would complete.
+    with (
+        server(b"HTTP/1.1 200 OK\r\n\r\n", *drops, pause=0.05) as url,
+        pytest.raises(TimeoutError),
+    ):
+        ask(url, seconds=0.3)

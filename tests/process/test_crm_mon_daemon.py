@@ -3,8 +3,7 @@
 import os
 import signal
 import subprocess
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -13,6 +12,9 @@ import pytest
 from clusterd.host.tool_folder import write_tool_folder
 from tests.fakes.door import FakeDoor
 from tests.fakes.door_server import DoorServer
+from tests.waiting import wait_until
+
+pytestmark = pytest.mark.process
 
 PATIENCE = 20.0
 
@@ -33,14 +35,6 @@ def monitor(folder: Path, *words: str) -> Iterator[subprocess.CompletedProcess[s
             os.kill(int(pid.read_text()), signal.SIGKILL)
 
 
-def until(is_so: Callable[[], bool]) -> None:
-    """Wait for what another process does."""
-    deadline = time.monotonic() + PATIENCE
-    while not is_so():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
-
-
 @pytest.mark.parametrize(
     "words", [("-h", "PAGE"), ("--output-as=html", "--output-to=PAGE")]
 )
@@ -55,7 +49,7 @@ def test_a_page_is_there_at_once_and_again_later(
         assert started.returncode == 0, started.stderr
         assert "Online: [ n1 n2 ]" in page.read_text()
         page.unlink()
-        until(page.exists)
+        wait_until("a new page", page.exists)
 
 
 def test_a_program_is_called_for_what_happens_to_resources(tmp_path: Path) -> None:
@@ -71,5 +65,8 @@ def test_a_program_is_called_for_what_happens_to_resources(tmp_path: Path) -> No
         assert started.returncode == 0, started.stderr
         serving.on_loop(lambda: serving.door.lose("n1"))
         serving.on_loop(serving.door.settle)
-        until(lambda: heard.exists() and "CRM_notify_task=start" in heard.read_text())
+        wait_until(
+            "a notification",
+            lambda: heard.exists() and "CRM_notify_task=start" in heard.read_text(),
+        )
     assert "CRM_notify_recipient=somebody" in heard.read_text()

@@ -11,7 +11,7 @@ from clusterd.config.diagnostic import render_all
 from clusterd.config.loader import load
 from clusterd.model.agent import AgentMetadata, AgentName
 
-ROOT = Path(__file__).parents[3]
+ROOT = Path(__file__).parents[2]
 EXAMPLES = sorted((ROOT / "examples").glob("*.yaml"))
 
 

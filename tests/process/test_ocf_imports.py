@@ -9,7 +9,7 @@ import pytest
 
 pytestmark = pytest.mark.process
 
-ROOT = Path(__file__).resolve().parents[3]
+ROOT = Path(__file__).resolve().parents[2]
 HEAVY = {
     "argparse", "asyncio", "ctypes", "dataclasses", "difflib", "enum", "http",
     "inspect", "json", "logging", "pathlib", "re", "shlex", "signal", "socket", "ssl",

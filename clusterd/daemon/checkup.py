@@ -58,7 +58,7 @@ async def answer(engine: Engine, paths: Paths, question: bytes) -> bytes:
         return b"{}"
     vitals = await _member(engine, paths)
     if engine.state().format < FORMAT_2:  # An older member rejects unknown fields.
-        vitals = replace(vitals, enabled_units={})
+        vitals = replace(vitals, enabled_units={}, outdated=())
     return encode(vitals, Vitals)
 
 
@@ -117,6 +117,7 @@ async def _member(engine: Engine, paths: Paths) -> Vitals:
         lost_sizes={
             name: size for name, size in zip(peers, sizes, strict=True) if size
         },
+        outdated=engine.outdated_helpers(),
         enabled_units=await asyncio.to_thread(enabled_units, state.configuration),
         missing_agents=tuple(sorted(missing)),
         missing_secrets=missing_secrets(

@@ -221,6 +221,11 @@ class Engine:
         """Return this node as the log has it; None before it is known."""
         return self.machine.state.member(self.identity.name)
 
+    def outdated_helpers(self) -> tuple[str, ...]:
+        """Return which of `guard` and `runner` an earlier version started."""
+        clients = {"guard": self._guard.is_outdated, "runner": self._runner.is_outdated}
+        return tuple(name for name, is_outdated in clients.items() if is_outdated)
+
     async def usage(self) -> tuple[Usage, ...]:
         """Return what resources use on this node."""
         return tuple(

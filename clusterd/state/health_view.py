@@ -184,6 +184,18 @@ def _versions(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
                 text,
                 f"on {node}: upgrade, then systemctl reload clusterd",
             )
+    for each in vitals:
+        if each.outdated:
+            text = (
+                f"{each.node} has the {' and '.join(each.outdated)} of an earlier"
+                " version: after a lost lease it only kills, and stops nothing"
+            )
+            hint = (
+                f"clusterctl standby {each.node} --wait; on {each.node}:"
+                r" pkill -f 'clusterd\.(guard|runner) ';"
+                f" clusterctl online {each.node}"
+            )
+            yield "warning", text, hint
     if state.members and state.format < FORMAT and len({*versions.values()}) == 1:
         text = "an upgrade is not finalized: older versions may still come back"
         yield "warning", text, "clusterctl cluster upgrade finalize"

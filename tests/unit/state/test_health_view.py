@@ -53,6 +53,7 @@ def test_a_cluster_that_is_well_has_one_line_for_each_check() -> None:
         ({"enabled_units": {"vip": ("web.socket",)}}, "units", "web.socket enabled"),
         ({"version": "0.10.0"}, "versions", "n1 runs 0.2.0, others 0.10.0"),
         ({"certificate_ends_wall": START_WALL - 1}, "certificates", "has expired"),
+        ({"outdated": ("guard",)}, "versions", "n2 has the guard of an earlier"),
         ({"disk_free": 2**20}, "disk", "1 MiB free"),
         ({"is_punctual": False}, "timing", "no real-time priority"),
         ({"has_filter": False}, "timing", "no nftables"),

@@ -79,16 +79,6 @@ class Belongings:
                 remaining.add(instance)
         return remaining
 
-    def block(self, instance: str) -> None:
-        """Forbid starts of the instance's unit, without killing. Raises OSError."""
-        if unit := _unit_in(self._record(instance)):
-            unit.block()
-
-    def unblock(self, instance: str) -> None:
-        """Allow starts of the instance's unit again. Raises OSError."""
-        if unit := _unit_in(self._record(instance)):
-            unit.unblock()
-
     def _record(self, instance: str) -> str:
         return _read(self._folder / file_name(instance))
 

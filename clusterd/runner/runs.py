@@ -42,12 +42,14 @@ class Runs:
         warm: WarmStart,
         tell: Callable[[Answer], None],
         on_end: Callable[[Run, Exited], None],
+        before_report: Callable[[Run, Exited], None] = lambda _order, _result: None,
     ) -> None:
         self._loop = loop
         self._settings = settings
         self._warm = warm
         self._tell = tell
         self._on_end = on_end
+        self._before_report = before_report
         self._active: dict[str, Active] = {}
         self._draining: list[Output] = []
         self._workers = Workers(loop, partial(orphans.erase, settings.runs))
@@ -295,6 +297,7 @@ class Runs:
 
     def _report(self, order: Run, result: Exited) -> None:
         self._inspected.remove(order.run)
+        self._before_report(order, result)
         self.results.add(result)
         self._tell(result)
         self._on_end(order, result)

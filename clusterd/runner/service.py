@@ -71,7 +71,7 @@ class Service:
             self._catch_up,
             self._daemon_left,
         )
-        self._runs = Runs(loop, settings, warm, self._tell, self._ended)
+        self._runs = Runs(loop, settings, warm, self._tell, self._ended, self._record)
         self._watch.resume()  # It may have to say that something is gone.
         self._is_lone = settings.lone
         self._patience = settings.patience
@@ -186,12 +186,15 @@ class Service:
         else:
             self._runs.start(order)
 
-    def _ended(self, order: Run, result: Exited) -> None:
+    def _record(self, order: Run, result: Exited) -> None:
+        """Update the stop record first: the cluster relies on it once it is told."""
         try:
             after_run(self._stops, order, result)
         except OSError as error:
             text = f"cannot record how to stop `{order.instance}`: {error.strerror}"
             self._door.say(Trouble(text=text))
+
+    def _ended(self, order: Run, result: Exited) -> None:
         if order.watch and result.status in _SUCCESSES:
             self._look(order)
         self._leave_if_idle()

@@ -1,0 +1,246 @@
+"""Upgrade three nodes from the release under traffic, go back, upgrade and finalize.
+
+The steps are those of docs/howto/upgrade.md.
+"""
+
+import contextlib
+import json
+import shutil
+import sqlite3
+import time
+from signal import SIGHUP, SIGTERM
+
+import pytest
+
+import clusterd
+from clusterd.raft.entry import EntryKind
+from clusterd.wire import raft
+from tests.compat.format_1 import entry_violations, snapshot_violations
+from tests.compat.release import ROOT, released_tree
+from tests.lab import beacon
+from tests.lab.cluster import DAEMON
+from tests.lab.holders import Holders
+from tests.lab.installation import MixedCluster
+from tests.lab.topology import VIP, lab
+from tests.lab.traffic import Traffic
+
+pytestmark = pytest.mark.lab
+
+TIMEOUT = 60.0
+PORT = 8080
+GUARD_AND_RUNNER = r"clusterd\.(guard|runner) "
+SERVER = f"""\
+import contextlib, socket
+listener = socket.create_server(("", {PORT}), backlog=128)
+while True:
+    with contextlib.suppress(OSError), listener.accept()[0] as client:
+        client.settimeout(0.2)
+        client.recv(1024)
+        client.sendall(b"HTTP/1.0 200 OK\\r\\nContent-Length: 0\\r\\n\\r\\n")
+"""
+# An old runner reports no release evidence, so after `finalize` a failover waits for
+# the stop timeouts of these processes.
+CONFIGURATION = """\
+defaults: {{stickiness: 100}}
+resources:
+  vip:
+    agent: clusterd:VIP
+    params: {{ip: {vip}, prefix: 24, nic: eth0}}
+  web:
+    agent: clusterd:Process
+    params: {{command: /usr/bin/python3 -S /srv/server.py, settle: 50ms}}
+    operations: {{stop: {{timeout: 3s}}}}
+  beacon:
+    agent: clusterd:Process
+    params: {{command: {beacon}, settle: 50ms}}
+    operations: {{stop: {{timeout: 3s}}}}
+groups:
+  service: {{members: [vip, web, beacon]}}
+"""
+
+
+def _now():
+    return time.clock_gettime(time.CLOCK_BOOTTIME)
+
+
+class Operator:
+    """Carries out the steps and checks what clients see during each."""
+
+    def __init__(self, cluster, traffic):
+        self.cluster = cluster
+        self._traffic = traffic
+
+    def holder(self):
+        return self.cluster.holder(self.cluster.status(), "service")
+
+    def coordinator_last(self):
+        coordinator = self.cluster.status()["coordinator"]
+        return sorted(self.cluster.lab.nodes, key=lambda n: n.name == coordinator)
+
+    def settle(self):
+        cluster, since = self.cluster, _now()
+        cluster.wait("all runs", lambda: cluster.is_whole(cluster.status()), TIMEOUT)
+        cluster.wait("requests succeed", lambda: self._is_served(since), TIMEOUT)
+
+    def _is_served(self, since):
+        return self._traffic.is_served(since, successes=10)
+
+    @contextlib.contextmanager
+    def undisturbed(self):
+        """Require that no request fails and no service process is restarted."""
+        holder, start = self.holder(), _now()
+        processes = holder.pids("/srv/(server|beacon).py")
+        yield
+        self.settle()
+        assert [each for each in self._traffic.since(start) if not each.is_ok] == []
+        assert holder.pids("/srv/(server|beacon).py") == processes
+
+    def install(self, node, tree):
+        """Change the version of one daemon; its guard and runner keep running."""
+        cluster = self.cluster
+        old_daemon, kept = set(node.pids(DAEMON)), _guard_and_runner(node)
+        cluster.ctl(node, "maintenance", "on", "--node", node.name, "--wait")
+        cluster.installations[node.name].install(tree)
+        node.send_signal(SIGHUP, DAEMON)
+        cluster.wait("reload", lambda: not old_daemon & {*node.pids(DAEMON)}, TIMEOUT)
+        cluster.ctl(node, "maintenance", "off", "--node", node.name, "--wait")
+        assert kept == _guard_and_runner(node)
+
+    def replace_guard_and_runner(self, node):
+        cluster, old = self.cluster, _guard_and_runner(node)
+        cluster.ctl(node, "standby", node.name, "--wait")
+        node.send_signal(SIGTERM, GUARD_AND_RUNNER)
+        cluster.wait(
+            "a new guard and runner",
+            lambda: len(_guard_and_runner(node) - old) == 2,
+            TIMEOUT,
+        )
+        cluster.ctl(node, "online", node.name, "--wait")
+
+    def move(self, node):
+        self.cluster.ctl(node, "move", "service", node.name, "--wait")
+        self.settle()
+        assert self.holder() is node
+
+    def fail_over(self):
+        """Cut the active node off until another one serves, then let it rejoin."""
+        cluster, lost = self.cluster, self.holder()
+        lost.black_hole()
+        since = _now()
+        cluster.wait("another node serves", lambda: self._is_served(since), TIMEOUT)
+        assert lost.pids("/srv/(server|beacon).py") == []
+        lost.end_black_hole()
+        self.settle()
+        assert self.holder() is not lost
+
+    def upgrade_status(self, node):
+        """Return the exit status, `finalized` and `behind` of `cluster upgrade`."""
+        words = ("cluster", "upgrade", "status", "-o", "json")
+        done = self.cluster.ctl(node, *words, check=False)
+        answer = json.loads(done.stdout)
+        return done.returncode, answer["finalized"], answer["behind"]
+
+    def finalize(self, node):
+        return self.cluster.ctl(node, "cluster", "upgrade", "finalize", check=False)
+
+
+def _guard_and_runner(node):
+    """Return their PIDs, without the runner's forks, which share its command line."""
+    found = (
+        node.run(["pgrep", "--oldest", "-f", rf"clusterd\.{name} "], check=False)
+        for name in ("guard", "runner")
+    )
+    return {int(each.stdout) for each in found if each.stdout}
+
+
+def _format_1_violations(node, folder):
+    """Validate the log on a node's disk against the schema of the release."""
+    for file in (node.disk / "lib").glob("log.db*"):  # The daemon locks the original.
+        shutil.copy(file, folder)
+    with contextlib.closing(sqlite3.connect(folder / "log.db")) as log:
+        entries = log.execute("SELECT data FROM entries").fetchall()
+        snapshots = log.execute("SELECT data FROM snapshot").fetchall()
+    assert entries
+    for (row,) in entries:
+        entry = raft.entry_from_bytes(row)
+        if entry.kind is EntryKind.NORMAL and entry.data:
+            yield from entry_violations(entry.data)
+    for (row,) in snapshots:
+        yield from snapshot_violations(raft.snapshot_from_bytes(row).data)
+
+
+def _apply(cluster, node, comment):
+    file = cluster.lab.folder / "cluster.yaml"
+    text = CONFIGURATION.format(vip=VIP, beacon=beacon.command(cluster.lab.client))
+    file.write_text(f"# {comment}\n{text}")
+    cluster.ctl(node, "config", "apply", str(file), "--yes", "--wait")
+
+
+@pytest.fixture
+def operator():
+    """Run the release on three nodes; in the end, check for double activity."""
+    tree = released_tree()
+    with lab() as built, contextlib.ExitStack() as cleanup:
+        cluster = MixedCluster(built, tree)
+        cleanup.callback(_print_logs, cluster)
+        holders, beacons = Holders(VIP), beacon.BeaconWitness(built.client)
+        cleanup.callback(holders.stop)
+        cleanup.callback(beacons.stop)
+        for node in built.nodes:
+            beacon.install(node)
+            (node.disk / "srv/server.py").write_text(SERVER)
+            holders.watch(node.name, node.pid)
+        cluster.start_all()
+        cluster.form(timing="default")
+        _apply(cluster, built.nodes[0], "applied by the release")
+        traffic = Traffic(built.client, VIP, PORT)
+        cleanup.callback(traffic.stop)
+        yield Operator(cluster, traffic)
+        assert holders.double_seconds(0.0) == 0
+        assert beacons.turns.since(0.0)
+        assert not beacons.turns.returned(0.0), beacons.turns.since(0.0)
+
+
+def _print_logs(cluster):
+    """Print the daemon logs; pytest shows them if the test fails."""
+    for node in cluster.lab.nodes:
+        print(f"--- {node.name}\n{cluster.log_of(node).read_text()}")  # noqa: T201
+
+
+def test_rolling_upgrade_rollback_and_finalize(operator, tmp_path):
+    cluster, release = operator.cluster, released_tree()
+    first, second, last = operator.coordinator_last()
+    operator.move(first)
+
+    # Two upgraded nodes and a released coordinator.
+    with operator.undisturbed():
+        operator.install(first, ROOT)
+        operator.install(second, ROOT)
+        assert operator.upgrade_status(first) == (10, False, [last.name])
+        assert "E-VERSIONS" in operator.finalize(first).stderr
+    operator.fail_over()
+
+    # All upgraded. A new coordinator, guard and runner write the format 1 log.
+    with operator.undisturbed():
+        operator.install(last, ROOT)
+        operator.replace_guard_and_runner(first)
+        _apply(cluster, first, "applied by the new version")
+    operator.move(first)
+    assert list(_format_1_violations(first, tmp_path)) == []
+
+    # Back to the release, which now drives a new guard and runner on one node.
+    with operator.undisturbed():
+        for node in operator.coordinator_last():
+            operator.install(node, release)
+    assert {each["version"] for each in cluster.ask("upgrade")["nodes"]} == {"0.1.0"}
+    operator.move(second)
+
+    with operator.undisturbed():
+        for node in operator.coordinator_last():
+            operator.install(node, ROOT)
+        assert operator.upgrade_status(last) == (10, False, [])
+        assert cluster.ask("state")["format"] == 1
+        assert clusterd.__version__ in operator.finalize(last).stdout
+        assert operator.upgrade_status(last) == (0, True, [])
+        assert cluster.ask("state")["format"] == 2
+    operator.fail_over()

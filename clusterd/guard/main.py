@@ -13,12 +13,13 @@ from pathlib import Path
 from clusterd.guard.feeding import Feeding
 from clusterd.guard.grip import Grip
 from clusterd.guard.host import LocalHost
+from clusterd.guard.host_network import HostNetwork
 from clusterd.guard.memory import MemoryFile
 from clusterd.guard.server import PATIENCE, Server, listen
 from clusterd.guard.switch import Switch
 from clusterd.host.clock import boot_time
 from clusterd.host.guard_protocol import Enforcement
-from clusterd.host.netlink import Addresses, AddressEvents
+from clusterd.host.netlink import Addresses
 from clusterd.host.nft import LeaseFilter
 from clusterd.host.realtime import become_punctual
 from clusterd.host.watchdog import Watchdog
@@ -60,11 +61,11 @@ def _assemble(
     patience: float,
 ) -> Server:
     """Wire everything, and take over what an earlier guard held."""
-    notices = AddressEvents()  # First: nothing that vanishes from here on is missed.
+    notices = HostNetwork(path)  # First, so that no removal is missed.
     enforcement = (
         Enforcement.KERNEL_LIFETIME if lease_filter is None else Enforcement.NFT
     )
-    grip = Grip(Addresses(), lease_filter, boot_time)
+    grip = Grip(Addresses(), lease_filter, boot_time, notices)
     diary = MemoryFile(path)
     memory = diary.recall()
     feeding = Feeding(open_dog, boot_time, memory.watchdog)

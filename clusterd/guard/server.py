@@ -15,6 +15,7 @@ from pathlib import Path
 
 from clusterd.guard.feeding import Feeding
 from clusterd.guard.grip import Grip
+from clusterd.guard.host_network import HostNetwork
 from clusterd.guard.switch import Switch
 from clusterd.host.clock import boot_time
 from clusterd.host.guard_protocol import (
@@ -29,7 +30,6 @@ from clusterd.host.guard_protocol import (
     receive_message,
     send_message,
 )
-from clusterd.host.netlink import AddressEvents
 from clusterd.host.realtime import BootTimer
 
 PATIENCE = 600.0
@@ -68,7 +68,7 @@ class Server:
         listener: socket.socket,
         switch: Switch,
         grip: Grip,
-        notices: AddressEvents,
+        notices: HostNetwork,
         feeding: Feeding,
         patience: float = PATIENCE,
     ) -> None:

@@ -278,6 +278,8 @@ class Switch:
                 self._note()
             else:
                 self._grip.check(wanted, self._until)
+                if self._grip.holds(wanted):
+                    return _OK
                 # Noted first: an address that is up and not noted would outlive us.
                 self._note(wanted)
                 self._grip.hold(wanted, self._until)
@@ -290,7 +292,7 @@ class Switch:
 
     def _release_address(self, unwanted: Release) -> Object:
         try:
-            self._grip.release(unwanted.ip)
+            self._grip.release(unwanted.ip, unwanted.nic)
         except OSError as error:
             return {"ok": False, "reason": f"{unwanted.ip}: {error.strerror}"}
         finally:

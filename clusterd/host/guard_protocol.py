@@ -94,6 +94,8 @@ class Expect:
     resource: str
     ip: str
     session: int | None = None
+    nic: str = ""
+    """The agent's `nic` parameter; empty if the agent chooses the interface."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -102,6 +104,8 @@ class Release:
 
     resource: str
     ip: str
+    nic: str = ""
+    """Where to look if the guard does not hold the address; as in `Expect`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -251,11 +255,12 @@ def encode(message: Object) -> bytes:
 
 def _about_address(found: Object) -> Hold | Expect | Release:
     resource = _text(found, "resource")
+    nic = _text(found, "nic") if found.get("nic") else ""
     if found["verb"] == "release":
-        return Release(resource=resource, ip=_ip(found))
+        return Release(resource=resource, ip=_ip(found), nic=nic)
     session = _whole(found["session"], "session") if "session" in found else None
     if found["verb"] == "expect":
-        return Expect(resource=resource, ip=_ip(found), session=session)
+        return Expect(resource=resource, ip=_ip(found), session=session, nic=nic)
     return Hold(resource=resource, address=_address(found), session=session)
 
 

@@ -1,9 +1,8 @@
-"""Addresses of this machine, asked of the kernel directly over rtnetlink.
+"""Netlink framing, and IP addresses over rtnetlink.
 
-A few lines over `AF_NETLINK` instead of a library: the guard and the VIP agent
-need four requests, and pyroute2 costs 250 ms and 25 MB at import (see
-docs/decisions/host-netlink.md). What belongs here: framing, attributes, errors
-and addresses. `clusterd.host.nft` builds on the framing.
+Written directly on `AF_NETLINK` because pyroute2 costs 250 ms and 25 MB at import
+(see docs/decisions/host-netlink.md). `clusterd.host.nft` and `clusterd.guard.routes`
+build on the framing.
 
 Sources: rtnetlink(7), netlink(7), linux/if_addr.h.
 """
@@ -13,7 +12,9 @@ import os
 import socket
 import struct
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass, field
+from pathlib import Path
 
 MARK = 0x63
 """Our value of IFA_PROTO (`ip -d address` shows `proto 0x63`): who made it.
@@ -24,23 +25,29 @@ FOREVER = 0xFFFFFFFF
 
 # Source: manual page netlink, section 7.
 NLM_F_REQUEST, NLM_F_ACK, NLM_F_DUMP = 0x1, 0x4, 0x300
-NLM_F_REPLACE, NLM_F_EXCL, NLM_F_CREATE = 0x100, 0x200, 0x400
+NLM_F_REPLACE, NLM_F_EXCL, NLM_F_CREATE, NLM_F_APPEND = 0x100, 0x200, 0x400, 0x800
 _NLMSG_ERROR, _NLMSG_DONE = 2, 3
 _NLM_F_CAPPED, _NLM_F_ACK_TLVS = 0x100, 0x200
 _NLMSGERR_ATTR_MSG = 1
-_SOL_NETLINK, _NETLINK_EXT_ACK = 270, 11
+_SOL_NETLINK, _NETLINK_CAP_ACK, _NETLINK_EXT_ACK = 270, 10, 11
+_SO_SNDBUFFORCE, _SO_RCVBUFFORCE = 32, 33
 _HEADER = struct.Struct("=IHHII")
 
 # linux/rtnetlink.h and linux/if_addr.h
-_RTM_NEWADDR, _RTM_DELADDR, _RTM_GETADDR = 20, 21, 22
-_RTMGRP_ADDRESSES = 0x10 | 0x100
+_RTM_NEWADDR, RTM_DELADDR, _RTM_GETADDR = 20, 21, 22
+RTMGRP_ADDRESSES = 0x10 | 0x100
 _IFADDRMSG = struct.Struct("=BBBBI")
 _CACHEINFO = struct.Struct("=IIII")
 _IFA_ADDRESS, _IFA_LOCAL, _IFA_LABEL, _IFA_CACHEINFO = 1, 2, 3, 6
 _IFA_FLAGS, _IFA_RT_PRIORITY, _IFA_PROTO = 8, 9, 11
+_IFA_F_SECONDARY = 0x01
 _IFA_F_NODAD, _IFA_F_DEPRECATED, _IFA_F_NOPREFIXROUTE = 0x02, 0x20, 0x200
 
 _RECEIVE_BYTES = 1 << 17
+_EVENT_BUFFER_BYTES = 4 << 20
+"""Each renewal of an address is an event; the default buffer overflows at hundreds."""
+
+LOOPBACK = "lo"
 
 
 class NetlinkError(OSError):
@@ -80,14 +87,23 @@ class Address:
         """AF_INET or AF_INET6."""
         return family_of(self.ip)
 
+    def covers(self, ip: str) -> bool:
+        """Return whether `ip` lies in this address's subnet."""
+        same_family = family_of(ip) == self.family
+        return same_family and subnet(ip, self.prefix) == subnet(self.ip, self.prefix)
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Lifetime:
-    """An address as the kernel has it: seconds left (None: no end) and its maker."""
+    """An address as the kernel has it: seconds left (None: no end) and its maker.
+
+    `secondary`: an IPv4 address that is not the first of its subnet on the interface.
+    """
 
     address: Address
     valid: int | None
     mark: int
+    secondary: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -119,6 +135,13 @@ def canonical(ip: str) -> str:
     return socket.inet_ntop(family_of(ip), packed(ip))
 
 
+def subnet(ip: str, prefix: int) -> bytes:
+    """Return the packed network address of `ip/prefix`."""
+    raw = packed(ip)
+    shift = len(raw) * 8 - prefix
+    return (int.from_bytes(raw, "big") >> shift << shift).to_bytes(len(raw), "big")
+
+
 def attribute(kind: int, payload: bytes) -> bytes:
     """Frame one attribute, padded to four bytes."""
     padding = b"\0" * (-len(payload) % 4)
@@ -128,12 +151,13 @@ def attribute(kind: int, payload: bytes) -> bytes:
 def parse_attributes(data: bytes) -> dict[int, bytes]:
     """Split framed attributes; flag bits of the kind are dropped."""
     found = {}
-    while len(data) >= 4:
-        length, kind = struct.unpack_from("=HH", data)
+    start = 0
+    while len(data) - start >= 4:
+        length, kind = struct.unpack_from("=HH", data, start)
         if length < 4:
             break
-        found[kind & 0x3FFF] = data[4:length]
-        data = data[(length + 3) & ~3 :]
+        found[kind & 0x3FFF] = data[start + 4 : start + length]
+        start += (length + 3) & ~3
     return found
 
 
@@ -144,12 +168,14 @@ def frame(kind: int, flags: int, sequence: int, body: bytes) -> bytes:
 
 def unframe(data: bytes) -> Iterator[Message]:
     """Split what one receive call returned into messages."""
-    while len(data) >= _HEADER.size:
-        length, kind, flags, sequence, port = _HEADER.unpack_from(data)
+    start = 0
+    while len(data) - start >= _HEADER.size:
+        length, kind, flags, sequence, port = _HEADER.unpack_from(data, start)
         if length < _HEADER.size:
             return
-        yield Message(kind, flags, sequence, port, data[_HEADER.size : length])
-        data = data[(length + 3) & ~3 :]
+        body = data[start + _HEADER.size : start + length]
+        yield Message(kind, flags, sequence, port, body)
+        start += (length + 3) & ~3
 
 
 class NetlinkSocket:
@@ -164,7 +190,12 @@ class NetlinkSocket:
             socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, protocol
         )
         self._socket.setsockopt(_SOL_NETLINK, _NETLINK_EXT_ACK, 1)
+        # Otherwise an error echoes its request, which may not fit the buffer.
+        self._socket.setsockopt(_SOL_NETLINK, _NETLINK_CAP_ACK, 1)
+        if groups:
+            self._resize(_SO_RCVBUFFORCE, socket.SO_RCVBUF, _EVENT_BUFFER_BYTES)
         self._socket.bind((0, groups))
+        self._send_limit = _RECEIVE_BYTES
         self._sequence = 0
 
     @property
@@ -191,6 +222,14 @@ class NetlinkSocket:
         flags |= NLM_F_REQUEST | NLM_F_ACK
         self.transact(frame(kind, flags, self.next_sequence(), body))
 
+    def query(self, kind: int, body: bytes) -> bytes:
+        """Send a request for one object and return the body of the response."""
+        self._socket.send(frame(kind, NLM_F_REQUEST, self.next_sequence(), body))
+        message = next(unframe(self._socket.recv(_RECEIVE_BYTES)))
+        if failure := _failure(message):
+            raise failure
+        return message.body
+
     def transact(self, frames: bytes) -> None:
         """Send frames of which at least one asks for an acknowledgement.
 
@@ -198,6 +237,9 @@ class NetlinkSocket:
         """
         for _ in self.received():
             pass  # An answer to an earlier request that was cut short.
+        if len(frames) > self._send_limit:
+            self._resize(_SO_SNDBUFFORCE, socket.SO_SNDBUF, len(frames))
+            self._send_limit = len(frames)
         self._socket.send(frames)
         failure = None
         for message in self.received():
@@ -205,18 +247,30 @@ class NetlinkSocket:
         if failure is not None:
             raise failure
 
-    def dump(self, kind: int, body: bytes) -> Iterator[bytes]:
-        """Yield the bodies of a dump."""
+    def dump(self, kind: int, body: bytes, *, containing: bytes = b"") -> list[bytes]:
+        """Return the bodies of a dump that contain these bytes.
+
+        Datagrams without them are not parsed, which keeps a search in a large table
+        cheap.
+        """
         flags = NLM_F_REQUEST | NLM_F_DUMP
-        self._socket.send(frame(kind, flags, self.next_sequence(), body))
+        sequence = self.next_sequence()
+        self._socket.send(frame(kind, flags, sequence, body))
+        done = struct.pack("=IH", _HEADER.size + 4, _NLMSG_DONE)
+        found: list[bytes] = []
         while True:
-            for message in unframe(self._socket.recv(_RECEIVE_BYTES)):
+            data = self._socket.recv(_RECEIVE_BYTES)
+            is_data = _HEADER.unpack_from(data)[1] > _NLMSG_DONE
+            if is_data and containing not in data and done not in data:
+                continue
+            for message in unframe(data):
                 if message.kind == _NLMSG_DONE:
-                    return
+                    return found
                 failure = _failure(message)
                 if failure is not None:
                     raise failure
-                yield message.body
+                if containing in message.body:
+                    found.append(message.body)
 
     def received(self) -> Iterator[Message]:
         """Yield what has arrived, without waiting."""
@@ -226,6 +280,13 @@ class NetlinkSocket:
             except BlockingIOError:
                 return
             yield from unframe(data)
+
+    def _resize(self, privileged: int, capped: int, size: int) -> None:
+        """Set a buffer size; the kernel doubles it. See socket(7)."""
+        try:
+            self._socket.setsockopt(socket.SOL_SOCKET, privileged, size)
+        except PermissionError:
+            self._socket.setsockopt(socket.SOL_SOCKET, capped, size)
 
 
 class Addresses:
@@ -249,16 +310,24 @@ class Addresses:
         The kernel removes it at the end, at most 0.25 s late, or 1 s when another
         address changed within the last second. An absent address is created
         again in any case: check the clock after a late call.
+
+        An IPv6 address gets no prefix route: the kernel would apply the lifetime to
+        that route, which the host's own addresses share.
         """
         assert valid >= 1, "the kernel refuses a lifetime of zero"
         self._netlink.request(
             _RTM_NEWADDR, NLM_F_CREATE | NLM_F_REPLACE, _new_body(address, valid)
         )
 
+    def restore(self, address: Address) -> None:
+        """Add a permanent address of the host; raises OSError if it is there."""
+        body = _new_body(address, FOREVER, leased=False)
+        self._netlink.request(_RTM_NEWADDR, NLM_F_CREATE | NLM_F_EXCL, body)
+
     def delete(self, address: Address) -> bool:
         """Remove `address`; False when it, or its interface, was not there."""
         try:
-            self._netlink.request(_RTM_DELADDR, 0, _body(address))
+            self._netlink.request(RTM_DELADDR, 0, _body(address))
         except OSError as error:
             if error.errno in {errno.EADDRNOTAVAIL, errno.ENODEV}:
                 return False
@@ -266,44 +335,56 @@ class Addresses:
         return True
 
     def all(self) -> list[Lifetime]:
-        """Return every address of every interface."""
-        found = []
-        for body in self._netlink.dump(_RTM_GETADDR, _IFADDRMSG.pack(0, 0, 0, 0, 0)):
-            lifetime = _lifetime(body)
-            if lifetime is not None:
-                found.append(lifetime)
-        return found
+        """Return every address of every interface; IPv4 primaries come first."""
+        return self._dump(socket.AF_UNSPEC, b"")
 
+    def find(self, ip: str) -> list[Lifetime]:
+        """Return this address on every interface that has it."""
+        found = self._dump(family_of(ip), packed(ip))
+        return [each for each in found if each.address.ip == ip]
 
-class AddressEvents:
-    """Tells which addresses vanished, whoever removed them."""
+    def locate(self, ip: str, nic: str) -> list[Lifetime]:
+        """Return the copies of `ip` that a resource with this `nic` parameter owns.
 
-    def __init__(self) -> None:
-        self._netlink = NetlinkSocket(socket.NETLINK_ROUTE, groups=_RTMGRP_ADDRESSES)
-
-    def fileno(self) -> int:
-        """Return the descriptor, to be polled."""
-        return self._netlink.fileno()
-
-    def close(self) -> None:
-        """Close the socket."""
-        self._netlink.close()
-
-    def removals(self) -> list[Removal] | None:
-        """Return the removals since the last call, without waiting.
-
-        None: the kernel dropped some because nobody read them; look for yourself.
+        Without `nic` that is every copy except one on `lo`, which belongs to the host
+        (LVS direct routing) unless a subnet of `lo` contains the address.
         """
-        try:
-            return [
-                Removal(ip=_ip(message.body), port=message.port)
-                for message in self._netlink.received()
-                if message.kind == _RTM_DELADDR
-            ]
-        except OSError as error:
-            if error.errno == errno.ENOBUFS:
-                return None
-            raise
+        found = self.find(ip)
+        if nic:
+            with suppress(OSError):  # The parameter may be an alternative name.
+                nic = socket.if_indextoname(socket.if_nametoindex(nic))
+            return [each for each in found if each.address.nic == nic]
+        elsewhere = [each for each in found if each.address.nic != LOOPBACK]
+        if elsewhere or not found:
+            return elsewhere
+        others = (each.address for each in self.all() if each.address.ip != ip)
+        is_local = any(each.nic == LOOPBACK and each.covers(ip) for each in others)
+        return found if is_local else []
+
+    def _dump(self, family: int, containing: bytes) -> list[Lifetime]:
+        request = _IFADDRMSG.pack(family, 0, 0, 0, 0)
+        names: dict[int, str] = {}
+        bodies = self._netlink.dump(_RTM_GETADDR, request, containing=containing)
+        return [each for body in bodies if (each := _lifetime(body, names))]
+
+
+def keep_secondaries(present: Lifetime) -> None:
+    """Make the kernel promote the secondaries of an IPv4 address when it is removed.
+
+    By default it removes them with their primary. Raises OSError.
+    """
+    address = present.address
+    if address.family != socket.AF_INET or address.prefix == 32 or present.secondary:
+        return
+    setting = Path(f"/proc/sys/net/ipv4/conf/{address.nic}/promote_secondaries")
+    if setting.read_text(encoding="ascii").strip() == "0":
+        setting.write_text("1", encoding="ascii")
+
+
+def parse_address(body: bytes) -> tuple[str, int]:
+    """Return the IP address and the interface index of an address message."""
+    found = parse_attributes(body[_IFADDRMSG.size :])
+    return _ip(body[0], found), _IFADDRMSG.unpack_from(body)[4]
 
 
 def _failure(message: Message) -> NetlinkError | None:
@@ -341,17 +422,17 @@ def _body(address: Address) -> bytes:
     )
 
 
-def _new_body(address: Address, valid: int) -> bytes:
+def _new_body(address: Address, valid: int, *, leased: bool = True) -> bytes:
     preferred = valid if address.preferred else 0
     flags = _IFA_F_NOPREFIXROUTE if address.noprefixroute else 0
     if address.family == socket.AF_INET6:
         # Without it the address is tentative, so useless, for a second or more.
         # That nobody else has it is the lease's business.
-        flags |= _IFA_F_NODAD
+        flags |= _IFA_F_NODAD | (_IFA_F_NOPREFIXROUTE if leased else 0)
     body = (
         _body(address)
         + attribute(_IFA_CACHEINFO, _CACHEINFO.pack(preferred, valid, 0, 0))
-        + attribute(_IFA_PROTO, bytes([MARK]))
+        + attribute(_IFA_PROTO, bytes([MARK if leased else 0]))
         + attribute(_IFA_FLAGS, struct.pack("=I", flags))
     )
     if address.metric:
@@ -361,14 +442,13 @@ def _new_body(address: Address, valid: int) -> bytes:
     return body
 
 
-def _ip(body: bytes) -> str:
-    family = body[0]
-    found = parse_attributes(body[_IFADDRMSG.size :])
+def _ip(family: int, found: dict[int, bytes]) -> str:
     raw = found.get(_IFA_LOCAL) or found.get(_IFA_ADDRESS, b"")
     return socket.inet_ntop(family, raw)
 
 
-def _lifetime(body: bytes) -> Lifetime | None:
+def _lifetime(body: bytes, names: dict[int, str]) -> Lifetime | None:
+    """Parse an address message; `names` caches interface names by index."""
     family, prefix, _, scope, index = _IFADDRMSG.unpack_from(body)
     if family not in {socket.AF_INET, socket.AF_INET6}:
         return None
@@ -378,12 +458,12 @@ def _lifetime(body: bytes) -> Lifetime | None:
     (flags,) = struct.unpack("=I", found[_IFA_FLAGS])
     (metric,) = struct.unpack("=I", found.get(_IFA_RT_PRIORITY, bytes(4)))
     try:
-        nic = socket.if_indextoname(index)
+        nic = names.get(index) or names.setdefault(index, socket.if_indextoname(index))
     except OSError:
         return None  # The interface went away since.
     return Lifetime(
         address=Address(
-            ip=_ip(body),
+            ip=_ip(family, found),
             prefix=prefix,
             nic=nic,
             label=label,
@@ -394,4 +474,5 @@ def _lifetime(body: bytes) -> Lifetime | None:
         ),
         valid=None if valid == FOREVER else valid,
         mark=found.get(_IFA_PROTO, b"\0")[0],
+        secondary=family == socket.AF_INET and bool(flags & _IFA_F_SECONDARY),
     )

@@ -1,34 +1,35 @@
-"""The lease on the wire: packets of an address pass only while it is leased.
+"""The nftables filter that passes an address's packets only while it is leased.
 
-Three nftables tables named `clusterd` (families ip, ip6, arp), each with two
-sets: `guarded` lists the addresses that live by the lease, `leased` those of
-them whose lease is valid, each element with a timeout in milliseconds. What is
-guarded and not leased is dropped. So the kernel itself silences an address at
-the end of its lease, exact to a few milliseconds, whatever happened to us.
+There are three tables named `clusterd` (families ip, ip6, arp), each with two sets.
+`guarded` lists the addresses under the lease; `leased` lists those whose lease is
+valid, with a timeout in milliseconds. Packets of an address that is guarded and not
+leased are dropped, so the kernel silences it on time whatever happens to the guard.
 
-Where it is dropped: packets **to** the address before anything else looks at
-them (prerouting, before NAT and conntrack), packets **from** it after everything
-else (postrouting, after NAT); ARP requests for it, ARP packets that claim it,
-IPv6 neighbour solicitations for it and advertisements of it. This machine may
-still talk to the address as a client, wherever it lives by then.
+Packets to the address are dropped in prerouting, before conntrack and NAT; packets from
+it in postrouting, after NAT. That includes IPv6 neighbour advertisements, whose source
+is the advertised address. ARP requests for it and ARP packets that claim it are dropped
+too. This machine can still reach the address as a client once it has moved.
 
-Everything goes over netlink: starting `nft` costs 3 to 16 ms, this a fraction of
-one. Sources: linux/netfilter/nf_tables.h, nfnetlink.h; RFC 826; RFC 4861.
+Administrators save `nft list ruleset` and load it later. So the rules use only matches
+that every version of `nft` prints in a form it can read back, `guarded` elements expire
+too, and each renewal replaces the whole contents of the sets.
+
+Sources: linux/netfilter/nf_tables.h, nfnetlink.h; RFC 826; RFC 4861.
 """
 
 import errno
 import socket
 import struct
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
 from clusterd.host.netlink import (
     NLM_F_ACK,
+    NLM_F_APPEND,
     NLM_F_CREATE,
     NLM_F_REQUEST,
     NetlinkSocket,
     attribute,
-    family_of,
     frame,
     packed,
 )
@@ -36,6 +37,12 @@ from clusterd.host.netlink import (
 TABLE = "clusterd"
 SHORTEST = 0.002
 """Seconds; less is not worth a request, and zero would mean "never ends"."""
+GUARDED_AFTER_LEASE = 5.0
+"""Seconds for which an address stays guarded after its lease. Its lifetime has removed
+it within 4 s: 1 s from rounding up, 2 s with many addresses, 1 s of kernel delay."""
+
+_ELEMENTS_PER_MESSAGE = 1000
+"""The list of elements is one attribute, and an attribute holds less than 64 KiB."""
 
 _NETLINK_NETFILTER = 12
 _SUBSYSTEM = 10 << 8
@@ -45,23 +52,16 @@ _NEWSETELEM, _DELSETELEM = 12, 14
 _NESTED = 0x8000
 _SET_HAS_TIMEOUT = 0x10
 _TYPE_IPV4_ADDR, _TYPE_IPV6_ADDR = 7, 8  # How `nft list` shows the elements.
-_NETWORK, _TRANSPORT = 1, 2
+_NETWORK_HEADER = 1
 _REGISTER, _VERDICT_REGISTER = 1, 0
-_META_L4PROTO, _ICMPV6 = 16, 58
-_SOLICITATION, _ADVERTISEMENT = 135, 136
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Match:
-    """Where a guarded address may stand in a packet: bytes after a header's start.
-
-    `icmp`: only in ICMPv6 messages of this type.
-    """
+    """The offset in the network header at which a chain looks for an address."""
 
     chain: str
-    header: int = _NETWORK
     offset: int
-    icmp: int | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -110,18 +110,18 @@ _IPV6 = _Layout(
     key_type=_TYPE_IPV6_ADDR,
     key_bytes=16,
     hooks=_ROUTED,
-    matches=(
-        _Match(chain="before", offset=24),
-        _Match(chain="after", offset=8),
-        _Match(chain="before", header=_TRANSPORT, offset=8, icmp=_SOLICITATION),
-        _Match(chain="after", header=_TRANSPORT, offset=8, icmp=_ADVERTISEMENT),
-    ),
+    matches=(_Match(chain="before", offset=24), _Match(chain="after", offset=8)),
 )
 _LAYOUTS = (_IPV4, _ARP, _IPV6)
 
 
 class LeaseFilter:
-    """The tables of this network namespace. Every call is one atomic batch."""
+    """The tables of this network namespace. Every call is one atomic batch.
+
+    `ips` have a lifetime in the kernel. `pinned` addresses may have none, because an
+    agent adds them, so they stay guarded until they are withdrawn. `seconds` is the
+    remaining lease; with zero or less the addresses are guarded and silent.
+    """
 
     def __init__(self, *, table: str = TABLE) -> None:
         self._table = table
@@ -142,12 +142,10 @@ class LeaseFilter:
             ]
         self._commit(requests)
 
-    def install(self, leased: Mapping[str, float]) -> None:
-        """Build the tables anew with exactly these addresses.
-
-        `leased` maps an address to the seconds its lease still has; one of zero
-        or less is guarded and silent. There is no moment without protection.
-        """
+    def install(
+        self, ips: Collection[str], seconds: float, pinned: Collection[str] = ()
+    ) -> None:
+        """Rebuild the tables with exactly these addresses, without a gap."""
         requests: list[_Request] = []
         for layout in _LAYOUTS:
             requests += [
@@ -155,62 +153,76 @@ class LeaseFilter:
                 _table_request(layout, self._table, _DELTABLE),
                 *_build(layout, self._table),
             ]
-        for ip, seconds in leased.items():
-            requests += self._guard(ip)
-            requests += self._lease(ip, seconds)
-        self._commit(requests)
+        self._commit([*requests, *self._additions(ips, seconds, pinned)])
 
-    def admit(self, ips: Iterable[str], seconds: float) -> bool:
-        """Guard every one of `ips` and let it pass for `seconds` from now on.
+    def renew(
+        self, ips: Collection[str], seconds: float, pinned: Collection[str] = ()
+    ) -> bool:
+        """Replace the contents of the sets; False if the tables must be installed."""
+        flushes = [
+            _request(layout, _DELSETELEM, _text(1, self._table), _text(2, name))
+            for layout in _LAYOUTS
+            for name in ("guarded", "leased")
+        ]
+        return self._update([*flushes, *self._additions(ips, seconds, pinned)])
 
-        False: our tables are not there (`nft flush ruleset`); install them.
-        """
-        requests: list[_Request] = []
-        for ip in ips:
-            requests += self._guard(ip)
-            requests += self._lease(ip, seconds)
+    def admit(
+        self, ips: Collection[str], seconds: float, pinned: Collection[str] = ()
+    ) -> bool:
+        """Add or update these addresses; False if the tables must be installed."""
+        # Before Linux 6.11 only a new element can be given a timeout.
+        removals = self._removals([*ips, *pinned])
+        return self._update([*removals, *self._additions(ips, seconds, pinned)])
+
+    def withdraw(self, ips: Collection[str]) -> None:
+        """Take these addresses out of the filter; unknown ones are ignored."""
+        self._update(list(self._removals(ips)))
+
+    def _additions(
+        self, ips: Collection[str], seconds: float, pinned: Collection[str]
+    ) -> "Iterator[_Request]":
+        timed, untimed = _keys(ips), _keys(pinned)
+        if seconds >= SHORTEST:
+            yield from self._elements(_NEWSETELEM, "leased", timed + untimed, seconds)
+        guarded_for = max(seconds, 0.0) + GUARDED_AFTER_LEASE
+        yield from self._elements(_NEWSETELEM, "guarded", timed, guarded_for)
+        yield from self._elements(_NEWSETELEM, "guarded", untimed, None)
+
+    def _removals(self, ips: Collection[str]) -> "Iterator[_Request]":
+        keys = _keys(ips)
+        for name in ("leased", "guarded"):
+            # Deleting a missing element fails the batch, so add it first.
+            yield from self._elements(_NEWSETELEM, name, keys, None)
+            yield from self._elements(_DELSETELEM, name, keys, None)
+
+    def _elements(
+        self, kind: int, name: str, keys: list[bytes], seconds: float | None
+    ) -> "Iterator[_Request]":
+        """Yield requests for the set `name` in every table that the keys belong in."""
+        timeout = b""
+        if seconds is not None:
+            timeout = attribute(4, struct.pack(">Q", int(seconds * 1000)))
+        for layout in _LAYOUTS:
+            # The framing is the same for every key of one size.
+            blank = _nested(
+                1, timeout + _nested(1, attribute(1, bytes(layout.key_bytes)))
+            )
+            head = blank[: -layout.key_bytes]
+            fitting = [head + key for key in keys if len(key) == layout.key_bytes]
+            for start in range(0, len(fitting), _ELEMENTS_PER_MESSAGE):
+                elements = b"".join(fitting[start : start + _ELEMENTS_PER_MESSAGE])
+                names = _text(1, self._table) + _text(2, name)
+                yield _request(layout, kind, names, _nested(3, elements))
+
+    def _update(self, requests: "list[_Request]") -> bool:
         try:
             self._commit(requests)
         except OSError as error:
-            if error.errno == errno.ENOENT:
+            # The tables were flushed, or replaced by ones with other sets.
+            if error.errno in {errno.ENOENT, errno.EINVAL}:
                 return False
             raise
         return True
-
-    def withdraw(self, ips: Iterable[str]) -> None:
-        """Forget these addresses; those not known are ignored."""
-        requests: list[_Request] = []
-        for ip in ips:
-            for layout in _layouts_of(ip):
-                for name in ("leased", "guarded"):
-                    # Deleting what is not there fails the batch, so add it first.
-                    seconds = 1.0 if name == "leased" else None
-                    requests += [
-                        _element(layout, self._table, _NEWSETELEM, (name, ip, seconds)),
-                        _element(layout, self._table, _DELSETELEM, (name, ip, None)),
-                    ]
-        try:
-            self._commit(requests)
-        except OSError as error:
-            if error.errno != errno.ENOENT:  # No tables, so nothing to forget.
-                raise
-
-    def _guard(self, ip: str) -> "list[_Request]":
-        return [
-            _element(layout, self._table, _NEWSETELEM, ("guarded", ip, None))
-            for layout in _layouts_of(ip)
-        ]
-
-    def _lease(self, ip: str, seconds: float) -> "list[_Request]":
-        """Set the element's timeout: before Linux 6.11 only a new one can have it."""
-        requests = []
-        for layout in _layouts_of(ip):
-            new = _element(
-                layout, self._table, _NEWSETELEM, ("leased", ip, max(seconds, SHORTEST))
-            )
-            old = _element(layout, self._table, _DELSETELEM, ("leased", ip, None))
-            requests += [new, old] if seconds < SHORTEST else [new, old, new]
-        return requests
 
     def _commit(self, requests: "list[_Request]") -> None:
         if not requests:
@@ -238,16 +250,16 @@ class _Request:
     body: bytes
 
 
-def _layouts_of(ip: str) -> tuple[_Layout, ...]:
-    return (_IPV6,) if family_of(ip) == socket.AF_INET6 else (_IPV4, _ARP)
+def _keys(ips: Iterable[str]) -> list[bytes]:
+    return [packed(ip) for ip in dict.fromkeys(ips)]
 
 
 def _build(layout: _Layout, table: str) -> list[_Request]:
     """Return the requests that make one whole table."""
     return [
         _table_request(layout, table, _NEWTABLE),
-        _set_request(layout, table, "guarded", flags=0),
-        _set_request(layout, table, "leased", flags=_SET_HAS_TIMEOUT),
+        _set_request(layout, table, "guarded"),
+        _set_request(layout, table, "leased"),
         *(_chain_request(layout, table, hook) for hook in layout.hooks),
         *(_rule_request(layout, table, match) for match in layout.matches),
     ]
@@ -256,7 +268,7 @@ def _build(layout: _Layout, table: str) -> list[_Request]:
 def _request(layout: _Layout, kind: int, *attributes: bytes) -> _Request:
     flags = NLM_F_CREATE if kind in {_NEWTABLE, _NEWCHAIN, _NEWSET} else 0
     if kind in {_NEWRULE, _NEWSETELEM}:
-        flags = NLM_F_CREATE | (0x800 if kind == _NEWRULE else 0)  # NLM_F_APPEND
+        flags = NLM_F_CREATE | (NLM_F_APPEND if kind == _NEWRULE else 0)
     head = struct.pack("=BBH", layout.family, 0, 0)
     return _Request(_SUBSYSTEM | kind, flags, head + b"".join(attributes))
 
@@ -265,13 +277,13 @@ def _table_request(layout: _Layout, table: str, kind: int) -> _Request:
     return _request(layout, kind, _text(1, table))
 
 
-def _set_request(layout: _Layout, table: str, name: str, *, flags: int) -> _Request:
+def _set_request(layout: _Layout, table: str, name: str) -> _Request:
     return _request(
         layout,
         _NEWSET,
         _text(1, table),
         _text(2, name),
-        _number(3, flags),
+        _number(3, _SET_HAS_TIMEOUT),
         _number(4, layout.key_type),
         _number(5, layout.key_bytes),
         _number(10, 1),  # An id within the batch; required, not used.
@@ -291,16 +303,8 @@ def _chain_request(layout: _Layout, table: str, hook: _Hook) -> _Request:
 
 
 def _rule_request(layout: _Layout, table: str, match: _Match) -> _Request:
-    expressions = []
-    if match.icmp is not None:
-        expressions += [
-            _expression("meta", _number(1, _REGISTER), _number(2, _META_L4PROTO)),
-            _equals(_ICMPV6),
-            _load(_TRANSPORT, 0, 1),
-            _equals(match.icmp),
-        ]
-    expressions += [
-        _load(match.header, match.offset, layout.key_bytes),
+    expressions = [
+        _load(_NETWORK_HEADER, match.offset, layout.key_bytes),
         _expression("lookup", _text(1, "guarded"), _number(2, _REGISTER)),
         _expression("lookup", _text(1, "leased"), _number(2, _REGISTER), _number(5, 1)),
         _expression("counter"),
@@ -319,23 +323,6 @@ def _rule_request(layout: _Layout, table: str, match: _Match) -> _Request:
     )
 
 
-def _element(
-    layout: _Layout, table: str, kind: int, element: tuple[str, str, float | None]
-) -> _Request:
-    """`element`: the set's name, the address, and seconds (None: without end)."""
-    name, ip, seconds = element
-    content = _nested(1, attribute(1, packed(ip)))
-    if seconds is not None:
-        content += attribute(4, struct.pack(">Q", max(1, int(seconds * 1000))))
-    return _request(
-        layout,
-        kind,
-        _text(1, table),
-        _text(2, name),
-        _nested(3, _nested(1, content)),
-    )
-
-
 def _load(header: int, offset: int, length: int) -> bytes:
     return _expression(
         "payload",
@@ -343,16 +330,6 @@ def _load(header: int, offset: int, length: int) -> bytes:
         _number(2, header),
         _number(3, offset),
         _number(4, length),
-    )
-
-
-def _equals(value: int) -> bytes:
-    """Go on only if the register holds this one byte."""
-    return _expression(
-        "cmp",
-        _number(1, _REGISTER),
-        _number(2, 0),
-        _nested(3, attribute(1, bytes([value]))),
     )
 
 

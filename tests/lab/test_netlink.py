@@ -8,7 +8,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from clusterd.host.netlink import MARK, Address, Addresses, AddressEvents, NetlinkError
+from clusterd.guard.host_network import HostNetwork
+from clusterd.host.netlink import MARK, Address, Addresses, NetlinkError
 from clusterd.host.nft import LeaseFilter
 from tests.lab.two_hosts import NIC, TwoHosts, inside
 
@@ -72,9 +73,9 @@ def test_the_kernel_explains_what_it_refuses(addresses: Addresses) -> None:
         addresses.put(Address(ip=VIP.ip, prefix=77, nic=NIC), valid=5)
 
 
-def test_a_removal_is_noticed_with_who_asked_for_it(addresses: Addresses) -> None:
+def test_a_removal_is_noticed_with_who_asked_for_it(addresses, tmp_path):
     """Our own port for our own, another one for others."""
-    events = AddressEvents()
+    events = HostNetwork(tmp_path / "guard.sock")
     addresses.put(VIP, valid=50)
     addresses.put(VIP6, valid=50)
 
@@ -93,7 +94,7 @@ def test_a_removal_is_noticed_with_who_asked_for_it(addresses: Addresses) -> Non
 def test_elements_are_admitted_with_their_timeout_and_withdrawn() -> None:
     """IPv4 in the tables ip and arp, IPv6 in ip6."""
     lease_filter = LeaseFilter()
-    lease_filter.install({})
+    lease_filter.install([], 0.0)
 
     admitted = lease_filter.admit([VIP.ip, VIP6.ip], 30.0)
     shown = [_shown(f"{family} clusterd leased") for family in ("ip", "arp", "ip6")]
@@ -139,7 +140,7 @@ def test_admitting_without_tables_is_told() -> None:
 def test_an_expired_element_can_be_renewed() -> None:
     """It is gone by itself, so it cannot be deleted: adding must do."""
     lease_filter = LeaseFilter()
-    lease_filter.install({VIP.ip: 0.02})
+    lease_filter.install([VIP.ip], 0.02)
     time.sleep(0.1)  # The kernel's clock: nothing to wait on.
 
     assert lease_filter.admit([VIP.ip], 30.0)

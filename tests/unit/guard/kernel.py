@@ -1,6 +1,6 @@
 """A kernel that the guard's switch can hold things in, and let go."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 
 from clusterd.guard.grip import Grip
@@ -27,6 +27,7 @@ class Kernel:
     leased: dict[str, float] = field(default_factory=dict)
     is_flushed: bool = False
     slow: float = 0.0
+    slow_filter: float = 0.0
     broken_nic: str = ""
     undying: set[str] = field(default_factory=set)
     memory: Memory = field(default_factory=Memory)
@@ -61,17 +62,36 @@ class Kernel:
         """Return every address."""
         return [Lifetime(address=a, valid=v, mark=0) for a, v in self.valid.items()]
 
-    def install(self, leased: Mapping[str, float]) -> None:
-        """Build the filter anew."""
+    def locate(self, ip: str, nic: str) -> list[Lifetime]:
+        """Return the address on `nic`, or on any interface but `lo`."""
+        found = [each for each in self.all() if each.address.ip == ip]
+        if nic:
+            return [each for each in found if each.address.nic == nic]
+        return [each for each in found if each.address.nic != "lo"]
+
+    def install(
+        self, ips: Collection[str], seconds: float, pinned: Collection[str]
+    ) -> None:
+        """Rebuild the filter."""
         self.is_flushed = False
-        self.leased = dict(leased)
+        self.renew(ips, seconds, pinned)
         self.log.append("install")
 
-    def admit(self, ips: Iterable[str], seconds: float) -> bool:
-        """Lease; refused after a flush."""
+    def renew(
+        self, ips: Collection[str], seconds: float, pinned: Collection[str]
+    ) -> bool:
+        """Replace all elements; refused after a flush."""
+        self.leased = {}
+        self.now += self.slow_filter
+        return self.admit(ips, seconds, pinned)
+
+    def admit(
+        self, ips: Collection[str], seconds: float, pinned: Collection[str]
+    ) -> bool:
+        """Add elements; refused after a flush."""
         if self.is_flushed:
             return False
-        self.leased.update(dict.fromkeys(ips, seconds))
+        self.leased.update(dict.fromkeys([*ips, *pinned], seconds))
         return True
 
     def withdraw(self, ips: Iterable[str]) -> None:

@@ -4,6 +4,7 @@ import pytest
 
 from clusterd.guard.switch import Switch
 from clusterd.host.guard_protocol import End, Expect, Lease, Release, Request
+from clusterd.host.netlink import Removal
 from tests.unit.guard.kernel import VIP, Kernel, after, lease, switch_on
 
 IP = VIP.address.ip
@@ -77,6 +78,19 @@ def test_a_new_guard_expects_it_too(until: float, *, passes: bool) -> None:
     switch_on(kernel).resume(kernel.memory)
 
     assert (kernel.leased[IP] > 0) is passes
+
+
+def test_removal_by_an_announced_stop_is_not_reported_or_undone():
+    kernel, switch = expecting()
+    switch.answer(VIP)
+    switch.answer(COMING)
+    assert VIP.address in kernel.valid, "the agent's stop must see its address"
+    del kernel.valid[VIP.address]
+
+    lost = switch._grip.notice([Removal(ip=IP, port=99)])
+    lease(switch, 105.0, vip="kernel")
+
+    assert (lost, kernel.valid) == ((), {})
 
 
 def test_once_held_it_is_an_address_as_any_other() -> None:

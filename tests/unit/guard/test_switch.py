@@ -130,7 +130,7 @@ def test_a_renewal_that_was_interrupted_is_repeated_with_fresh_times() -> None:
     switch = switch_on(kernel)
     lease(switch, 110.0)
     switch.answer(VIP)
-    kernel.slow = 0.5
+    kernel.slow_filter = 0.5
 
     lease(switch, 110.0)
 
@@ -187,6 +187,28 @@ def test_a_vanished_interface_costs_only_its_own_addresses() -> None:
     assert switch._grip.held == (VIP,)
     assert kernel.valid[VIP.address] == 20
     assert [each["event"] for each in switch.events] == ["lost"]
+
+
+def test_many_lifetimes_are_extended_in_turns_and_outlast_the_lease():
+    kernel = Kernel()
+    switch = switch_on(kernel)
+    lease(switch, 103.0)
+    for number in range(600):
+        address = Address(ip=f"2001:db8::1:{number}", prefix=64, nic="eth0")
+        kernel.valid[address] = 3
+    held = tuple(Hold(resource=each.ip, address=each) for each in kernel.valid)
+    switch.resume(Memory(held=held, lease=Lease(until=103.0, session=1)))
+    ends = {each.ip: 100.0 + valid for each, valid in kernel.valid.items()}
+
+    for _ in range(20):
+        kernel.now += 0.25
+        kernel.log.clear()
+        lease(switch, kernel.now + 3.0)
+        puts = [each.split() for each in kernel.log if each.startswith("put")]
+        ends |= {ip: kernel.now + int(valid) for _, ip, valid in puts}
+
+        assert len(puts) <= 200
+        assert all(3.0 <= end - kernel.now < 6.0 for end in ends.values())
 
 
 def test_a_flushed_filter_is_built_anew() -> None:

@@ -35,7 +35,7 @@ def test_addresses_are_taken_in_the_kernel_s_spelling() -> None:
 
 def test_a_release_needs_only_the_address() -> None:
     """More may be said, as an agent sends what it sent to hold."""
-    datagram = b'{"verb":"release","resource":"vip","address":"192.0.2.9","nic":"x"}'
+    datagram = b'{"verb":"release","resource":"vip","address":"192.0.2.9","prefix":2}'
 
     assert parse_request(datagram) == Release(resource="vip", ip="192.0.2.9")
 

@@ -44,13 +44,19 @@ class Network:
         self._is_missing = bool(vrf) and not (leader and leader.table)
 
     def find(self, ip: bytes) -> list[Address]:
-        """Return every place where this address sits."""
+        """Return the copies of this address that a resource can own.
+
+        A copy that answers no ARP is the host's, as on a real server of LVS direct
+        routing. With `nic`, that is a copy on any other interface without ARP. Without
+        `nic` it is a copy on `lo`, unless a subnet of `lo` contains the address.
+        """
         if self._is_missing:
             return []
         return [
             each
             for each in self._kernel.find(ip)
             if self._table_of(self.link(each.index)) == self._table
+            and not self._is_hosts_copy(each)
         ]
 
     def link(self, index: int) -> Link:
@@ -96,6 +102,19 @@ class Network:
         """Return the hosts on the link that lead elsewhere."""
         routes = (route for route in self._routes(ip) if route.index == link.index)
         return sorted({each.gateway for each in routes if len(each.gateway) == len(ip)})
+
+    def _is_hosts_copy(self, address: Address) -> bool:
+        if self._nic:
+            link = self.link(address.index)
+            return not self.is_nic(address.index) and not link.has_neighbours
+        if not self.link(address.index).is_loopback:
+            return False
+        return not any(
+            each.index == address.index
+            and each.ip != address.ip
+            and each.covers(address.ip)
+            for each in self._kernel.addresses(family_of(address.ip))
+        )
 
     def _routes(self, ip: bytes) -> list[Route]:
         return self._kernel.routes(family_of(ip), self._table)

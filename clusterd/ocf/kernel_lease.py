@@ -10,13 +10,23 @@ import _socket
 
 from clusterd.ocf.call import Call
 from clusterd.ocf.faults import Failed
+from clusterd.ocf.process import read_text
 from clusterd.ocf.rtnetlink import IFA_NOPREFIXROUTE, Address, show_ip
 
 _ANSWER = 65536
 
 
-def hold(call: Call, address: Address, nic: str) -> None:
-    """Have the address from now on; raises Failed with the guard's reason."""
+def is_reserved(call: Call, ip: bytes) -> bool:
+    """Return whether a member uses this address for cluster traffic."""
+    guard = call.environment.get("CLUSTERD_GUARD")
+    return bool(guard) and show_ip(ip) in read_text(f"{guard}.reserved").split()
+
+
+def hold(call: Call, address: Address, nic: str, *, timeout: float = 0.0) -> None:
+    """Put the address under the lease, adding it if needed; raises Failed.
+
+    `timeout`: seconds to wait for the guard, by default most of the action's time.
+    """
     request: dict[str, str | int] = {
         "prefix": address.prefix,
         "nic": nic,
@@ -34,20 +44,22 @@ def hold(call: Call, address: Address, nic: str) -> None:
     session = call.environment.get("CLUSTERD_SESSION", "")
     if session.isdecimal():
         request["session"] = int(session)
-    _ask(call, "hold", address.ip, request)
+    _ask(call, "hold", address.ip, request, timeout)
 
 
-def release(call: Call, ip: bytes) -> None:
-    """Have it no more; raises Failed if the guard cannot take it away."""
-    _ask(call, "release", ip, {})
+def release(call: Call, ip: bytes, nic: str = "") -> None:
+    """Have the guard remove the address; raises Failed if it cannot."""
+    _ask(call, "release", ip, {"nic": nic} if nic else {}, 0.0)
 
 
-def _ask(call: Call, verb: str, ip: bytes, more: dict[str, str | int]) -> None:
+def _ask(
+    call: Call, verb: str, ip: bytes, more: dict[str, str | int], timeout: float
+) -> None:
     address = show_ip(ip)
     answer = _exchange(
         call.environment["CLUSTERD_GUARD"],
         {"verb": verb, "resource": call.instance, "address": address, **more},
-        call.remaining(reserve=min(1.0, call.timeout / 10)),
+        timeout or call.remaining(reserve=min(1.0, call.timeout / 10)),
     )
     if answer.get("ok") is not True:
         reason = answer.get("reason") or "no reason given"
@@ -57,7 +69,7 @@ def _ask(call: Call, verb: str, ip: bytes, more: dict[str, str | int]) -> None:
 def _exchange(
     path: str, request: dict[str, str | int], seconds: float
 ) -> dict[str, object]:
-    import json  # noqa: PLC0415  # 4 ms, and a monitor never comes here.
+    import json  # noqa: PLC0415  # 4 ms, and a monitor rarely comes here.
 
     connection = _socket.socket(_socket.AF_UNIX, _socket.SOCK_SEQPACKET)
     try:

@@ -33,6 +33,14 @@ class OwnAddress:
         """Have it no more; fine if it is not here."""
         self._run("stop")
 
+    def adopt(self) -> None:
+        """Put the address under the lease if it is up without one."""
+        from clusterd.ocf.rtnetlink import IFA_PERMANENT  # noqa: PLC0415  # See `_found`.
+
+        is_leased = self._call.environment.get("CLUSTERD_GUARD")
+        if is_leased and any(each.flags & IFA_PERMANENT for each in self._found()[1]):
+            self._run("monitor")
+
     @property
     def is_here(self) -> bool:
         """Whether the address is on this node."""

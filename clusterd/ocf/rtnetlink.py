@@ -24,7 +24,12 @@ _REQUEST, _ACK, _DUMP, _EXCL, _CREATE = 0x1, 0x4, 0x300, 0x200, 0x400
 _IFA_ADDRESS, _IFA_LOCAL, _IFA_LABEL, _IFA_BROADCAST = 1, 2, 3, 4
 _IFA_CACHEINFO, _IFA_FLAGS, _IFA_METRIC, _IFA_PROTO = 6, 8, 9, 11
 IFA_SECONDARY, IFA_NODAD, IFA_OPTIMISTIC, IFA_DADFAILED = 0x01, 0x02, 0x04, 0x08
-IFA_TENTATIVE, IFA_NOPREFIXROUTE = 0x40, 0x200
+IFA_DEPRECATED, IFA_TENTATIVE, IFA_PERMANENT, IFA_NOPREFIXROUTE = (
+    0x20,
+    0x40,
+    0x80,
+    0x200,
+)
 # linux/if_link.h, linux/if.h
 _IFLA_ADDRESS, _IFLA_IFNAME, _IFLA_MASTER, _IFLA_LINKINFO = 1, 3, 10, 18
 _IFLA_PROP_LIST = 52
@@ -82,6 +87,11 @@ class Link:
         return self.flags & (_IFF_UP | _IFF_LOWER_UP) == _IFF_UP | _IFF_LOWER_UP
 
     @property
+    def is_loopback(self) -> bool:
+        """Whether this is `lo`."""
+        return bool(self.flags & _IFF_LOOPBACK)
+
+    @property
     def has_neighbours(self) -> bool:
         """Whether it speaks ARP on Ethernet: something to announce to."""
         return not self.flags & (_IFF_LOOPBACK | _IFF_NOARP) and len(self.mac) == 6
@@ -113,6 +123,10 @@ class Address:
         self.scope = scope
         self.metric = metric
         self.preferred = preferred
+
+    def covers(self, ip: bytes) -> bool:
+        """Whether `ip` lies in this address's subnet."""
+        return Route(self.ip, self.prefix, self.index).covers(ip)
 
 
 class Route:
@@ -183,7 +197,10 @@ class Kernel:
 
     def find(self, ip: bytes) -> list[Address]:
         """Return every place where this very address sits."""
-        return [each for each in self.addresses(family_of(ip)) if each.ip == ip]
+        request = struct.pack("=BBBBI", family_of(ip), 0, 0, 0, 0)
+        bodies = self._dump(_GETADDR, request, _NEWADDR)
+        found = (_address(body) for body in bodies if ip in body)
+        return [each for each in found if each.ip == ip]
 
     def routes(self, family: int, table: int = TABLE_MAIN) -> list[Route]:
         """Return the unicast routes of a table with one interface each."""
@@ -280,10 +297,11 @@ def _raise(code: int) -> None:
 
 def _messages(data: bytes) -> "Iterator[tuple[int, int, bytes]]":
     """Split what the kernel sent into (type, sequence, body)."""
-    while len(data) >= _HEADER.size:
-        length, kind, _, sequence, _ = _HEADER.unpack_from(data)
-        yield kind, sequence, data[_HEADER.size : length]
-        data = data[_aligned(length) :]
+    start = 0
+    while len(data) - start >= _HEADER.size:
+        length, kind, _, sequence, _ = _HEADER.unpack_from(data, start)
+        yield kind, sequence, data[start + _HEADER.size : start + length]
+        start += _aligned(length)
 
 
 def _attributes(data: bytes) -> dict[int, bytes]:
@@ -335,12 +353,22 @@ def _vrf_table(data: bytes) -> int:
 
 
 def _address(body: bytes) -> Address:
-    _, prefix, flags, _, index = struct.unpack_from("=BBBBI", body)
+    _, prefix, flags, scope, index = struct.unpack_from("=BBBBI", body)
     attributes = _attributes(body[8:])
     ip = attributes.get(_IFA_LOCAL) or attributes.get(_IFA_ADDRESS, b"")
     if _IFA_FLAGS in attributes:
         (flags,) = struct.unpack("=I", attributes[_IFA_FLAGS])
-    return Address(ip, prefix, index, flags)
+    (metric,) = struct.unpack("=I", attributes.get(_IFA_METRIC, b"\0\0\0\0"))
+    return Address(
+        ip,
+        prefix,
+        index,
+        flags,
+        label=attributes.get(_IFA_LABEL, b"").rstrip(b"\0").decode(errors="replace"),
+        scope=scope if len(ip) == 4 else 0,
+        metric=metric,
+        preferred=not flags & IFA_DEPRECATED,
+    )
 
 
 def _route(body: bytes, wanted: int) -> Route | None:

@@ -58,7 +58,7 @@ class Runs:
         self._doomed: set[str] = set()
         """What of that is to be killed as soon as it has begun."""
         self._belongings = Belongings.beside(settings.socket)
-        self._foreign = ForeignAddresses(settings.guard, self._belongings)
+        self._foreign = ForeignAddresses(settings.guard, loop)
         self._inspector = Inspector(loop, settings, self._belongings.descent)
         self._inspected: set[str] = set()
         """Runs whose agent has answered and whose result waits for its evidence."""
@@ -128,12 +128,13 @@ class Runs:
             late = Exited(run=order.run, too_late=True, wall=wall_time())
             self._forgo(order, worker, late)
             return
+        if refused := self._foreign.refuse(order):
+            self._forgo(order, worker, refused)
+            return
         if order.forced:
             kill_pass([order.instance], self._settings.cgroup, self._belongings)
         try:
             self._belongings.note(order.instance, order.argv, order.environment)
-            if order.argv[-1] == "stop":
-                self._foreign.end(order)
             if refused := self._foreign.expect(order):
                 self._forgo(order, worker, refused)
                 return

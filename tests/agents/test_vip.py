@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from clusterd.host.reserved_addresses import ReservedAddresses
 from tests.agents.fake_guard import FakeGuard
 from tests.agents.namespaces import Machine, listening, machine, two_machines
 from tests.agents.runner import AGENTS, Resource
@@ -263,14 +264,58 @@ def test_an_address_on_another_interface_is_a_failure(
 ) -> None:
     """It is neither stopped nor where it should be."""
     left, _ = machines
-    left.run("ip", "addr", "add", f"{IPV4}/32", "dev", "lo")
+    left.run("ip", "link", "add", "lan0", "type", "veth", "peer", "name", "lan1")
+    left.run("ip", "addr", "add", f"{IPV4}/32", "dev", "lan0")
     resource = vip(left, tmp_path, nic="eth0")
 
     monitored, started = resource.run("monitor"), resource.run("start")
 
     assert (monitored.code, started.code) == (1, 1)
-    assert "lo" in monitored.reason
-    assert "lo" in started.reason
+    assert "lan0" in monitored.reason
+    assert "lan0" in started.reason
+
+
+@pytest.mark.parametrize("nic", ["eth0", ""])
+def test_copy_on_loopback_is_left_alone(machines, tmp_path, nic):
+    """A real server of LVS direct routing has the address on `lo`."""
+    left, _ = machines
+    left.run("ip", "addr", "add", f"{IPV4}/32", "dev", "lo")
+    resource = vip(left, tmp_path, nic=nic)
+
+    actions = ("monitor", "stop", "start", "monitor", "stop", "monitor")
+    codes = [resource.run(action).code for action in actions]
+
+    assert codes == [7, 0, 0, 0, 0, 7]
+    assert f"{IPV4}/32" in left.addresses("lo")
+
+
+def test_monitor_leases_a_found_address_and_retries_after_refusal(machines, tmp_path):
+    left, _ = machines
+    left.run("ip", "addr", "add", f"{IPV4}/24", "dev", "eth0")
+    path = tmp_path / "guard"
+    resource = vip(left, tmp_path, extra={"CLUSTERD_GUARD": str(path)})
+
+    with FakeGuard(path=path, machine=left, refusal="no lease yet") as guard:
+        codes = [resource.run("monitor").code]
+        guard.refusal = ""
+        codes += [resource.run("monitor").code for _ in range(2)]
+
+    assert codes == [0, 0, 0]
+    assert guard.verbs() == ["hold", "hold"]
+    assert shown(left, IPV4)["valid_life_time"] <= 60
+
+
+def test_cluster_address_is_neither_started_nor_stopped(machines, tmp_path):
+    left, _ = machines
+    guard = tmp_path / "guard"
+    ReservedAddresses(guard).write(["192.0.2.1"])
+    resource = vip(left, tmp_path, {"CLUSTERD_GUARD": str(guard)}, ip="192.0.2.1")
+
+    outcomes = [resource.run(action) for action in ("monitor", "start", "stop")]
+
+    assert [each.code for each in outcomes] == [7, 6, 0]
+    assert "cluster address" in outcomes[1].reason
+    assert "192.0.2.1/24" in left.addresses()
 
 
 def test_the_other_addresses_survive_the_stop_of_the_first(

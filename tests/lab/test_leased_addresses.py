@@ -1,0 +1,410 @@
+"""Leased addresses against the real kernel: what they must leave intact, and at size.
+
+`Grip` runs in the test's own thread. A frozen guard is one whose methods are not
+called; a killed one is replaced by a new `Guard` on the same directory.
+"""
+
+import os
+import socket
+import subprocess
+import time
+from contextlib import closing
+from signal import SIGKILL
+
+import pytest
+
+from clusterd.guard.grip import Grip, Refused
+from clusterd.guard.host_network import HostNetwork
+from clusterd.host import nft
+from clusterd.host.agent_addresses import remove_address
+from clusterd.host.guard_protocol import Expect, Hold
+from clusterd.host.netlink import Address, Addresses
+from clusterd.host.nft import LeaseFilter
+from clusterd.host.reserved_addresses import ReservedAddresses
+from clusterd.host.runner_protocol import Exited, Run
+from clusterd.runner.foreign_addresses import ForeignAddresses
+from clusterd.runner.loop import Loop
+from tests.lab.guard_process import GuardProcess, report
+from tests.lab.two_hosts import NIC, SERVER, TwoHosts, boottime, inside
+
+pytestmark = [
+    pytest.mark.lab,
+    pytest.mark.skipif(os.geteuid() != 0, reason="needs root for namespaces"),
+]
+
+V4 = Hold(resource="v4", address=Address(ip="10.77.0.9", prefix=24, nic=NIC))
+V6 = Hold(resource="v6", address=Address(ip="fd77::9", prefix=64, nic=NIC))
+IPS = (V4.address.ip, V6.address.ip)
+
+
+def sh(script):
+    done = subprocess.run(
+        ["sh", "-ec", script], capture_output=True, text=True, check=False
+    )
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def routes():
+    shown = sh("ip route show table all").splitlines()
+    return sorted(
+        e.strip() for e in shown if "table local" not in e and "fe80" not in e
+    )
+
+
+def later(seconds=30.0):
+    return boottime() + seconds
+
+
+class Guard:
+    def __init__(self, directory):
+        self.socket = directory / "guard.sock"
+        self._start()
+        self.grip.adopt((), {}, later())
+
+    def _start(self):
+        self.host = HostNetwork(self.socket)
+        self.addresses, self.filter = Addresses(), LeaseFilter()
+        self.grip = Grip(self.addresses, self.filter, boottime, self.host)
+
+    def close(self):
+        for each in (self.host, self.addresses, self.filter):
+            each.close()
+
+    def restart(self):
+        held, expected = self.grip.held, self.grip.expected
+        self.close()
+        self._start()
+        self.grip.adopt(held, expected, later())
+
+    def poll(self):
+        return self.grip.notice(self.host.removals())
+
+
+@pytest.fixture
+def hosts():
+    with TwoHosts() as hosts, inside(hosts.server):
+        yield hosts
+
+
+@pytest.fixture
+def guard(hosts, tmp_path):
+    with closing(Guard(tmp_path)) as guard:
+        yield guard
+
+
+def answers(hosts, ip):
+    """Return whether a datagram from the client to `ip` arrives and is answered."""
+    family = socket.AF_INET6 if ":" in ip else socket.AF_INET
+    with inside(hosts.client):
+        client = socket.socket(family, socket.SOCK_DGRAM)
+    with client, socket.socket(family, socket.SOCK_DGRAM) as server:
+        server.bind((ip, 0))
+        for each in (client, server):
+            each.settimeout(0.3)
+        for _ in range(5):  # IPv6 neighbour discovery is slow on a new link.
+            try:
+                client.sendto(b"?", server.getsockname())
+                server.sendto(*server.recvfrom(1))
+                return client.recv(1) == b"?"
+            except TimeoutError:
+                continue
+    return False
+
+
+def end_by_release(guard, hosts):
+    for ip in IPS:
+        guard.grip.release(ip)
+
+
+def end_by_lease(guard, hosts):
+    assert guard.grip.let_go() == ()
+
+
+def end_by_force(guard, hosts):
+    for ip in IPS:
+        assert not remove_address(f"{ip} {NIC}")
+    guard.poll()
+
+
+def expire(guard, hosts):
+    for each in guard.grip.held:
+        guard.addresses.put(each.address, valid=1)
+    for ip in IPS:
+        hosts.gone_at(ip, patience=5)
+
+
+def end_while_frozen(guard, hosts):
+    expire(guard, hosts)
+    assert len(guard.poll()) == 2
+
+
+def end_while_notifications_overflow(guard, hosts):
+    guard.poll()
+    with socket.socket(fileno=os.dup(guard.host.fileno())) as events:
+        events.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1)
+    for _ in range(20):
+        guard.addresses.put(V4.address, valid=30)
+    for ip in IPS:
+        remove_address(ip)
+    assert guard.host.removals() is None
+    guard.grip.notice(None)
+
+
+def end_while_dead(guard, hosts):
+    guard.poll()
+    expire(guard, hosts)
+    guard.restart()
+
+
+ENDINGS = pytest.mark.parametrize(
+    "end",
+    [
+        end_by_release,
+        end_by_lease,
+        end_by_force,
+        end_while_frozen,
+        end_while_notifications_overflow,
+        end_while_dead,
+    ],
+)
+ROUTES = """
+ip route replace default via 10.77.0.2 {src4}
+ip route replace 10.1.0.0/16 via 10.77.0.2 metric 7 mtu 1400 proto static {src4}
+ip route replace 10.2.0.0/16 {src4} nexthop via 10.77.0.2 nexthop via 10.77.0.3 weight 2
+ip route replace 10.3.0.0/16 via 10.200.0.1 dev eth0 onlink {src4}
+ip route replace 10.4.0.0/16 nhid 4 {src4}
+ip route replace 10.77.0.0/24 dev eth0 table 1007 {src4}
+ip route replace default via 10.77.0.2 table 1007 {src4}
+ip route replace default via fd77::2 {src6}
+ip route replace fd01::/64 via fd77::2 table 1007 {src6}
+ip route replace fd04::/64 nhid 6 {src6}
+"""
+
+
+@ENDINGS
+def test_routes_outlive_their_source_address(guard, hosts, end):
+    sh("ip nexthop add id 4 via 10.77.0.2 dev eth0")
+    sh("ip nexthop add id 6 via fd77::2 dev eth0")
+    sh(ROUTES.format(src4="", src6=""))
+    before = routes()
+    for each in (V4, V6):
+        guard.grip.hold(each, later())
+    sh(ROUTES.format(src4="src 10.77.0.9", src6="src fd77::9"))
+    sh("""
+    ip route replace 10.77.0.0/24 dev eth0 proto kernel scope link src 10.77.0.9
+    ip route add 10.5.0.0/16 via 10.77.0.2 src 10.77.0.9
+    ip route del 10.5.0.0/16
+    """)
+
+    end(guard, hosts)
+
+    assert routes() == before
+
+
+@ENDINGS
+def test_displaced_loopback_copy_and_secondary_survive(guard, hosts, end):
+    sh("""
+    echo 0 > /proc/sys/net/ipv4/conf/all/promote_secondaries
+    echo 0 > /proc/sys/net/ipv4/conf/eth0/promote_secondaries
+    ip address add 10.77.0.9/32 dev lo label lo:web
+    ip address add fd77::9/128 dev lo nodad
+    """)
+    before = sh("ip -o address show dev lo"), routes()
+    for each in (V4, V6):
+        guard.grip.expect(Expect(resource=each.resource, ip=each.address.ip), later())
+    sh(f"""
+    ip address del 10.77.0.9/32 dev lo
+    ip address del {SERVER}/24 dev eth0
+    ip address add 10.77.0.9/24 dev eth0
+    ip address add {SERVER}/24 dev eth0
+    ip address add fd77::9/64 dev eth0 nodad
+    """)
+    for each in (V4, V6):
+        guard.grip.hold(each, later())
+
+    end(guard, hosts)
+
+    assert (sh("ip -o address show dev lo"), routes()) == before
+    assert hosts.has(SERVER)
+    assert not any(map(hosts.has, IPS))
+    assert "elements" not in sh("nft list ruleset")
+
+
+def test_found_ipv6_address_leaves_the_prefix_route_permanent(guard):
+    """The kernel would give the host's route the lifetime of the address."""
+    sh("ip address add fd77::9/64 dev eth0 nodad")
+    before = routes()
+
+    guard.grip.hold(V6, later())
+
+    assert routes() == before
+
+
+def test_ipv6_prefix_route_goes_with_the_last_address_of_its_subnet(guard):
+    before = routes()
+    sh("ip address add fd88::1/64 dev eth0 nodad")
+    for ip in ("fd88::1", "fd88::2"):
+        address = Address(ip=ip, prefix=64, nic=NIC)
+        guard.grip.hold(Hold(resource=ip, address=address), later())
+
+    guard.grip.release("fd88::1")
+    between = set(routes()) - set(before)
+    guard.grip.release("fd88::2")
+
+    assert between == {"fd88::/64 dev eth0 proto kernel metric 256 pref medium"}
+    assert routes() == before
+
+
+def test_cluster_address_is_never_leased_or_removed(guard, hosts):
+    ReservedAddresses(guard.socket).write([SERVER])
+    own = Hold(resource="own", address=Address(ip=SERVER, prefix=24, nic=NIC))
+
+    with pytest.raises(Refused, match="cluster address"):
+        guard.grip.check(own, later())
+    with pytest.raises(Refused, match="cluster address"):
+        guard.grip.expect(Expect(resource="own", ip=SERVER), later())
+    guard.grip.release(SERVER, NIC)
+
+    assert answers(hosts, SERVER)
+
+
+def test_suspended_addresses_outlast_the_lease_and_can_be_taken_back(guard, hosts):
+    other = Hold(resource="other", address=Address(ip="10.77.0.8", prefix=24, nic=NIC))
+    for each in (V4, V6, other):
+        guard.grip.hold(each, later())
+
+    guard.grip.suspend(["v4", "v6"])
+    guard.grip.let_go()
+
+    assert "dynamic" not in sh("ip address")
+    assert all(answers(hosts, ip) for ip in IPS)
+    assert not hosts.has(other.address.ip)
+    for each in (V4, V6):
+        guard.grip.hold(each, later())
+    assert sh("ip address").count("dynamic") == 2
+
+
+def test_saved_ruleset_loads_and_its_elements_expire(
+    guard, hosts, tmp_path, monkeypatch
+):
+    """As at boot: no guard runs, and the addresses are the host's by now."""
+    monkeypatch.setattr(nft, "GUARDED_AFTER_LEASE", 0.1)
+    saved = tmp_path / "saved"
+    guard.filter.install(IPS, 0.5)
+    sh(f"(echo flush ruleset; nft list ruleset) > {saved}; nft flush ruleset")
+    sh("ip address add 10.77.0.9/24 dev eth0; ip address add fd77::9/64 dev eth0 nodad")
+
+    sh(f"nft -c -f {saved}; nft -f {saved}")
+
+    assert sh("nft list ruleset").count(" drop") == 6
+    time.sleep(0.7)  # The kernel's timer: nothing to wait on.
+    assert all(answers(hosts, ip) for ip in IPS)
+
+
+@pytest.mark.parametrize("is_idle", [False, True])
+def test_renewal_removes_elements_loaded_from_a_saved_ruleset(guard, tmp_path, is_idle):
+    saved = tmp_path / "saved"
+    guard.grip.expect(Expect(resource="old", ip="10.77.0.8"), later())
+    sh(f"(echo flush ruleset; nft list ruleset) > {saved}")
+    guard.grip.release("10.77.0.8")
+    if not is_idle:
+        guard.grip.hold(V4, later())
+    sh(f"nft -f {saved}; nft add element ip clusterd leased '{{ 10.77.0.7 }}'")
+
+    guard.grip.renew(later())
+
+    ruleset = sh("nft list ruleset")
+    assert "10.77.0.8" not in ruleset
+    assert "10.77.0.7" not in ruleset
+    assert ruleset.count(V4.address.ip) == (0 if is_idle else 4)
+
+
+@pytest.mark.parametrize(
+    ("pattern", "prefix"), [("10.88.{}.{}", 16), ("fd77::1:{}:{}", 64)]
+)
+def test_thousand_addresses(guard, hosts, pattern, prefix):
+    ips = [pattern.format(1 + n // 250, 1 + n % 250) for n in range(1000)]
+    took = {}
+
+    def timed(name, action):
+        started = boottime()
+        result = action()
+        took[name] = round((boottime() - started) * 1000, 1)
+        guard.poll()
+        return result
+
+    def hold_all():
+        for ip in ips:
+            address = Address(ip=ip, prefix=prefix, nic=NIC)
+            guard.grip.hold(Hold(resource=ip, address=address), until)
+
+    def leased():
+        family = "ip6" if ":" in pattern else "ip"
+        return sh(f"nft list set {family} clusterd leased").count(" expires ")
+
+    until = later(60)
+    timed("hold each", hold_all)
+    assert timed("renew", lambda: guard.grip.renew(until + 2)) == ()
+    assert timed("renew filter only", lambda: guard.grip.renew(until + 2)) == ()
+    assert leased() == 1000
+    sh("nft flush ruleset")
+    timed("rebuild", lambda: guard.grip.renew(until + 4))
+    assert leased() == 1000
+    timed("adopt", guard.restart)
+    assert (len(guard.grip.held), leased()) == (1000, 1000)
+    assert timed("remove", guard.grip.let_go) == ()
+
+    assert "dynamic" not in sh("ip address")
+    assert leased() == 0
+    report(f"1,000 addresses like {ips[0]}, in ms: {took}")
+
+
+def call(action, agent="IPaddr2", ip=V4.address.ip):
+    environment = {
+        "OCF_RESOURCE_PROVIDER": "clusterd" if agent == "VIP" else "heartbeat",
+        "OCF_RESOURCE_TYPE": agent,
+        "OCF_RESKEY_ip": ip,
+    }
+    argv = (agent, action)
+    return Run(
+        run=action, argv=argv, instance="a", environment=environment, leased=True
+    )
+
+
+def test_monitor_leases_a_found_address_whenever_it_has_no_lifetime(hosts, tmp_path):
+    sh("ip address add 10.77.0.9/32 dev lo; ip address add 10.77.0.9/24 dev eth0")
+    with GuardProcess(hosts, tmp_path) as process:
+        runner = ForeignAddresses(process.path, Loop())
+
+        def held_after_monitor():
+            result = runner.begin(call("monitor"), Exited(run="monitor", status=0))
+            assert result.status == 0
+            return [e["nic"] for e in process.connect().ask(verb="status")["held"]]
+
+        assert held_after_monitor() == []
+        process.connect().lease(30)
+        assert held_after_monitor() == [NIC]
+
+        # As after maintenance: permanent, and the guard no longer knows it.
+        process.signal(SIGKILL)
+        (tmp_path / "guard.sock.held").unlink()
+        sh("ip address change 10.77.0.9/24 dev eth0 valid_lft forever")
+        process.start()
+        process.connect().lease(30)
+        assert held_after_monitor() == [NIC]
+        runner.close()
+
+    assert sh("ip address").count("dynamic") == 1
+
+
+@pytest.mark.parametrize("agent", ["VIP", "IPaddr2"])
+def test_runner_calls_no_agent_for_a_cluster_address(tmp_path, agent):
+    ReservedAddresses(tmp_path / "guard.sock").write([SERVER])
+    runner = ForeignAddresses(tmp_path / "guard.sock", Loop())
+
+    actions = ("monitor", "start", "stop")
+    results = [runner.refuse(call(action, agent, SERVER)) for action in actions]
+
+    assert [each.status for each in results] == [7, 6, 0]
+    assert runner.refuse(call("start", agent)) is None

@@ -3,6 +3,7 @@
 from dataclasses import replace as with_fields
 from typing import cast
 
+from clusterd.api.address_check import with_addresses_checked
 from clusterd.api.asked import Asked
 from clusterd.api.faults import RequestRefused, usage
 from clusterd.api.fencing_check import with_fencing_checked
@@ -163,6 +164,8 @@ async def _load_text(asked: Asked, text: str, file: str) -> Loaded:
     nodes = frozenset(each.name for each in asked.door.state().members)
     traits = asked.door.fence_traits()
     checked = with_fencing_checked(loaded, text, file, traits, nodes)
+    members, resolved = asked.door.state().members, asked.door.resolved_hosts()
+    checked = with_addresses_checked(checked, text, file, members, resolved)
     return with_undone_told(checked, text, file)
 
 

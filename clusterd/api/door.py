@@ -143,6 +143,10 @@ class Door(Protocol):
         """
         ...
 
+    def resolved_hosts(self) -> Mapping[str, frozenset[str]]:
+        """Return the IP addresses of the host names in members' addresses."""
+        ...
+
     def fence_traits(self) -> Mapping[AgentName, AgentTraits]:
         """Return what the configured fence agents can do, as far as they told."""
         ...

@@ -56,6 +56,7 @@ class Code(Enum):
     STANDARD = ("C154", "An agent standard that cannot be executed.")
     NOT_UNIQUE = ("C155", "Two resources share a value that should be unique.")
     FENCING = ("C156", "A fence device or a chain of timeouts that cannot work.")
+    MEMBER_ADDRESS = ("C157", "A resource manages a member's cluster address.")
     CIB_SYNTAX = ("C160", "A CIB is not well-formed XML in UTF-8.")
     CIB_UNSAFE = ("C161", "A CIB has a document type, or is too large or tangled.")
     CIB_ROOT = ("C162", "The document is no CIB, or has no configuration.")

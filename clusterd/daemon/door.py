@@ -198,6 +198,10 @@ class DaemonDoor:
         wanted = Wanted(resources=resources, server=server, state=state)
         return await ask_balancers(self._engine, wanted)
 
+    def resolved_hosts(self) -> Mapping[str, frozenset[str]]:
+        """Return the IP addresses of the host names in members' addresses."""
+        return self._engine.member_addresses.resolved if self._engine else {}
+
     def fence_traits(self) -> Mapping[AgentName, AgentTraits]:
         """Return what the configured fence agents can do, as far as they told."""
         return self._engine.fencing.traits if self._engine is not None else {}

@@ -14,6 +14,7 @@ from clusterd.daemon.disk import LogDisk, open_log
 from clusterd.daemon.errands import Errands
 from clusterd.daemon.fence_calls import MARK, FenceCalls
 from clusterd.daemon.identity import NodeIdentity
+from clusterd.daemon.member_addresses import MemberAddresses
 from clusterd.daemon.metadata import AgentBook
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.perform import Outside, Performer
@@ -26,6 +27,7 @@ from clusterd.host.clock import boot_time, wall_time
 from clusterd.host.dice import system_dice
 from clusterd.host.guard_client import GuardClient
 from clusterd.host.process import machine_start
+from clusterd.host.reserved_addresses import ReservedAddresses
 from clusterd.host.runner_client import RunnerClient, RunnerSettings
 from clusterd.host.tool_folder import write_tool_folder
 from clusterd.membership.heartbeat import LinkMessage
@@ -138,11 +140,13 @@ class Engine:
         self.fencing = FenceCalls(
             identity.name, self.network, self._errands, self.agents.known, self._feed
         )
+        self.member_addresses = MemberAddresses(ReservedAddresses(paths.guard), tell)
         outside = Outside(
             network=self.network,
             disk=self._disk,
             runner=self._runner,
             guard=self._guard,
+            member_addresses=self.member_addresses,
             planner=self.planner,
             fencing=self.fencing,
             tell=tell,
@@ -180,6 +184,7 @@ class Engine:
         self.runtime.stop()
         self._performer.close()
         self.fencing.close()
+        self.member_addresses.close()
         for waiting in self._waiting.values():
             waiting.cancel()
         await self.network.stop()

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import Protocol, assert_never
 
 from clusterd.daemon.fence_calls import FenceCalls
+from clusterd.daemon.member_addresses import MemberAddresses
 from clusterd.daemon.planner_client import PlannerClient, PlannerFault
 from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent, Unwatch
 from clusterd.host.guard_client import GuardClient
@@ -46,6 +47,7 @@ class Outside:
     disk: Disk
     runner: RunnerClient
     guard: GuardClient
+    member_addresses: MemberAddresses
     planner: PlannerClient
     fencing: FenceCalls
     tell: Callable[[Note], None]
@@ -83,6 +85,7 @@ class Performer:
                 outside.fencing.perform(effect)
             case Connect(peers=peers):
                 outside.network.set_peers(peers)
+                outside.member_addresses.update(peers)
             case Answer():
                 outside.answer(effect)
             case Tell(note=note):

@@ -64,6 +64,11 @@ def links_of(address: str) -> tuple[str, ...]:
     return tuple(each.strip() for each in address.split(","))
 
 
+def hosts_of(address: str) -> tuple[str, ...]:
+    """Return the host name or IP address of each link of a member's address."""
+    return tuple(each.rpartition(":")[0].strip("[]") for each in links_of(address))
+
+
 def enrol_address(peer_address: str) -> str:
     """Return where the member that others reach at `peer_address` enrols."""
     host, port = split_address(links_of(peer_address)[0])

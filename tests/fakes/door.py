@@ -306,6 +306,10 @@ class FakeDoor:
         front = Server(proxy="public", name="", status="OPEN", sessions=6)
         return Balancer(node=node, resource=resource, servers=(front, *servers))
 
+    def resolved_hosts(self) -> Mapping[str, frozenset[str]]:
+        """See Door; no name resolves."""
+        return {}
+
     def fence_traits(self) -> Mapping[AgentName, AgentTraits]:
         """See Door; every agent can what most can."""
         return {}

@@ -250,9 +250,19 @@ class Switch:
             return
         self._statistics.renewals += 1
         self._statistics.late_renewals += was_late
+        if changed:
+            self._suspend()
         self._wind()
         self._try_to_note(self._note_deadline)
         if changed:
+            self._try_to_note(self._note)
+
+    def _suspend(self) -> None:
+        """Take the addresses of resources in maintenance out of the lease."""
+        rules = self._lease.exclusive
+        names = {each.resource for each in self._grip.held}
+        if suspended := {n for n in names if rules.get(n) == GuardRule.SUSPENDED}:
+            self._grip.suspend(suspended)
             self._try_to_note(self._note)
 
     def _wind(self) -> None:
@@ -283,6 +293,7 @@ class Switch:
                 # Noted first: an address that is up and not noted would outlive us.
                 self._note(wanted)
                 self._grip.hold(wanted, self._until)
+                self._suspend()
         except Refused as refusal:
             self._try_to_note(self._note)
             return {"ok": False, "reason": str(refusal)}

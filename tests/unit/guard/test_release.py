@@ -6,8 +6,9 @@ import pytest
 
 from clusterd.guard.release import POLL, STOP_RETRY
 from clusterd.host.guard_protocol import Lease
+from clusterd.host.netlink import FOREVER
 from clusterd.model.protection import StopStep
-from tests.unit.guard.kernel import Kernel, after, lease, switch_on
+from tests.unit.guard.kernel import VIP, Kernel, after, lease, switch_on
 
 FIVE_SECONDS = StopStep(stop_timeout=5.0, within=5.0)
 
@@ -178,3 +179,17 @@ def test_fence_resource_started_while_no_guard_ran_starves_the_watchdog():
     lease(switch, 90.0, disk="fence")
 
     assert switch.is_overdue
+
+
+@pytest.mark.parametrize("is_added_later", [False, True])
+def test_address_in_maintenance_outlasts_the_lease(is_added_later):
+    kernel = Kernel()
+    switch = switch_on(kernel)
+    lease(switch, 101.0, vip="suspended" if is_added_later else "kernel")
+    switch.answer(VIP)
+    lease(switch, 102.0, vip="suspended")
+
+    after(5.0, kernel, switch)
+
+    assert kernel.valid == {VIP.address: FOREVER}
+    assert kernel.memory.held == ()

@@ -94,6 +94,9 @@ def _run(stage: str, arguments: Sequence[str]) -> StageResult:
         options = ["--dist=loadgroup", *arguments]
     elif stage == "fast":
         options = ["--tier=fast", "-n", "logical", "--dist=loadfile", *arguments]
+        if "--long" not in arguments:
+            # A test that hangs fails after faulthandler_timeout; the others go on.
+            options += ["-o", "faulthandler_exit_on_timeout=true"]
     else:
         # Last, to override the caller's -n: these tests run with nothing beside them.
         options = [f"--tier={stage}", *arguments, "-n", "0"]

@@ -1,6 +1,7 @@
 """The fake daemon behind a real socket, in a thread of the test's process."""
 
 import asyncio
+import os
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -34,7 +35,7 @@ class DoorServer:
     def serving(self) -> Iterator["DoorServer"]:
         """Serve until the block ends."""
         self._thread.start()
-        service = LocalService(self.door, on_fault=self._on_fault)
+        service = LocalService(self.door, uids=[os.geteuid()], on_fault=self._on_fault)
         starting = asyncio.run_coroutine_threadsafe(
             service.start(self.path), self._loop
         )

@@ -18,6 +18,8 @@ from pathlib import Path
 from subprocess import CompletedProcess
 from typing import cast
 
+import pytest
+
 from clusterd.model.names import NodeName
 from clusterd.state.documents import ResourceDocument, StatusDocument
 from tests.loopback import reserve_address, reserve_port
@@ -171,6 +173,8 @@ class LoneDaemon:
 @contextlib.contextmanager
 def machines(*names: str) -> Iterator[list[LoneDaemon]]:
     """Yield one daemon, started and without a cluster, for each name."""
+    if os.geteuid() != 0:
+        pytest.skip("the daemon's API socket admits only root")
     # Not pytest's folder: the path of a Unix socket has at most 107 bytes.
     root = Path(tempfile.mkdtemp(prefix="clusterd-lone-"))
     built = [LoneDaemon(root / name, name) for name in names]

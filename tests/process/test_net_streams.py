@@ -22,7 +22,7 @@ from tests.process.net_cluster import (
     running,
 )
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.smoke]
 
 
 def renew(sender: NodeName, sequence: int = 1) -> Renew:

@@ -27,7 +27,7 @@ from clusterd.model.transition import ActionKind, Transition
 from clusterd.planner.service import NICENESS
 from clusterd.policy.plan import plan
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.smoke]
 
 T = TypeVar("T")
 VIP = Primitive(name=ResourceName("vip"), agent=AgentName("ocf", "clusterd", "Dummy"))

@@ -29,7 +29,7 @@ from clusterd.host.runner_protocol import (
 from tests.process.runner_harness import Daemon, RunnerProcess, a_runner, order
 from tests.waiting import wait_for_exit, wait_for_text, wait_until
 
-pytestmark = pytest.mark.process
+pytestmark = [pytest.mark.process, pytest.mark.smoke]
 
 WATCHED = """
 test "$1" = stop && exit 0

@@ -27,7 +27,7 @@ class Served:
         self.door = door
         self.path = str(folder / "api.sock")
         self.faults: list[BaseException] = []
-        self.service = LocalService(door, on_fault=self._on_fault)
+        self.service = LocalService(door, uids=[os.geteuid()], on_fault=self._on_fault)
 
     def run(self, work: Coroutine[None, None, T]) -> T:
         """Serve while `work` runs."""

@@ -8,6 +8,7 @@ from clusterd.state.command import Configure
 from clusterd.tools.alerts import Follower, variables
 from tests.fakes.door import FakeDoor
 from tests.fakes.door_server import DoorServer
+from tests.waiting import wait_until
 
 KINDS = frozenset({"configured"})
 EVENT = {
@@ -33,8 +34,11 @@ def test_an_event_is_told_once_although_nobody_can_remember_it(tmp_path: Path) -
     with DoorServer(door, path).serving() as server, ThreadPoolExecutor() as pool:
         events = Follower(LocalClient(path, "agent a"), "alerts-a").events(KINDS)
         first = pool.submit(next, events)
-        while not server.on_loop(lambda: door.replicated.status.attributes):
-            assert not first.done(), "only what comes after its start is told"
+        wait_until(
+            "the follower's position",
+            lambda: server.on_loop(lambda: door.replicated.status.attributes),
+        )
+        assert not first.done(), "only what comes after its start is told"
         _configure(server)
         told = first.result(20)["text"]
         server.on_loop(lambda: setattr(door, "has_quorum", False))

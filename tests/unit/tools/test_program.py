@@ -1,6 +1,7 @@
 """The tools against a real door: what agents print, and how they exit."""
 
 import asyncio
+import os
 from pathlib import Path
 
 import pytest
@@ -20,7 +21,9 @@ AGENT = {"OCF_RESOURCE_INSTANCE": "db:1", "OCF_RESKEY_CRM_meta_on_node": "n2"}
 def call(folder: Path, *lines: str, door: FakeDoor | None = None) -> Ended:
     """Call tools one after another, as an agent on n2; return how the last ended."""
     path = str(folder / "api.sock")
-    service = LocalService(door or FakeDoor.with_nodes("n1", "n2", "n3"))
+    service = LocalService(
+        door or FakeDoor.with_nodes("n1", "n2", "n3"), uids=[os.geteuid()]
+    )
 
     async def serving() -> Ended:
         await service.start(path)

@@ -16,7 +16,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Coroutine
 from dataclasses import replace
 from pathlib import Path
-from typing import Any
+from typing import Any, NoReturn
 
 from clusterd.api.asked import Asked
 from clusterd.api.dispatch import dispatch, is_endless, is_streaming
@@ -47,6 +47,8 @@ LINGER_SECONDS = 0.5
 """A client that read its answer hangs up at once; a broken one is not waited for."""
 LATE = 0.5
 """Seconds beyond a request's timeout for its own words about it."""
+REAUTHORIZE_SECONDS = 1.0
+"""Rights are checked on every commit, and this often in case the log has ended."""
 _CREDENTIALS = struct.Struct("3i")  # struct ucred: pid, uid, gid (unix(7)).
 
 
@@ -62,12 +64,15 @@ class Service(ABC):
         self._door = door
         self._on_fault = on_fault
         self._tell = tell
-        self._server: asyncio.Server | None = None
         self._open: set[asyncio.Task[None]] = set()
 
     @abstractmethod
     def _caller(self, writer: asyncio.StreamWriter) -> Caller:
         """Return who is at the other end. Raises RequestRefused."""
+
+    @abstractmethod
+    async def stop_listening(self) -> None:
+        """Accept no more connections; open requests are still answered."""
 
     @property
     def open_requests(self) -> int:
@@ -76,8 +81,7 @@ class Service(ABC):
 
     async def close(self) -> None:
         """Stop listening and hang up on everybody."""
-        if self._server is not None:
-            self._server.close()
+        await self.stop_listening()
         for task in tuple(self._open):
             task.cancel()
         if self._open:
@@ -105,9 +109,10 @@ class Service(ABC):
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> Answer:
         try:
-            caller = self._caller(writer)
+            self._caller(writer)  # Read nothing from a stranger.
             self._refuse_crowd()
             request = await _read(reader)
+            caller = self._caller(writer)  # Its rights may have changed meanwhile.
         except RequestRefused as refusal:
             return refusal.fault
         except ProtocolFault as fault:
@@ -169,16 +174,40 @@ class Service(ABC):
         )
 
         async def emit(data: Json) -> None:
+            self._reauthorize(caller, writer)
             await _send(writer, Event(data=data))
 
         limit = None if is_endless(asked) else deadline + LATE
         try:
             async with asyncio.timeout_at(limit):
                 if is_streaming(request.verb):
-                    return await _until_hangup(dispatch(asked, emit), reader)
+                    return await _first_of(
+                        self._watch_rights(caller, writer),
+                        dispatch(asked, emit),
+                        _raise_on_hangup(reader),
+                    )
                 return await dispatch(asked, emit)
         except TimeoutError:
             raise timed_out("no answer", request.timeout) from None
+
+    def _reauthorize(self, caller: Caller, writer: asyncio.StreamWriter) -> None:
+        """Raise RequestRefused if the user was removed or has another role now."""
+        role = self._caller(writer).role
+        if role is not caller.role:
+            raise forbidden(
+                f"the role of user {caller.name} changed to `{role.value}`",
+                "repeat the command",
+            )
+
+    async def _watch_rights(
+        self, caller: Caller, writer: asyncio.StreamWriter
+    ) -> NoReturn:
+        """End a stream when its caller's rights change, even if it has no events."""
+        while True:
+            self._reauthorize(caller, writer)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(REAUTHORIZE_SECONDS):
+                    await self._door.changed(self._door.state().index)
 
 
 _KEEP: dict[str, Any] = {"cleanup_socket": False} if sys.version_info >= (3, 13) else {}
@@ -197,6 +226,7 @@ class LocalService(Service):
     ) -> None:
         super().__init__(door, on_fault, tell)
         self._uids = frozenset({0, *uids})
+        self._server: asyncio.Server | None = None
 
     @property
     def descriptor(self) -> int:
@@ -215,28 +245,35 @@ class LocalService(Service):
             self._connected, sock=listening, limit=REQUEST_BYTES, **_KEEP
         )
 
+    async def stop_listening(self) -> None:
+        """Accept no more connections; open requests are still answered."""
+        if self._server is not None:
+            self._server.close()
+
     def _caller(self, writer: asyncio.StreamWriter) -> Caller:
+        if writer.is_closing():
+            raise ConnectionResetError
         uid = _peer_uid(writer)
         if uid not in self._uids:
             raise forbidden(f"user id {uid} may not ask this daemon", "run it as root")
         return Caller(role=Role.ADMIN, origin=f"user id {uid}")
 
 
-async def _until_hangup(
-    work: Coroutine[None, None, Json], reader: asyncio.StreamReader
-) -> Json:
-    """Do the work; give up as soon as the client has closed its side."""
-    doing = asyncio.create_task(work)
-    hangup = asyncio.create_task(reader.read(1))
+async def _first_of(*coroutines: Coroutine[None, None, Json]) -> Json:
+    """Return or raise the outcome of the first to end; the earlier one wins a tie."""
+    tasks = [asyncio.create_task(each) for each in coroutines]
     try:
-        await asyncio.wait({doing, hangup}, return_when=asyncio.FIRST_COMPLETED)
-        if not doing.done():
-            raise ConnectionResetError
-        return doing.result()
+        await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        return next(each for each in tasks if each.done()).result()
     finally:
-        doing.cancel()
-        hangup.cancel()
-        await asyncio.gather(doing, hangup, return_exceptions=True)
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+
+
+async def _raise_on_hangup(reader: asyncio.StreamReader) -> NoReturn:
+    await reader.read(1)
+    raise ConnectionResetError
 
 
 async def _read(reader: asyncio.StreamReader) -> Request:

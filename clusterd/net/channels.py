@@ -1,5 +1,6 @@
 """gRPC channels between members: which options, and why."""
 
+import resource
 from collections.abc import Callable
 
 import grpc
@@ -14,8 +15,17 @@ their handshakes (CONSENSUS 1.2)."""
 MESSAGE_MAX = 64 * 1024 * 1024
 """Bytes of one gRPC message: answers of the API can be large."""
 
+HANDSHAKE_TIMEOUT = 5.0
+"""Seconds a server allows for a TLS handshake; gRPC's default is two minutes."""
+
+CONNECTIONS_MAX = 4096
+METADATA_MAX = 8 * 1024
+
 INSTANCE_KEY = "clusterd-instance"
 """Metadata of calls that begin without a Hello: which life of the daemon asks."""
+
+RAFT_ID_KEY = "clusterd-raft-id"
+"""Metadata of every call: the caller's Raft ID. Older daemons do not send it."""
 
 
 def open_channel(
@@ -77,12 +87,22 @@ def _server_side(shown: Credentials) -> grpc.ServerCertificateConfiguration:
     )
 
 
-def server_options() -> list[tuple[str, int]]:
-    """Return the options of a server for members."""
+def server_options(
+    *, message_max: int = MESSAGE_MAX, connections_max: int = CONNECTIONS_MAX
+) -> list[tuple[str, int]]:
+    """Return the options of a gRPC server; the defaults are for the peer port."""
+    # Strangers must not use up the descriptors that the log and the peers need.
+    descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     return [
+        (
+            "grpc.max_allowed_incoming_connections",
+            min(connections_max, descriptors // 4),
+        ),
+        ("grpc.server_handshake_timeout_ms", int(HANDSHAKE_TIMEOUT * 1000)),
+        ("grpc.absolute_max_metadata_size", METADATA_MAX),
         # Two daemons on one port must be an error, not a lottery.
         ("grpc.so_reuseport", 0),
-        ("grpc.max_receive_message_length", MESSAGE_MAX),
+        ("grpc.max_receive_message_length", message_max),
         ("grpc.max_send_message_length", MESSAGE_MAX),
         # Connections of machines that vanished are found and closed.
         ("grpc.keepalive_time_ms", 10_000),

@@ -1,11 +1,12 @@
 """The second port: where machines without a certificate ask to join."""
 
-from collections.abc import Awaitable, Callable
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable
 
 import grpc
 
 from clusterd.model.note import Level, Note
-from clusterd.net.channels import server_credentials, server_options
+from clusterd.net.channels import CONNECT_DEADLINE, server_credentials, server_options
 from clusterd.net.faults import NetFault
 from clusterd.net.streams import Visitor
 from clusterd.net.tls import Credentials
@@ -24,6 +25,13 @@ ENROL_SERVICE = "clusterd.wire.v1.Enrol"
 
 _AT_ONCE = 8
 """Requests in work; more are turned away by gRPC: strangers reach this port."""
+REQUEST_BYTES = 16 * 1024
+CONNECTIONS_MAX = 64
+_CONNECTION_AGE_MS = 20_000
+"""A join needs one call, so no connection may hold its slot for long."""
+_REFUSAL_DELAY = 0.1
+"""Seconds for which a refusal keeps its slot; this bounds the rate of log lines."""
+_NAME_LOGGED = 64
 
 
 class EnrolServer:
@@ -55,10 +63,17 @@ class EnrolServer:
 
     async def start(self) -> None:
         """Listen and answer. Raises NetFault if the address cannot be had."""
+        options = [
+            *server_options(message_max=REQUEST_BYTES, connections_max=CONNECTIONS_MAX),
+            ("grpc.max_concurrent_streams", 1),
+            ("grpc.max_connection_age_ms", _CONNECTION_AGE_MS),
+            ("grpc.max_connection_age_grace_ms", _CONNECTION_AGE_MS),
+        ]
         self._server = grpc.aio.server(
-            options=server_options(), maximum_concurrent_rpcs=_AT_ONCE
+            options=options, maximum_concurrent_rpcs=_AT_ONCE
         )
-        method = grpc.unary_unary_rpc_method_handler(self._join)
+        # Unary on the wire. As a stream, reading the request can have a timeout.
+        method = grpc.stream_unary_rpc_method_handler(self._join)
         self._server.add_generic_rpc_handlers(
             (grpc.method_handlers_generic_handler(ENROL_SERVICE, {"Join": method}),)
         )
@@ -81,7 +96,14 @@ class EnrolServer:
         """Return what the cluster says to a request it understands."""
         return _foreign_protocol(request) or await self._on_join(request)
 
-    async def _join(self, data: bytes, context: Visitor) -> bytes:
+    async def _join(self, _: AsyncIterator[bytes], context: Visitor) -> bytes:
+        try:
+            async with asyncio.timeout(CONNECT_DEADLINE):
+                data = await context.read()
+        except TimeoutError:
+            data = None
+        if not isinstance(data, bytes):
+            await context.abort(grpc.StatusCode.INVALID_ARGUMENT, "no request received")
         try:
             request = request_from_bytes(data)
         except WireFault as fault:
@@ -89,13 +111,15 @@ class EnrolServer:
         answer = await self.answer(request)
         if isinstance(answer, JoinRefused):
             self._tell_refusal(request, answer, context.peer())
+            await asyncio.sleep(_REFUSAL_DELAY)
         return answer_to_bytes(answer)
 
     def _tell_refusal(
         self, request: JoinRequest, answer: JoinRefused, address: str
     ) -> None:
-        fields = {"node": request.node, "address": address, "reason": answer.reason}
-        text = f"`{request.node}` ({address}) may not join: {answer.reason}"
+        node = request.node[:_NAME_LOGGED]
+        fields = {"node": node, "address": address, "reason": answer.reason}
+        text = f"`{node}` ({address}) may not join: {answer.reason}"
         note = Note(name="join-refused", level=Level.WARNING, text=text, fields=fields)
         self._tell(note)
 
@@ -104,7 +128,8 @@ def _foreign_protocol(request: JoinRequest) -> JoinRefused | None:
     if request.protocol_min <= PROTOCOL_MAX and request.protocol_max >= PROTOCOL_MIN:
         return None
     return JoinRefused(
-        reason=f"no common protocol: `{request.node}` speaks {request.protocol_min} to "
-        f"{request.protocol_max}, the cluster {PROTOCOL_MIN} to {PROTOCOL_MAX}",
+        reason=f"no common protocol: `{request.node[:_NAME_LOGGED]}` speaks "
+        f"{request.protocol_min} to {request.protocol_max}, "
+        f"the cluster {PROTOCOL_MIN} to {PROTOCOL_MAX}",
         hint="install the cluster's version of clusterd there",
     )

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -194,5 +195,38 @@ def test_after_an_exchange_of_keys_one_is_told_to_ask_for_new_access(
 
         assert "does not know its keys" in refused.value.fault.text
         assert refused.value.fault.hint.endswith("clusterctl user create alice")
+
+    site.run(scene)
+
+
+@pytest.mark.parametrize("change", ["removed", "role changed"])
+def test_open_event_stream_ends_when_the_rights_change(site: Site, change: str) -> None:
+    """The stream does not even deliver the event of that change."""
+
+    async def scene() -> None:
+        client = site.client("eve", Role.OPERATE)
+        events: list[Json] = []
+
+        def follow() -> None:
+            stream = client.stream("events", {"follow": True}, 5.0, endless=True)
+            with contextlib.closing(stream):
+                for each in stream:
+                    events.append(each)  # noqa: PERF402  # Read while it is open.
+
+        following = asyncio.ensure_future(asyncio.to_thread(follow))
+        history = site.door.state().history
+        async with asyncio.timeout(10):
+            while len(events) < len(history):  # noqa: ASYNC110
+                await asyncio.sleep(0.01)
+            if change == "removed":
+                site.door.commit(RemoveUser(name="eve"))
+            else:
+                (user,) = site.door.state().users
+                site.door.commit(SetUser(user=replace(user, role=Role.READ)))
+            with pytest.raises(AnswerFault) as caught:
+                await following
+
+        assert caught.value.fault.code == "E-FORBIDDEN"
+        assert len(events) == len(history)
 
     site.run(scene)

@@ -102,3 +102,22 @@ def test_an_agent_check_needs_no_http() -> None:
 
 async def _no_metrics() -> bytes:
     return b""
+
+
+def test_concurrent_scrapes_share_a_computation_and_nothing_is_cached() -> None:
+    computed = []
+
+    async def metrics() -> bytes:
+        computed.append(None)
+        return b"scrape %d" % len(computed)
+
+    async def scrape() -> tuple[list[bytes], bytes]:
+        exposition = Exposition(metrics, lambda: None, FakeDoor.with_nodes("n1").state)
+        request = b"GET /metrics HTTP/1.1\r\n\r\n"
+        burst = await asyncio.gather(*(exposition._answer(request) for _ in range(50)))
+        return burst, await exposition._answer(request)
+
+    burst, later = asyncio.run(scrape())
+
+    assert all(each.endswith(b"scrape 1") for each in burst)
+    assert later.endswith(b"scrape 2")

@@ -1,0 +1,116 @@
+"""A TCP listener that bounds what unauthenticated clients cost the event loop.
+
+`asyncio.start_server` accepts every connection, up to a hundred per loop turn. The
+daemon sends its heartbeats from the same loop, so this one paces and limits them.
+"""
+
+import asyncio
+import contextlib
+import errno
+import socket
+from collections.abc import Awaitable, Callable
+
+_BACKLOG = 512
+_ACCEPT_RETRY = 0.1
+"""Seconds to wait after accept(2) failed, for example for lack of descriptors."""
+
+
+class Listener:
+    """Runs `serve` for each connection; `serve` must close or hand over the socket.
+
+    At most `limit` calls run at once. A further connection cancels the oldest, so
+    idle clients cannot lock others out. Accepts are at least `interval` seconds
+    apart; the rest waits in the kernel's backlog.
+    """
+
+    def __init__(
+        self,
+        serve: Callable[[socket.socket], Awaitable[None]],
+        *,
+        limit: int,
+        interval: float,
+    ) -> None:
+        self._serve = serve
+        self._limit = limit
+        self._interval = interval
+        self._sockets: list[socket.socket] = []
+        self._acceptors: list[asyncio.Task[None]] = []
+        self._serving: dict[asyncio.Task[None], None] = {}
+        """An ordered set, oldest first."""
+
+    @property
+    def port(self) -> int:
+        """The port in use; of interest when 0 was asked for."""
+        return int(self._sockets[0].getsockname()[1])
+
+    async def start(self, host: str | None, port: int) -> None:
+        """Listen on every address of `host`; None means all. Raises OSError."""
+        found = await asyncio.get_running_loop().getaddrinfo(
+            host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
+        )
+        for family, *_, address in dict.fromkeys(found):
+            try:
+                bound = socket.create_server(address, family=family, backlog=_BACKLOG)
+            except OSError as error:
+                if error.errno == errno.EAFNOSUPPORT and len(found) > 1:
+                    continue  # IPv6 is disabled in this kernel.
+                await self.close()
+                raise
+            bound.setblocking(False)  # noqa: FBT003
+            self._sockets.append(bound)
+        self._acceptors = [asyncio.create_task(self._accept(e)) for e in self._sockets]
+
+    async def close(self) -> None:
+        """Stop listening and cancel the running calls of `serve`."""
+        tasks = [*self._acceptors, *self._serving]
+        sockets, self._sockets, self._acceptors = self._sockets, [], []
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+        for each in sockets:
+            each.close()
+
+    async def _accept(self, listening: socket.socket) -> None:
+        while True:
+            await _readable(listening)
+            try:
+                connection, _ = listening.accept()
+            except OSError:
+                await asyncio.sleep(_ACCEPT_RETRY)
+                continue
+            connection.setblocking(False)  # noqa: FBT003
+            self._start_serving(connection)
+            await asyncio.sleep(self._interval)
+
+    def _start_serving(self, connection: socket.socket) -> None:
+        if len(self._serving) >= self._limit:
+            oldest = next(iter(self._serving))
+            del self._serving[oldest]
+            oldest.cancel()
+        is_started = False
+
+        async def serve() -> None:
+            nonlocal is_started
+            is_started = True
+            # Resets, timeouts and TLS errors are the client's doing: not worth a line.
+            with contextlib.suppress(OSError):
+                await self._serve(connection)
+
+        def finished(task: asyncio.Task[None]) -> None:
+            self._serving.pop(task, None)
+            if not is_started:
+                connection.close()
+
+        task = asyncio.create_task(serve())
+        self._serving[task] = None
+        task.add_done_callback(finished)
+
+
+async def _readable(listening: socket.socket) -> None:
+    # Not `loop.sock_accept`: when cancelled, it can drop an accepted connection.
+    loop, ready = asyncio.get_running_loop(), asyncio.Event()
+    loop.add_reader(listening, ready.set)
+    try:
+        await ready.wait()
+    finally:
+        loop.remove_reader(listening)

@@ -170,8 +170,11 @@ class Door(Protocol):
         """
         ...
 
-    async def cluster_destroy(self) -> tuple[NodeName, ...]:
-        """Let all members forget the cluster; return those that were not reached."""
+    async def cluster_destroy(self, author: str) -> tuple[NodeName, ...]:
+        """Destroy the cluster; return the members that did not confirm.
+
+        Raises RequestRefused.
+        """
         ...
 
     async def cluster_leave(self, author: str, *, is_alone: bool) -> Reply:

@@ -6,7 +6,7 @@ from typing import assert_never
 from clusterd.api.nearest import nearest
 from clusterd.api.protocol import Exit, Fault
 from clusterd.model.names import NodeName
-from clusterd.state.live import Live
+from clusterd.state.live import REMOVED_HINT, Live, removed_text
 from clusterd.state.reply import Refusal, Refused
 
 
@@ -90,6 +90,16 @@ def in_cluster(cluster: str) -> RequestRefused:
 
 def no_quorum(live: Live, *, is_unknown: bool = False) -> RequestRefused:
     """Return the refusal of a change that no majority can agree on now."""
+    if live.removal:
+        return RequestRefused(
+            Fault(
+                code="E-NO-QUORUM",
+                text=f"{removed_text(live.node)} and cannot change it",
+                hint=REMOVED_HINT,
+                exit=Exit.NOT_SAFE,
+                is_unknown=is_unknown,
+            )
+        )
     seen = live.reachable_voters()
     unseen = sorted(set(live.voters) - set(seen))
     away = (

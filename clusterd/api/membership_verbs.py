@@ -6,13 +6,16 @@ from clusterd.api.door import Belonging, Founding, Joining
 from clusterd.api.faults import (
     RequestRefused,
     in_cluster,
+    no_quorum,
     refused,
     usage,
 )
 from clusterd.api.homes import refuse_last_home, refuse_lost_quorum
 from clusterd.api.protocol import Exit, Fault, Json
-from clusterd.model.names import NodeName, history_name
-from clusterd.state.activity import is_active
+from clusterd.model.names import NodeName
+from clusterd.state.command import Audit
+from clusterd.state.destruction import destroy_refusal
+from clusterd.state.formats import FORMAT_2
 from clusterd.state.reply import Refused
 
 TOKEN_SECONDS = 3600.0
@@ -48,10 +51,13 @@ async def join(asked: Asked) -> Json:
 
 
 async def leave(asked: Asked) -> Json:
-    """Leave for good, unless quorum or the last home of something would be lost."""
+    """Leave for good, unless quorum or the last home of something would be lost.
+
+    A node that was already removed only deletes its local data.
+    """
     state, live = asked.state(), asked.door.live()
     overrides = asked.arguments.texts("override")
-    if "quorum" not in overrides:
+    if "quorum" not in overrides and not live.removal:
         asked.expect_majority()
         refuse_lost_quorum(live)
     is_alone = not live.may_decide
@@ -65,7 +71,7 @@ async def leave(asked: Asked) -> Json:
         "index": reply.index,
         "node": live.node,
         "cluster": state.cluster,
-        "alone": is_alone,
+        "alone": is_alone and not live.removal,
     }
 
 
@@ -73,6 +79,8 @@ async def recover(asked: Asked) -> Json:
     """Go on with this node alone: a majority is gone for good."""
     state, live = asked.state(), asked.door.live()
     others = [each.name for each in state.members if each.name != live.node]
+    if live.removal:  # The cluster goes on, so everything would run twice.
+        raise no_quorum(live)
     if live.has_quorum:
         text = "a majority is there: nothing is to be recovered"
         raise _unsafe(text, "clusterctl node remove NAME lets a dead node go")
@@ -88,14 +96,13 @@ async def recover(asked: Asked) -> Json:
 
 
 async def destroy(asked: Asked) -> Json:
-    """Let all members forget the cluster, after everything was stopped."""
+    """Destroy the cluster. Requires a quorum, and that all resources are stopped."""
     state = asked.state()
-    histories = state.status.history.values()
-    running = sorted({history_name(e.instance) for e in histories if is_active(e)})
-    if running:
-        text = f"{', '.join(running)} would be left running without anybody's care"
-        raise _unsafe(text, "clusterctl cluster stop --wait")
-    missed = await asked.confirmed(asked.door.cluster_destroy())
+    asked.expect_majority()
+    refusal = destroy_refusal(state)
+    if refusal is not None:
+        raise refused(refusal)
+    missed = await asked.confirmed(asked.door.cluster_destroy(asked.request.author))
     return {"cluster": state.cluster, "missed": [str(each) for each in missed]}
 
 
@@ -106,6 +113,7 @@ async def set_secret(asked: Asked) -> Json:
     if name is None:
         raise usage("`name` is missing")
     value = asked.arguments.optional_text("value")
+    await _audit(asked, f"secret {'delete' if value is None else 'set'} {name}")
     missed = await asked.confirmed(asked.door.set_secret(name, value))
     return {"name": name, "missed": [str(each) for each in missed]}
 
@@ -113,7 +121,7 @@ async def set_secret(asked: Asked) -> Json:
 async def rotate_keys(asked: Asked) -> Json:
     """Exchange the authority that all certificates come from."""
     state = asked.state()
-    asked.expect_majority()
+    await _audit(asked, "CA rotation")
     made = await asked.confirmed(asked.door.rotate_keys())
     return {"fingerprint": made, "users": [each.name for each in state.users]}
 
@@ -127,6 +135,18 @@ async def token(asked: Asked) -> Json:
         raise usage("a token is valid for at most 7 days")
     made = await asked.confirmed(asked.door.token(valid_for, asked.request.author))
     return {"token": made.text, "expires_wall": made.expires_wall}
+
+
+async def _audit(asked: Asked, action: str) -> None:
+    """Require a quorum for an operation outside the log, and record it in the log.
+
+    Older daemons cannot read the entry, so before format 2 only journals record it.
+    """
+    asked.expect_majority()
+    if asked.state().format >= FORMAT_2:
+        node, wall = asked.door.live().node, asked.door.now_wall()
+        author = asked.request.author
+        await asked.commit(Audit(action=action, node=node, author=author, wall=wall))
 
 
 def _refuse_member(asked: Asked) -> None:

@@ -10,7 +10,7 @@ from clusterd.api.plan_view import plan_data
 from clusterd.api.protocol import PROTOCOL, Json
 from clusterd.api.setting_tables import setting_tables
 from clusterd.model.agent import AgentMetadata
-from clusterd.state.health_view import health_document
+from clusterd.state.health_view import health_document, removed_health_document
 from clusterd.state.presence import all_names
 from clusterd.state.replicated import Replicated
 from clusterd.state.views import history_since, status_document
@@ -106,6 +106,10 @@ async def version(asked: Asked) -> Json:
 
 async def health(asked: Asked) -> Json:
     """Return what may keep this cluster from doing its work; also without one."""
+    live = asked.door.live()
+    if live.removal:
+        document = removed_health_document(asked.state(), live.node, live.removal)
+        return cast("Json", document)
     found = await asked.within(asked.door.examine(), "the nodes were not examined")
     door = asked.door
     return cast("Json", health_document(door.state(), found, door.live().timing))

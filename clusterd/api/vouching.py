@@ -19,7 +19,7 @@ async def confirm_off(asked: Asked) -> Json:
         return await change(asked)
     node = known_node(asked.arguments.text("node"), state)
     member = state.member(node)
-    if member is None or len(live.voters) != _PAIR or node == live.node:
+    if live.removal or member is None or len(live.voters) != _PAIR or node == live.node:
         raise no_quorum(live)
     if live.reaches(node):
         text = f"{node} is on: it was heard just now"

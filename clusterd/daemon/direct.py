@@ -12,11 +12,14 @@ LEAD = b"lead"
 END = b"end "
 """Followed by the id of an operation."""
 FORGET = b"forget"
-"""The cluster is dissolved."""
+"""Destroy the cluster (before log format 2). A space and the author may follow."""
 SECRET = b"secret "
 """Followed by a `Secret`: keep it."""
 DONE = b"done"
 PATIENCE = 0.5
+SECRET_PATIENCE = 0.8
+"""Seconds: a node that has just joined has to catch up first. Below the API's default
+timeout, so that a silent member is reported instead of failing the request."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,13 +39,15 @@ async def tell(engine: Engine, node: NodeName, order: bytes) -> None:
         await engine.network.ask(node, order, PATIENCE)
 
 
-async def tell_all(engine: Engine, order: bytes) -> tuple[NodeName, ...]:
+async def tell_all(
+    engine: Engine, order: bytes, patience: float = PATIENCE
+) -> tuple[NodeName, ...]:
     """Have all others obey; return those that did not answer."""
     others = [m.name for m in engine.state().members if m.name != engine.identity.name]
 
     async def is_missed(node: NodeName) -> bool:
         try:
-            return await engine.network.ask(node, order, PATIENCE) != DONE
+            return await engine.network.ask(node, order, patience) != DONE
         except PeerUnreachable:
             return True
 

@@ -88,9 +88,11 @@ class DaemonDoor:
         members = engine.state().members
         timing = timing_named(engine.identity.timing)
         own = engine.own()
+        removal = engine.removal()
         return Live(
             node=engine.identity.name,
-            has_quorum=facts.leader is not None,
+            removal=removal,
+            has_quorum=facts.leader is not None and not removal,
             freshness=facts.leader_age,
             heard=facts.heard_ages,
             voters=frozenset(each.name for each in members if each.has_vote),
@@ -224,9 +226,9 @@ class DaemonDoor:
         assert self._engine is not None, "the service asks only inside a cluster"
         return await self._engine.go_alone(author)
 
-    async def cluster_destroy(self) -> tuple[NodeName, ...]:
-        """Let all members forget the cluster; return those that were not reached."""
-        return await self._lifecycle.dissolve()
+    async def cluster_destroy(self, author: str) -> tuple[NodeName, ...]:
+        """Destroy the cluster; return the members that did not confirm."""
+        return await self._lifecycle.destroy(author)
 
     async def cluster_leave(self, author: str, *, is_alone: bool) -> Reply:
         """Release everything, leave the voters, and forget the cluster."""

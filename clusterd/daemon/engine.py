@@ -12,7 +12,7 @@ from clusterd.agents.calling import call
 from clusterd.daemon.codec import WireCodec
 from clusterd.daemon.disk import LogDisk, open_log
 from clusterd.daemon.errands import Errands
-from clusterd.daemon.fence_calls import MARK, FenceCalls
+from clusterd.daemon.fence_calls import FenceCalls
 from clusterd.daemon.identity import NodeIdentity
 from clusterd.daemon.member_addresses import MemberAddresses
 from clusterd.daemon.metadata import AgentBook
@@ -31,9 +31,10 @@ from clusterd.host.reserved_addresses import ReservedAddresses
 from clusterd.host.runner_client import RunnerClient, RunnerSettings
 from clusterd.host.tool_folder import write_tool_folder
 from clusterd.membership.heartbeat import LinkMessage
+from clusterd.membership.standing import Standing, standing_of
 from clusterd.model.membership import Member
 from clusterd.model.names import InstanceName, NodeName
-from clusterd.model.note import Note
+from clusterd.model.note import Level, Note
 from clusterd.model.status import Operation
 from clusterd.net.keyring import load_credentials
 from clusterd.net.peers import PeerNetwork
@@ -58,6 +59,7 @@ from clusterd.node.settings import NodeSettings
 from clusterd.raft.message import Message
 from clusterd.safety.timing import Timing, timing_named
 from clusterd.state.command import Command
+from clusterd.state.live import REMOVED_HINT, removed_text
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 from clusterd.state.usage import Usage
@@ -76,11 +78,14 @@ class Engine:
         identity: NodeIdentity,
         tell: Callable[[Note], None],
         on_stop: Callable[[Stop], None],
-        answer: Callable[["Engine", bytes], Awaitable[bytes]],
+        answer: Callable[[NodeName, bytes], Awaitable[bytes]],
     ) -> None:
         """Open the log and connect the parts. Raises StorageFault, CertificateFault."""
         self.identity = identity
-        self._answer = answer
+        self._tell = tell
+        self._removal_reporter: NodeName | None = None
+        self.is_leaving = False
+        """This node asked for its own removal, so that is not an error."""
         self._tickets = itertools.count(1)
         self._waiting: dict[int, asyncio.Future[Reply]] = {}
         instance = secrets.token_hex(4)
@@ -103,9 +108,12 @@ class Engine:
             identity.name,
             load_credentials(paths.keys),
             identity.address if own is None else own.address,
+            raft_id=identity.raft_id,
+            standing=self._standing,
+            on_removed=self._on_removed,
             on_raft=self._on_raft,
             on_link=self._on_link,
-            on_ask=self._on_ask,
+            on_ask=answer,
             tell=tell,
             wall=wall_time,
             heartbeat=timing.heartbeat,
@@ -231,6 +239,17 @@ class Engine:
         clients = {"guard": self._guard.is_outdated, "runner": self._runner.is_outdated}
         return tuple(name for name, is_outdated in clients.items() if is_outdated)
 
+    def removal(self) -> str:
+        """Return how this node knows that it was removed; empty for a member."""
+        own = self._standing(self.identity.name, self.identity.raft_id)
+        if own in (Standing.LEAVING, Standing.REMOVED):
+            return "its own log has the removal"
+        # A leader outranks the report: the peer may have split off by `recover`.
+        reporter = self._removal_reporter
+        if reporter is not None and self.machine.facts(boot_time()).leader is None:
+            return f"reported by {reporter}"
+        return ""
+
     async def usage(self) -> tuple[Usage, ...]:
         """Return what resources use on this node."""
         return tuple(
@@ -290,11 +309,18 @@ class Engine:
     def _on_link(self, sender: NodeName, message: LinkMessage) -> None:
         self.runtime.feed(LinkReceived(sender=sender, message=message))
 
-    async def _on_ask(self, sender: NodeName, body: bytes) -> bytes:
-        del sender  # Any member may ask, or coordinate.
-        if body.startswith(MARK):
-            return await self.fencing.serve(body)
-        return await self._answer(self, body)
+    def _standing(self, name: NodeName, raft_id: int) -> Standing:
+        state = self.state()
+        return standing_of(
+            name, raft_id, state.members, state.next_raft_id, self.machine.electorate
+        )
+
+    def _on_removed(self, reporter: NodeName) -> None:
+        if self._removal_reporter is None and not self.is_leaving:
+            removed = removed_text(self.identity.name)
+            text = f"{reporter} reports that {removed}; {REMOVED_HINT}"
+            self._tell(Note(name="removed", level=Level.ERROR, text=text))
+        self._removal_reporter = reporter
 
     def _on_runner(self, what: ExecutorInput) -> None:
         match what:

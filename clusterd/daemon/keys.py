@@ -102,10 +102,15 @@ class Keys:
         """The authority that signs now."""
         return load_authority(self._folder)
 
-    async def answer(self, question: bytes) -> bytes:
+    async def answer(self, sender: NodeName, question: bytes) -> bytes:
         """Do one stage that another member asks for; return DONE, or why not."""
         exchange = decode(Exchange, question.removeprefix(QUESTION))
-        return (await self._take(exchange)).encode() or DONE
+        refusal = await self._take(exchange)
+        if not refusal:
+            stage = exchange.stage.value
+            text = f"CA rotation: stage `{stage}` done at the request of {sender}"
+            self._tell(Note(name="audit", level=Level.NOTICE, text=text))
+        return refusal.encode() or DONE
 
     async def _take(self, exchange: Exchange) -> str:
         """Do one stage; return why not, or nothing."""

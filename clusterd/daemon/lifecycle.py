@@ -1,12 +1,10 @@
 """From a lone machine to a member and back: founding, joining, leaving."""
 
 import asyncio
-import contextlib
 import shutil
 import socket
 import ssl
 from collections.abc import Callable
-from functools import partial
 from pathlib import Path
 
 from clusterd import __version__
@@ -17,7 +15,7 @@ from clusterd.api.door import (
     Joining,
     UserCredentials,
 )
-from clusterd.api.faults import RequestRefused
+from clusterd.api.faults import RequestRefused, refused
 from clusterd.api.protocol import Exit, Fault
 from clusterd.api.remote import RemoteService
 from clusterd.daemon import direct
@@ -26,6 +24,7 @@ from clusterd.daemon.boot_blocks import keep_boot_blocks
 from clusterd.daemon.checkup import examine
 from clusterd.daemon.codec import WireCodec
 from clusterd.daemon.departure import break_off, depart, step_down
+from clusterd.daemon.destruction import Destruction
 from clusterd.daemon.disk import begin_log
 from clusterd.daemon.engine import Engine
 from clusterd.daemon.identity import NodeIdentity, load_identity, save_identity
@@ -95,6 +94,8 @@ class Lifecycle:
         self._keys: Keys | None = None
         self._watch: asyncio.Task[None] | None = None
         self._boot_blocks: asyncio.Task[None] | None = None
+        self._destruction: Destruction | None = None
+        self._destroyed: asyncio.Task[tuple[NodeName, ...]] | None = None
         self.engine: Engine | None = None
 
     async def start(self, remote: RemoteService) -> None:
@@ -113,7 +114,16 @@ class Lifecycle:
 
     async def stop(self) -> None:
         """Stop being active; the resources go on."""
-        if self.engine is not None:
+        if self._remote is not None:
+            await self._remote.close()
+        await self._stop_membership()
+
+    async def _stop_membership(self) -> None:
+        """Stop the engine and the listeners; open API requests are still answered."""
+        watcher = self._destroyed
+        if watcher is not None and watcher is not asyncio.current_task():
+            watcher.cancel()
+        if self.engine is not None and not self.engine.state().destroyed_by:
             await step_down(self.engine)
         if self._watch is not None:
             self._watch.cancel()
@@ -123,7 +133,7 @@ class Lifecycle:
             await self._enrol.stop()
             self._enrol = None
         if self._remote is not None:
-            await self._remote.close()
+            await self._remote.stop_listening()
         if self.engine is not None:
             await self.engine.stop()
 
@@ -214,23 +224,63 @@ class Lifecycle:
             if is_alone:
                 await break_off(engine)
             else:
-                reply = await depart(engine, author)
+                engine.is_leaving = True
+                try:
+                    reply = await depart(engine, author)
+                finally:
+                    engine.is_leaving = engine.own() is None
             if isinstance(reply, Refused):
                 return reply
-            engine.end_companions()
-            await self.stop()
-            self.engine = None
-            _forget(self._paths)
+            await self._end_membership(engine)
             return reply
 
-    async def dissolve(self) -> tuple[NodeName, ...]:
-        """Let every member forget the cluster, this one last; return whom it missed."""
-        engine = self.engine
-        assert engine is not None, "the service refuses this outside a cluster"
-        own = engine.identity.name
-        missed = await direct.tell_all(engine, direct.FORGET)
-        await self.leave(own, is_alone=True)
+    async def destroy(self, author: str) -> tuple[NodeName, ...]:
+        """Destroy the cluster; return the members that did not confirm.
+
+        Raises RequestRefused.
+        """
+        destruction, destroyed = self._destruction, self._destroyed
+        assert destruction is not None, "the service refuses this outside a cluster"
+        assert destroyed is not None, "it came with the engine"
+        refusal = await destruction.request(author)
+        if refusal is not None:
+            raise refused(refusal)
+        return await asyncio.shield(destroyed)
+
+    async def _delete_when_destroyed(
+        self, engine: Engine, destruction: Destruction
+    ) -> tuple[NodeName, ...]:
+        origin, missed = await destruction.wait()
+        text = (
+            f"cluster {engine.identity.cluster} destroyed by {origin}; deleting this"
+            " node's identity, keys, log, secrets and saved transitions"
+        )
+        self._tell(Note(name="audit", level=Level.NOTICE, text=text))
+        async with self._busy:
+            await break_off(engine)
+            # Before the log goes: after a crash, replaying it resumes the deletion.
+            self._delete(_all_files(self._paths.secrets))
+            await self._end_membership(engine)
         return missed
+
+    async def _end_membership(self, engine: Engine) -> None:
+        """Stop everything and delete what made this machine a member."""
+        engine.end_companions()
+        await self._stop_membership()
+        self.engine = None
+        paths = self._paths
+        self._delete(_all_files(paths.transitions))
+        paths.identity.unlink(missing_ok=True)  # Before the log, and it must succeed.
+        self._delete([*_all_files(paths.keys), *_log_files(paths.log)])
+        shutil.rmtree(paths.boot_blocks, ignore_errors=True)
+
+    def _delete(self, files: list[Path]) -> None:
+        for file in files:
+            try:
+                file.unlink(missing_ok=True)
+            except OSError as error:
+                text = f"cannot delete {file}: {error.strerror}; delete it by hand"
+                self._tell(Note(name="not-deleted", level=Level.ERROR, text=text))
 
     async def token(self, valid_for: float, author: str) -> IssuedToken:
         """Make a token; the log keeps only the hash of its secret."""
@@ -276,10 +326,13 @@ class Lifecycle:
             self._paths.keys, links_of(identity.address), self._tell
         )
         own.renew()
-        questions = Questions(self._paths, own, partial(self.leave, "", is_alone=True))
-        engine = Engine(
-            self._paths, identity, self._tell, self._on_stop, questions.answer
-        )
+
+        async def answer(sender: NodeName, question: bytes) -> bytes:
+            return await questions.answer(sender, question)
+
+        engine = Engine(self._paths, identity, self._tell, self._on_stop, answer)
+        self._destruction = destruction = Destruction(engine)
+        questions = Questions(engine, self._paths, own, destruction, self._tell)
         await engine.start()
         self.engine = engine
         welcome = Welcome(engine, self._paths.keys)
@@ -302,6 +355,9 @@ class Lifecycle:
         self._boot_blocks = asyncio.create_task(
             keep_boot_blocks(engine, self._paths.boot_blocks, self._tell)
         )
+        self._destroyed = asyncio.create_task(
+            self._delete_when_destroyed(engine, destruction)
+        )
         return engine
 
     async def _open_remote(self, address: str, context: ssl.SSLContext) -> None:
@@ -319,7 +375,8 @@ class Lifecycle:
         assert self.engine is not None, "the service refuses this outside a cluster"
         write_secret(self._paths.secrets, name, value)
         told = encode(direct.Secret(name=name, value=value), direct.Secret)
-        return await direct.tell_all(self.engine, direct.SECRET + told)
+        order = direct.SECRET + told
+        return await direct.tell_all(self.engine, order, direct.SECRET_PATIENCE)
 
     async def exchange_keys(self) -> str:
         """Give the cluster a new authority; return its fingerprint."""
@@ -378,14 +435,6 @@ def _host_name() -> NodeName:
 
 def _refused(code: str, text: str) -> RequestRefused:
     return RequestRefused(Fault(code=code, text=text, hint="", exit=Exit.REFUSED))
-
-
-def _forget(paths: Paths) -> None:
-    """Remove what made this machine a member: the identity first."""
-    for file in (paths.identity, *_all_files(paths.keys), *_log_files(paths.log)):
-        with contextlib.suppress(FileNotFoundError):
-            file.unlink()
-    shutil.rmtree(paths.boot_blocks, ignore_errors=True)
 
 
 def _all_files(folder: Path) -> list[Path]:

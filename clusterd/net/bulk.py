@@ -4,7 +4,7 @@ import asyncio
 
 import grpc
 
-from clusterd.net.channels import INSTANCE_KEY, open_channel
+from clusterd.net.channels import open_channel
 from clusterd.net.diagnosis import cause_of
 from clusterd.net.local import Local
 from clusterd.net.quality import Target
@@ -64,11 +64,10 @@ class BulkSender:
             self._quality.trouble = f"{self._address}: a large message got stuck"
 
     async def _transfer(self, message: Message) -> None:
-        metadata = ((INSTANCE_KEY, self._local.instance),)
         channel = open_channel(self._address, self._peer, self._local.credentials)
         async with channel:
             start = channel.stream_unary(f"/{SERVICE}/Bulk", None, None)
-            call = start(None, metadata=metadata)
+            call = start(None, metadata=self._local.metadata)
             size = 0
             for piece in chunks(message):
                 await call.write(piece)

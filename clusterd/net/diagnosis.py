@@ -3,6 +3,7 @@
 import grpc
 
 from clusterd.model.names import NodeName
+from clusterd.net.authorization import REMOVED_PREFIX
 from clusterd.net.faults import CertificateFault
 from clusterd.net.local import Local
 from clusterd.net.trust import check_credentials
@@ -41,6 +42,11 @@ _REFUSALS = (
 def is_refusal(error: grpc.aio.AioRpcError) -> bool:
     """Tell whether the peer was reached, knows who asks, and says no."""
     return error.code() in _REFUSALS
+
+
+def is_removal(error: grpc.aio.AioRpcError) -> bool:
+    """Return whether the peer reports that this node was removed from the cluster."""
+    return is_refusal(error) and (error.details() or "").startswith(REMOVED_PREFIX)
 
 
 def cause_of(error: grpc.aio.AioRpcError, address: str, local: Local) -> str:

@@ -12,7 +12,7 @@ from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.net.channels import CONNECT_DEADLINE, open_channel
-from clusterd.net.diagnosis import cause_of, is_refusal
+from clusterd.net.diagnosis import cause_of, is_refusal, is_removal
 from clusterd.net.local import Local
 from clusterd.net.quality import Target
 from clusterd.net.statistics import Tally
@@ -127,6 +127,8 @@ class Dialer:
         except _Overtaken:
             raise
         except grpc.aio.AioRpcError as error:
+            if is_removal(error):
+                self._local.on_removed(self._peer)
             cause = cause_of(error, self._address, self._local)
             raise self._lost(cause, is_refusal=is_refusal(error)) from None
         except (TimeoutError, WireFault, StreamLost, *_CALL_ENDED) as error:
@@ -142,7 +144,8 @@ class Dialer:
     async def _converse(self) -> None:
         channel = open_channel(self._address, self._peer, self._local.credentials)
         async with channel:
-            call: Call = channel.stream_stream(self._purpose.method, None, None)(None)
+            start = channel.stream_stream(self._purpose.method, None, None)
+            call: Call = start(None, metadata=self._local.metadata)
             async with asyncio.timeout(CONNECT_DEADLINE):
                 await first_of(self._greet(call), self._overtaken())
             self._set_connected(is_up=True)

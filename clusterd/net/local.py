@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from clusterd.model.names import NodeName
 from clusterd.model.note import Note
+from clusterd.net.channels import INSTANCE_KEY, RAFT_ID_KEY
 from clusterd.net.tls import Credentials
 
 SILENCE_MIN = 1.0
@@ -29,6 +30,14 @@ class Local:
     heartbeat: float
     wall: Callable[[], float]
     tell: Callable[[Note], None]
+    raft_id: int
+    on_removed: Callable[[NodeName], None]
+    """Called with the name of a peer which reports that this node was removed."""
+
+    @property
+    def metadata(self) -> tuple[tuple[str, str], ...]:
+        """Return the gRPC metadata that identifies this daemon in a call."""
+        return ((INSTANCE_KEY, self.instance), (RAFT_ID_KEY, str(self.raft_id)))
 
     @property
     def silence(self) -> float:

@@ -9,9 +9,11 @@ from dataclasses import replace
 import grpc
 
 from clusterd.membership.heartbeat import LinkMessage, Renew, RenewAck
+from clusterd.membership.standing import Standing
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.net.addresses import join_address, links_of, split_address
+from clusterd.net.authorization import Authorizer
 from clusterd.net.channels import CONNECT_DEADLINE
 from clusterd.net.diagnosis import cause_of
 from clusterd.net.faults import NetFault, PeerUnreachable
@@ -39,6 +41,9 @@ class PeerNetwork:
     certificate proved. `on_raft` gets what came together, and must itself refuse a
     message whose `sender` number is not that node's. Sending never blocks and never
     fails: what cannot be sent soon is lost and counted.
+
+    Only what `net.authorization` allows reaches a callback. `standing` classifies a
+    peer by name and Raft ID; `on_removed` gets a peer that reports our own removal.
     """
 
     def __init__(
@@ -47,6 +52,9 @@ class PeerNetwork:
         credentials: Credentials,
         bind: str,
         *,
+        raft_id: int,
+        standing: Callable[[NodeName, int], Standing],
+        on_removed: Callable[[NodeName], None],
         on_raft: Callable[[NodeName, tuple[Message, ...]], None],
         on_link: Callable[[NodeName, LinkMessage], None],
         on_ask: Callable[[NodeName, bytes], Awaitable[bytes]],
@@ -62,7 +70,10 @@ class PeerNetwork:
             heartbeat=heartbeat,
             wall=wall,
             tell=tell,
+            raft_id=raft_id,
+            on_removed=on_removed,
         )
+        self._authorizer = Authorizer(standing)
         self._own = bind
         self._on_raft = on_raft
         self._on_link = on_link
@@ -72,7 +83,7 @@ class PeerNetwork:
         self._guests = Guests(self._local.silence)
         self._doors = Doors(
             on_frame=self._take,
-            on_large=lambda sender, message: on_raft(sender, (message,)),
+            on_large=lambda sender, message: self._take(sender, RaftBatch((message,))),
             on_ask=on_ask,
             on_guest=self._hurry,
             tally=self._tally,
@@ -94,7 +105,7 @@ class PeerNetwork:
 
     async def _listen(self, address: str) -> str:
         """Serve `address`; return it with the port that was taken."""
-        server = PeerServer(self._local, self._guests, self._doors)
+        server = PeerServer(self._local, self._guests, self._authorizer, self._doors)
         port = server.listen(address)
         taken = join_address(split_address(address)[0], port)
         self._servers[taken] = server
@@ -250,9 +261,12 @@ class PeerNetwork:
     def _take(self, sender: NodeName, frame: Frame) -> None:
         match frame:
             case Renew() | RenewAck():
-                self._on_link(sender, frame)
+                if self._authorizer.allows_heartbeat(sender, frame):
+                    self._on_link(sender, frame)
             case RaftBatch(messages):
-                self._on_raft(sender, messages)
+                allows = self._authorizer.allows_raft
+                if allowed := tuple(e for e in messages if allows(sender, e)):
+                    self._on_raft(sender, allowed)
             case _:
                 pass  # Courtesy out of turn means nothing and harms nobody.
 

@@ -1,4 +1,7 @@
-"""The service members offer each other, on mutual TLS."""
+"""The gRPC service that members offer each other, on mutual TLS.
+
+A handler learns who calls only from `_authorize`, so none can skip the check.
+"""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -10,10 +13,12 @@ import grpc
 from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
+from clusterd.net.authorization import Authorizer, Caller
 from clusterd.net.bulk import gather
 from clusterd.net.channels import (
     CONNECT_DEADLINE,
     INSTANCE_KEY,
+    RAFT_ID_KEY,
     server_credentials,
     server_options,
 )
@@ -51,6 +56,11 @@ from clusterd.wire.frame import (
     frame_to_bytes,
 )
 
+_LOG_INTERVAL = 60.0
+"""Seconds before the same refusal is logged again; a refused peer keeps redialling."""
+_LOGGED_MAX = 256
+_RAFT_ID_DIGITS = 20
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Doors:
@@ -66,10 +76,14 @@ class Doors:
 class PeerServer:
     """Listens for members; tells them apart by their certificates."""
 
-    def __init__(self, local: Local, guests: Guests, doors: Doors) -> None:
+    def __init__(
+        self, local: Local, guests: Guests, authorizer: Authorizer, doors: Doors
+    ) -> None:
         self._local = local
         self._guests = guests
+        self._authorizer = authorizer
         self._doors = doors
+        self._logged_at: dict[str, float] = {}
         self._server = grpc.aio.server(options=server_options())
         self._server.add_generic_rpc_handlers((self._handlers(),))
 
@@ -99,7 +113,8 @@ class PeerServer:
             "Link": grpc.stream_stream_rpc_method_handler(self._link),
             "Raft": grpc.stream_stream_rpc_method_handler(self._raft),
             "Bulk": grpc.stream_unary_rpc_method_handler(self._bulk),
-            "Ask": grpc.unary_unary_rpc_method_handler(self._ask),
+            # Unary on the wire. As a stream, the body is read after authorization.
+            "Ask": grpc.stream_unary_rpc_method_handler(self._ask),
         }
         return grpc.method_handlers_generic_handler(SERVICE, methods)
 
@@ -118,7 +133,8 @@ class PeerServer:
             await context.abort(grpc.StatusCode.ABORTED, "nothing heard for too long")
 
     async def _visit(self, context: Visitor, purpose: Purpose) -> None:
-        node, instance = await self._greet(context)
+        caller = await self._greet(context)
+        node = caller.node
         now, ended = self._now(), asyncio.Event()
         visit = Visit(
             purpose,
@@ -128,11 +144,11 @@ class PeerServer:
             certificate=_shown_by(context),
             hang_up=ended.set,
         )
-        self._guests.enter(node, instance, visit, now)
+        self._guests.enter(node, caller.instance, visit, now)
         try:
             self._doors.on_guest(node)
             await first_of(
-                self._read(context, node, visit),
+                self._read(context, caller, visit),
                 drain(visit.box, context, self._doors.tally(node)),
                 self._await_silence(visit),
                 _until(ended),
@@ -140,26 +156,24 @@ class PeerServer:
         finally:
             self._guests.leave(node, visit)
 
-    async def _greet(self, context: Visitor) -> tuple[NodeName, str]:
+    async def _greet(self, context: Visitor) -> Caller:
         async with asyncio.timeout(CONNECT_DEADLINE):
             data = await context.read()
         hello = frame_from_bytes(data) if isinstance(data, bytes) else None
         if not isinstance(hello, Hello):
             await self._refuse(context, "a stream begins with Hello")
-        node = await self._proven_node(context)
-        if hello.node != node:
-            await self._refuse(context, impostor(hello.node, node))
+        caller = await self._authorize(context, hello, is_replication=True)
         protocol = common_protocol(hello)
         if protocol is None:
             await self._refuse(context, _no_protocol(hello))
-        await self._refuse_duplicate(context, node, hello.instance)
         welcome = Welcome(
             node=self._local.node, instance=self._local.instance, protocol=protocol
         )
         await context.write(frame_to_bytes(welcome))
-        return node, hello.instance
+        return caller
 
-    async def _read(self, context: Visitor, node: NodeName, visit: Visit) -> None:
+    async def _read(self, context: Visitor, caller: Caller, visit: Visit) -> None:
+        node = caller.node
         tally = self._doors.tally(node)
         while isinstance(data := await context.read(), bytes):
             visit.heard_at = self._now()
@@ -168,6 +182,9 @@ class PeerServer:
             frame = frame_from_bytes(data)
             tally.count_received(len(data), messages_in(frame))
             await self._refuse_impostor(context, frame, node)
+            self._authorizer.learn(caller, frame)
+            if refusal := self._authorizer.stream_refusal(caller):
+                await self._refuse(context, refusal)  # Removed since it connected.
             self._take(node, visit, frame)
 
     async def _await_silence(self, visit: Visit) -> None:
@@ -185,7 +202,7 @@ class PeerServer:
                 self._doors.on_frame(node, frame)
 
     async def _bulk(self, _: AsyncIterator[bytes], context: Visitor) -> bytes:
-        node = await self._caller(context)
+        node = (await self._authorize(context, is_replication=True)).node
         try:
             message, size = await gather(context)
         except WireFault as fault:
@@ -194,8 +211,11 @@ class PeerServer:
         self._doors.on_large(node, message)
         return RECEIPT
 
-    async def _ask(self, data: bytes, context: Visitor) -> bytes:
-        node = await self._caller(context)
+    async def _ask(self, _: AsyncIterator[bytes], context: Visitor) -> bytes:
+        node = (await self._authorize(context)).node
+        data = await context.read()
+        if not isinstance(data, bytes):
+            await self._refuse(context, "no request", grpc.StatusCode.INVALID_ARGUMENT)
         try:
             body = question_from_bytes(data)
         except WireFault as fault:
@@ -206,12 +226,32 @@ class PeerServer:
         tally.count_sent(len(answer))
         return answer
 
-    async def _caller(self, context: Visitor) -> NodeName:
+    async def _authorize(
+        self,
+        context: Visitor,
+        hello: Hello | None = None,
+        *,
+        is_replication: bool = False,
+    ) -> Caller:
+        """Return the caller, or abort the call if the caller is not authorized.
+
+        `is_replication`: the call carries only heartbeats or Raft messages.
+        """
         node = await self._proven_node(context)
+        if hello is not None and hello.node != node:
+            await self._refuse(context, impostor(hello.node, node))
         metadata = dict(context.invocation_metadata() or ())
-        instance = metadata.get(INSTANCE_KEY, "")
-        await self._refuse_duplicate(context, node, str(instance))
-        return node
+        instance = hello.instance if hello else str(metadata.get(INSTANCE_KEY, ""))
+        stated = str(metadata.get(RAFT_ID_KEY, ""))[:_RAFT_ID_DIGITS]
+        caller = Caller(node, instance, int(stated) if stated.isdecimal() else 0)
+        if is_replication:
+            refusal = self._authorizer.stream_refusal(caller)
+        else:
+            refusal = await self._authorizer.request_refusal(caller)
+        if refusal:
+            await self._refuse(context, refusal)
+        await self._refuse_duplicate(context, node, instance)
+        return caller
 
     async def _proven_node(self, context: Visitor) -> NodeName:
         # TLS has checked the certificate when the connection began; since then the
@@ -245,13 +285,21 @@ class PeerServer:
         reason: str,
         code: grpc.StatusCode = grpc.StatusCode.PERMISSION_DENIED,
     ) -> NoReturn:
-        address = context.peer()
+        self._log_refusal(context.peer(), reason)
+        await context.abort(code, reason)
+
+    def _log_refusal(self, address: str, reason: str) -> None:
+        now, last = self._now(), self._logged_at.get(reason)
+        if last is not None and now - last < _LOG_INTERVAL:
+            return
+        if len(self._logged_at) >= _LOGGED_MAX:
+            self._logged_at.clear()
+        self._logged_at[reason] = now
         fields = {"address": address, "reason": reason}
         text = f"refused {address}: {reason}"
         self._local.tell(
             Note(name="peer-refused", level=Level.ERROR, text=text, fields=fields)
         )
-        await context.abort(code, reason)
 
     def _now(self) -> float:
         return asyncio.get_running_loop().time()

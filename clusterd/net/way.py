@@ -8,7 +8,7 @@ import grpc
 from clusterd.membership.heartbeat import LinkMessage
 from clusterd.model.names import NodeName
 from clusterd.net.bulk import BulkSender
-from clusterd.net.channels import INSTANCE_KEY, open_channel
+from clusterd.net.channels import open_channel
 from clusterd.net.dialer import Dialer
 from clusterd.net.faults import PeerUnreachable
 from clusterd.net.local import Local
@@ -105,7 +105,7 @@ class Way:
             channel = open_channel(self.address, self._name, self._local.credentials)
             self._asking = channel
         call = channel.unary_unary(f"/{SERVICE}/Ask", None, None)
-        metadata = ((INSTANCE_KEY, self._local.instance),)
+        metadata = self._local.metadata
         try:
             answer: bytes = await call(question, timeout=timeout, metadata=metadata)
         except asyncio.CancelledError:

@@ -112,6 +112,11 @@ class NodeParts:
         return frozenset().union(*self._consensus.voters)
 
     @property
+    def electorate(self) -> frozenset[int]:
+        """The Raft IDs of all voters and learners."""
+        return self._consensus.electorate
+
+    @property
     def is_of_one_mind(self) -> bool:
         """Tell whether one voter set decides, and not two that are being exchanged."""
         return len(self._consensus.voters) == 1

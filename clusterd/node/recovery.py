@@ -21,6 +21,8 @@ def without_others(
     state: Replicated, node: NodeName, author: str, wall: float
 ) -> Replicated:
     """Return the state in which all others were confirmed off, and removed."""
+    # The log may end with a `Destroy` that was never committed. Recovery overrides it.
+    state = replace(state, destroyed_by="")
     for member in state.members:
         if member.name == node:
             continue

@@ -11,11 +11,13 @@ from clusterd.state.attributes import set_attributes
 from clusterd.state.command import (
     AddMember,
     Admit,
+    Audit,
     CleanUp,
     Clear,
     ClearHold,
     Command,
     Configure,
+    Destroy,
     EndFencing,
     EndMove,
     Evict,
@@ -46,6 +48,7 @@ from clusterd.state.configuring import (
     set_hold,
     start_move,
 )
+from clusterd.state.destruction import DESTROYED, audit, destroy
 from clusterd.state.fencing import end_fencing, start_fencing
 from clusterd.state.formats import finalize
 from clusterd.state.intent import intend
@@ -80,6 +83,8 @@ def apply(
         return state, before
     if is_late(proposal, index):
         return state, LATE
+    if state.destroyed_by:
+        return state, DESTROYED
     changed, reply = _dispatch(state, proposal.command)
     if proposal.request:
         changed = remember(changed, proposal.request, reply)
@@ -147,5 +152,9 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
             return end_fencing(state, command)
         case TakeOver():
             return take_over(state, command)
+        case Destroy():
+            return destroy(state, command)
+        case Audit():
+            return audit(state, command)
         case _:
             assert_never(command)

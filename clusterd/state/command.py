@@ -335,6 +335,29 @@ class TakeOver:
     wall: float = 0.0
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Destroy:
+    """Destroy the cluster, at the request of `author` on `node` (format 2)."""
+
+    node: NodeName
+    author: str = ""
+    wall: float = 0.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Audit:
+    """Record that `author` on `node` requested an operation (format 2).
+
+    For operations whose data must stay out of the log, such as secrets and keys.
+    `action` describes it, for example "secret set ipmi".
+    """
+
+    action: str
+    node: NodeName
+    author: str = ""
+    wall: float = 0.0
+
+
 Command: TypeAlias = (
     Found
     | Finalize
@@ -363,6 +386,8 @@ Command: TypeAlias = (
     | StartFencing
     | EndFencing
     | TakeOver
+    | Destroy
+    | Audit
 )
 
 

@@ -3,8 +3,10 @@
 from collections.abc import Callable, Iterator, Sequence
 from typing import TypeAlias
 
+from clusterd.model.names import NodeName
 from clusterd.state.documents import HealthCheckDocument, HealthDocument, Verdict
 from clusterd.state.formats import FORMAT
+from clusterd.state.live import REMOVED_HINT, removed_text
 from clusterd.state.protection_text import summaries
 from clusterd.state.protection_view import protection_documents
 from clusterd.state.replicated import Replicated, voting
@@ -48,6 +50,19 @@ def health_document(
         "node": found[0].node,
         "examined": [each.node for each in vitals],
         "checks": checks,
+    }
+
+
+def removed_health_document(
+    state: Replicated, node: NodeName, removal: str
+) -> HealthDocument:
+    """Return the health of a removed node; `removal` is as in `Live`."""
+    text = f"{removed_text(node)}: {removal}"
+    return {
+        "cluster": state.cluster,
+        "node": node,
+        "examined": [node],
+        "checks": [_document("membership", "error", text, REMOVED_HINT)],
     }
 
 

@@ -9,6 +9,15 @@ from clusterd.model.names import NodeName
 REACHABLE_WITHIN = 1.0
 """Seconds since a member's last renewal within which its vote counts as reachable."""
 
+REMOVED_HINT = (
+    "to delete its local data (the cluster is not affected): clusterctl cluster leave"
+)
+
+
+def removed_text(node: NodeName) -> str:
+    """Return the sentence with which a removed node reports its removal."""
+    return f"this node ({node}) was removed from the cluster"
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Link:
@@ -52,6 +61,8 @@ class Live:
     links: tuple[Link, ...] = ()
     dampened: tuple[AttributeChange, ...] = ()
     """Attributes that this node was told and holds back until they rest."""
+    removal: str = ""
+    """How this node knows that it was removed from the cluster; empty for a member."""
 
     def reaches(self, node: NodeName) -> bool:
         """Tell whether `node` is this one or was heard lately."""
@@ -64,4 +75,6 @@ class Live:
     @property
     def may_decide(self) -> bool:
         """Tell whether a majority is there, if only to elect a coordinator first."""
+        if self.removal:
+            return False
         return self.has_quorum or 2 * len(self.reachable_voters()) > len(self.voters)

@@ -13,7 +13,7 @@ from clusterd.state.documents import (
     Severity,
 )
 from clusterd.state.failure_view import Failure, latest_first, sentence_of
-from clusterd.state.live import Live
+from clusterd.state.live import REMOVED_HINT, Live, removed_text
 from clusterd.state.places import is_banned
 from clusterd.state.presence import Presence
 from clusterd.state.replicated import Replicated
@@ -37,6 +37,9 @@ def problems(
     known: Sequence[Failure],
 ) -> list[ProblemDocument]:
     """Return everything that is wrong, errors before warnings. `known`: `failures`."""
+    if live.removal:  # Everything else that this node knows is out of date.
+        text = removed_text(live.node)
+        return [_problem("error", "membership", text, live.removal, REMOVED_HINT)]
     failed: dict[ResourceName, list[Failure]] = {}
     for failure in known:
         failed.setdefault(history_name(failure.count.instance), []).append(failure)

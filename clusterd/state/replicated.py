@@ -61,6 +61,8 @@ class Replicated:
     """Requests applied lately: proposing one again does nothing, and tells the same."""
     named: tuple[Answered, ...] = ()
     """The same of those that people named: they ask again after minutes."""
+    destroyed_by: str = ""
+    """Who destroyed the cluster (format 2). Once set, every command is refused."""
 
     @property
     def version(self) -> int:

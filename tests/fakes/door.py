@@ -42,6 +42,7 @@ from clusterd.state.command import (
     Admit,
     Command,
     Configure,
+    Destroy,
     Evict,
     Forget,
     Found,
@@ -379,9 +380,10 @@ class FakeDoor:
         self.has_quorum = True
         return Accepted(index=self.replicated.index)
 
-    async def cluster_destroy(self) -> tuple[NodeName, ...]:
+    async def cluster_destroy(self, author: str) -> tuple[NodeName, ...]:
         """See Door; lost nodes are not reached."""
         members = self.replicated.members
+        self.commit(Destroy(node=self.node, author=author, wall=self.wall))
         self.replicated = Replicated()
         return tuple(m.name for m in members if m.state is MemberState.LOST)
 

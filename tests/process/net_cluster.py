@@ -6,6 +6,7 @@ import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 
 from clusterd.membership.heartbeat import LinkMessage
+from clusterd.membership.standing import Standing
 from clusterd.model.names import NodeName
 from clusterd.model.note import Note
 from clusterd.net.peers import PeerNetwork
@@ -42,7 +43,11 @@ class Station:
         *,
         port: int = 0,
         clock: Callable[[], float] = wall,
+        raft_id: int = 1,
     ) -> None:
+        self.standings: dict[int, Standing] = {}
+        """By Raft ID; a peer that is not listed is a member."""
+        self.removal_reporters: list[NodeName] = []
         self.name = name
         self.links: list[tuple[NodeName, LinkMessage]] = []
         self.rafts: list[tuple[NodeName, Message]] = []
@@ -52,6 +57,9 @@ class Station:
             name,
             shown or credentials(name),
             f"{LOOPBACK}:{port}",
+            raft_id=raft_id,
+            standing=lambda _, number: self.standings.get(number, Standing.MEMBER),
+            on_removed=self.removal_reporters.append,
             on_raft=self._on_raft,
             on_link=self._on_link,
             on_ask=self.answer,

@@ -175,7 +175,8 @@ def leave(session: Session, override: tuple[str, ...], *, yes: bool) -> int:
     """Leave the cluster for good: what runs here stops or moves.
 
     Where most members are lost for ever, `--override quorum` leaves without them, so
-    that a new cluster can begin here.
+    that a new cluster can begin here. On a node that was removed, this only deletes
+    the local data.
 
     Examples:
       clusterctl standby node3             empty it first, then

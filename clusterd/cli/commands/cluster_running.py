@@ -149,7 +149,8 @@ def recover(session: Session, *, yes: bool) -> int:
 def destroy(session: Session, *, yes: bool) -> int:
     """Dissolve the cluster: all nodes forget it, with its configuration.
 
-    Everything must have been stopped. To keep the configuration: config export.
+    Needs quorum, and everything must have been stopped. Each node also deletes its
+    secrets and saved transitions. To keep the configuration: config export.
 
     Examples:
       clusterctl cluster stop --wait
@@ -172,4 +173,6 @@ def destroy(session: Session, *, yes: bool) -> int:
         for each in document["missed"]:
             hint = "clusterctl cluster leave --override quorum"
             session.say(f"{each} was not reached; there: {hint}")
+        if document["missed"]:
+            session.say("Then delete the secrets there (/etc/clusterd/secrets).")
     return int(Exit.DONE)

@@ -1,0 +1,113 @@
+"""Every kind of peer traffic is checked against the sender's standing."""
+
+import asyncio
+from dataclasses import replace
+
+import pytest
+
+from clusterd.membership.heartbeat import Renew
+from clusterd.membership.standing import Standing
+from clusterd.net import authorization
+from clusterd.net.faults import PeerUnreachable
+from clusterd.net.way import BULK_FROM
+from clusterd.raft.entry import Entry
+from clusterd.raft.message import Message, MessageKind
+from tests.process.net_cluster import N1, N2, Station, meshed, run, running
+
+pytestmark = pytest.mark.process
+
+RENEW = Renew(sender=N2, session=1, sequence=1, sent_at=0.0, boot="b", raft_id=2)
+APPEND = Message(kind=MessageKind.APP, sender=2, to=1)
+PROPOSAL = replace(APPEND, kind=MessageKind.PROP, entries=(Entry(data=b"x"),))
+LARGE = replace(APPEND, entries=(Entry(data=bytes(2 * BULK_FROM)),))
+
+
+def test_removed_node_is_cut_off_and_told():
+    """Streams that were open before the removal end, too."""
+
+    async def scene():
+        member, removed = Station(N1), Station(N2, raft_id=2)
+        async with meshed(member, removed):
+            member.standings[2] = Standing.REMOVED
+            removed.network.send_link(N1, RENEW)
+            for message in (APPEND, PROPOSAL, LARGE):
+                removed.network.send_raft(N1, message)
+
+            await removed.until(lambda: len(removed.removal_reporters) > 3)
+            with pytest.raises(PeerUnreachable, match="removed from the cluster"):
+                await removed.network.ask(N1, b"question", 5.0)
+
+            assert set(removed.removal_reporters) == {N1}
+            assert (member.links, member.rafts) == ([], [])
+            assert [each.name for each in member.notes].count("peer-refused") == 1
+
+    run(scene)
+
+
+@pytest.mark.parametrize("standing", [Standing.UNKNOWN, Standing.LEAVING])
+def test_non_member_may_replicate_but_not_propose_or_ask(standing, monkeypatch):
+    monkeypatch.setattr(authorization, "CATCH_UP_TIMEOUT", 0.1)
+
+    async def scene():
+        member, other = Station(N1), Station(N2, raft_id=2)
+        member.standings[2] = standing
+        async with meshed(member, other):
+            other.network.send_link(N1, RENEW)
+            for message in (PROPOSAL, APPEND, LARGE):
+                other.network.send_raft(N1, message)
+            await member.until(lambda: len(member.rafts) >= 2 and bool(member.links))
+
+            assert [each.kind for _, each in member.rafts] == [MessageKind.APP] * 2
+            with pytest.raises(PeerUnreachable, match="it refused"):
+                await other.network.ask(N1, b"question", 5.0)
+            assert other.removal_reporters == []
+
+    run(scene)
+
+
+def test_request_of_a_new_member_waits_for_a_lagging_receiver():
+    async def scene():
+        lagging, new = Station(N1), Station(N2, raft_id=2)
+        lagging.standings[2] = Standing.UNKNOWN
+        async with meshed(lagging, new):
+            asking = asyncio.ensure_future(new.network.ask(N1, b"question", 5.0))
+            done, _ = await asyncio.wait([asking], timeout=0.2)
+            lagging.standings.clear()
+
+            assert not done
+            assert await asking == b"question for node2"
+
+    run(scene)
+
+
+def test_older_daemon_is_identified_by_its_heartbeats():
+    """It does not state its Raft ID when it calls."""
+
+    async def scene():
+        member, old = Station(N1), Station(N2, raft_id=0)
+        member.standings[0] = Standing.UNKNOWN
+        async with meshed(member, old):
+            old.network.send_link(N1, RENEW)
+            assert await old.network.ask(N1, b"question", 5.0)
+
+            member.standings[2] = Standing.REMOVED
+            with pytest.raises(PeerUnreachable, match="Raft ID 2"):
+                await old.network.ask(N1, b"question", 5.0)
+
+    run(scene)
+
+
+def test_removed_node_does_not_lock_out_the_member_that_reuses_its_name():
+    async def scene():
+        member = Station(N1)
+        removed, successor = Station(N2, raft_id=2), Station(N2, raft_id=3)
+        member.standings[2] = Standing.REMOVED
+        async with running(member, removed, successor):
+            removed.network.set_peers({N1: member.address})
+            await removed.until(lambda: bool(removed.removal_reporters))
+            successor.network.set_peers({N1: member.address})
+
+            await successor.connected(N1)
+            assert await successor.network.ask(N1, b"question", 5.0)
+
+    run(scene)

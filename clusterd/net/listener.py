@@ -45,9 +45,13 @@ class Listener:
 
     async def start(self, host: str | None, port: int) -> None:
         """Listen on every address of `host`; None means all. Raises OSError."""
-        found = await asyncio.get_running_loop().getaddrinfo(
-            host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE
-        )
+        stream, flags = socket.SOCK_STREAM, socket.AI_PASSIVE
+        try:  # A numeric address needs no resolver thread.
+            numeric = flags | socket.AI_NUMERICHOST
+            found = socket.getaddrinfo(host, port, type=stream, flags=numeric)
+        except socket.gaierror:
+            loop = asyncio.get_running_loop()
+            found = await loop.getaddrinfo(host, port, type=stream, flags=flags)
         for family, *_, address in dict.fromkeys(found):
             try:
                 bound = socket.create_server(address, family=family, backlog=_BACKLOG)

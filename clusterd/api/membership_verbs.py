@@ -1,5 +1,7 @@
 """Founding, joining and leaving a cluster, and the tokens that let others in."""
 
+import asyncio
+
 from clusterd.api.arguments import Arguments
 from clusterd.api.asked import Asked
 from clusterd.api.door import Belonging, Founding, Joining
@@ -20,6 +22,7 @@ from clusterd.state.reply import Refused
 
 TOKEN_SECONDS = 3600.0
 TOKEN_SECONDS_MAX = 7 * 86_400.0
+_POLL_INTERVAL = 0.05
 
 
 async def init(asked: Asked) -> Json:
@@ -55,6 +58,7 @@ async def leave(asked: Asked) -> Json:
 
     A node that was already removed only deletes its local data.
     """
+    await _wait_for_election(asked)
     state, live = asked.state(), asked.door.live()
     overrides = asked.arguments.texts("override")
     if "quorum" not in overrides and not live.removal:
@@ -97,6 +101,7 @@ async def recover(asked: Asked) -> Json:
 
 async def destroy(asked: Asked) -> Json:
     """Destroy the cluster. Requires a quorum, and that all resources are stopped."""
+    await _wait_for_election(asked)
     state = asked.state()
     asked.expect_majority()
     refusal = destroy_refusal(state)
@@ -142,11 +147,26 @@ async def _audit(asked: Asked, action: str) -> None:
 
     Older daemons cannot read the entry, so before format 2 only journals record it.
     """
+    await _wait_for_election(asked)
     asked.expect_majority()
     if asked.state().format >= FORMAT_2:
         node, wall = asked.door.live().node, asked.door.now_wall()
         author = asked.request.author
         await asked.commit(Audit(action=action, node=node, author=author, wall=wall))
+
+
+async def _wait_for_election(asked: Asked) -> None:
+    """Wait until this node either knows a leader or knows that it has no quorum.
+
+    Just after its start a node counts all voters as reachable. That is harmless for a
+    proposal, but not for an operation that takes effect without a commit.
+    """
+
+    async def wait() -> None:
+        while (live := asked.door.live()).may_decide and not live.has_quorum:  # noqa: ASYNC110
+            await asyncio.sleep(_POLL_INTERVAL)
+
+    await asked.within(wait(), "no coordinator was elected")
 
 
 def _refuse_member(asked: Asked) -> None:

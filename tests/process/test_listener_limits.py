@@ -27,6 +27,7 @@ def daemon():
         machine.metrics = f"127.0.0.1:{free_port()}"
         machine.start("--metrics", machine.metrics)
         machine.wait("readiness", lambda: b"200 OK" in _get(machine.metrics, "/ready"))
+        machine.wait("a coordinator", lambda: machine.status()["coordinator"])
         yield machine
 
 
@@ -89,6 +90,7 @@ def test_enrolment_port_rejects_oversized_and_missing_requests(daemon):
 
 def test_wrong_token_causes_no_log_write(daemon):
     request = JoinRequest(node="n2", address="127.0.0.1:1", request=b"", secret=b"x")
+    daemon.must("wait", "--wait", "30s")
     before = daemon.status()["index"]
 
     answer = answer_from_bytes(_join(daemon, [request_to_bytes(request)]))

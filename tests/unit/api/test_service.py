@@ -196,7 +196,12 @@ def test_while_a_coordinator_is_elected_a_change_waits(
     """A majority is there: in a moment it is done, and nobody has to ask again."""
     served.door.is_electing = True
 
-    assert isinstance(served.run(served.ask(verb)), dict)
+    async def ask_during_election() -> Json:
+        loop = asyncio.get_running_loop()
+        loop.call_later(0.2, setattr, served.door, "is_electing", False)
+        return await served.ask(verb, 10.0)
+
+    assert isinstance(served.run(ask_during_election()), dict)
 
 
 def test_of_two_nodes_one_goes_on_by_a_persons_word(tmp_path: Path) -> None:

@@ -10,7 +10,6 @@ import contextlib
 import os
 import select
 import signal
-import time
 from collections.abc import Collection, Iterable
 from pathlib import Path
 
@@ -20,11 +19,6 @@ from clusterd.host.cgroups import is_populated, kill_cgroup
 from clusterd.host.descent import Owners
 from clusterd.host.process import file_name
 
-PATIENCE = 1.0
-"""Seconds to wait for killed processes to be gone: the bound of class `process`.
-What is left then sleeps in the kernel (state D), and only fencing ends it."""
-
-_PAUSE = 0.005
 _MAX_LISTINGS = 4
 """Listings of /proc per pass; each after the first only yields new processes."""
 
@@ -49,19 +43,6 @@ def kill_pass(
     remaining |= _kill_processes(names, belongings)
     remaining |= {name for name, group in groups.items() if is_populated(group)}
     return tuple(name for name in names if name in remaining)
-
-
-def kill_all(
-    instances: Iterable[str], cgroups: Path | None, belongings: Belongings
-) -> tuple[str, ...]:
-    """Kill every process of these instances; return those that have some left."""
-    left = tuple(instances)
-    give_up = time.monotonic() + PATIENCE
-    while True:
-        left = kill_pass(left, cgroups, belongings)
-        if not left or time.monotonic() > give_up:
-            return left
-        time.sleep(_PAUSE)
 
 
 def _kill_processes(instances: Collection[str], belongings: Belongings) -> set[str]:

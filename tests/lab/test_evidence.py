@@ -397,10 +397,24 @@ def test_shipped_agents_show_the_class_they_declare(any_node, name, disk):
     assert any_node.count("sleep 1004") == 0
 
 
+@pytest.mark.skipif(not shutil.which("haproxy"), reason="needs haproxy")
+def test_haproxy_is_process_and_is_killed(any_node, name):
+    config = any_node.runner.folder / "haproxy.cfg"
+    config.write_text(
+        "defaults\n timeout client 5s\nfrontend a\n bind 192.0.2.1:8090\n"
+    )
+
+    result = any_node.shipped(name, "HAProxy", "start", config=config)
+
+    assert result.evidence == "process"
+    any_node.kill(name)
+    assert any_node.count(f".*haproxy .*{config}.*") == 0
+
+
 def test_podman_container_is_process_and_is_killed(node, name, folder):
     node.sh("mkdir -p /srv/containers; mount -t tmpfs none /srv/containers")
     node.sh(filled_store(folder))
-    options = LIMITS.replace("--network=host", "")
+    options = LIMITS.replace("--network=host", "--pids-limit=0")
     container = {"image": IMAGE, "command": "sleep 1005", "options": options}
 
     result = node.shipped(name, "Container", "start", ip="192.0.2.32", **container)

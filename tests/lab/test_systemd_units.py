@@ -31,13 +31,14 @@ UNITS = {
     "[Service]\nExecStart=/bin/sleep 1000\n",
 }
 AS_THE_GUARD = """
-import sys
+import sys, time
 from pathlib import Path
 from clusterd.host.belongings import Belongings
-from clusterd.host.killing import kill_all
+from clusterd.host.killing import kill_pass
 belongings = Belongings(Path("/run/belongings"))
 belongings.note("it", ["clusterd.runner.unit", sys.argv[1], "start"], {})
-assert kill_all(["it"], None, belongings) == ()
+while kill_pass(["it"], None, belongings):
+    time.sleep(0.005)
 """
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from clusterd.host.belongings import Belongings
-from clusterd.host.killing import kill_all, kill_pass
+from clusterd.host.killing import kill_pass
 
 pytestmark = pytest.mark.process
 
@@ -31,9 +31,9 @@ def test_every_process_of_the_instance_and_no_other_is_killed(tmp_path: Path) ->
         _sleeper(f"{mark}2") as longer,
         _sleeper(f"{mark}:1") as sibling,
     ):
-        left = kill_all([mark], None, Belongings(tmp_path))
+        found = kill_pass([mark], None, Belongings(tmp_path))
 
-        assert left == ()
+        assert found == (mark,)
         assert one.wait(1) == two.wait(1) == -9
         assert longer.poll() is None
         assert sibling.poll() is None
@@ -41,7 +41,7 @@ def test_every_process_of_the_instance_and_no_other_is_killed(tmp_path: Path) ->
 
 def test_an_instance_without_processes_is_done(tmp_path: Path) -> None:
     """Nothing to kill is what was wanted; a missing cgroup is no obstacle."""
-    assert kill_all(["nobody-has-this"], tmp_path, Belongings(tmp_path)) == ()
+    assert kill_pass(["nobody-has-this"], tmp_path, Belongings(tmp_path)) == ()
 
 
 def test_descent_tells_whose_a_process_is(tmp_path: Path) -> None:
@@ -54,7 +54,7 @@ def test_descent_tells_whose_a_process_is(tmp_path: Path) -> None:
         sibling = subprocess.Popen(words)
     with ours, sibling, subprocess.Popen(words) as foreign:
         try:
-            assert kill_all([name], None, belongings) == ()
+            assert kill_pass([name], None, belongings) == (name,)
 
             assert ours.wait(1) == -9
             assert sibling.poll() is None

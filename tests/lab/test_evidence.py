@@ -32,7 +32,8 @@ pytestmark = [
 
 TREE = Path(__file__).resolve().parents[2]
 DAEMON = "setsid sleep 1000 >/dev/null 2>&1 &"
-CGROUPS = f"/sys/fs/cgroup/evidence-{os.getpid()}"
+CGROUPS = "/sys/fs/cgroup/resources"
+OWN_CGROUP = "/sys/fs/cgroup/companions"
 KILL = """
 import json, sys, time
 from pathlib import Path
@@ -117,20 +118,15 @@ def host(folder):
             "ip link add eth0 type veth peer name peer0; ip link set peer0 up;"
             "ip link set eth0 up; ip address add 192.0.2.1/24 dev eth0"
         )
-        assert booted.run("sh", "-ec", f"{network}; mkdir {CGROUPS}") == (0, "")
+        assert booted.run("sh", "-ec", network) == (0, "")
+        assert booted.run("mkdir", CGROUPS, OWN_CGROUP) == (0, "")
         yield booted
-        emptied = f"grep -q 'populated 0' {CGROUPS}/cgroup.events"
-        booted.run(
-            "sh",
-            "-c",
-            f"echo 1 >{CGROUPS}/cgroup.kill || exit;"
-            f"until {emptied}; do sleep 0.01; done;"
-            f"find {CGROUPS} -depth -type d -delete",
-        )
 
 
 def _enter(host):
-    return ("nsenter", f"--target={host.pid}", "--all", "--")
+    """Return a command prefix. The runner must be in a cgroup that the host can see."""
+    join = ("sh", "-c", f'echo $$ >{OWN_CGROUP}/cgroup.procs && exec "$@"', "-")
+    return ("nsenter", f"--target={host.pid}", "--all", "--", *join)
 
 
 @pytest.fixture(scope="module")
@@ -398,7 +394,8 @@ def test_shipped_agents_show_the_class_they_declare(any_node, name, disk):
 
 
 @pytest.mark.skipif(not shutil.which("haproxy"), reason="needs haproxy")
-def test_haproxy_is_process_and_is_killed(any_node, name):
+def test_haproxy_is_process_and_is_killed(any_node):
+    name = "lb-cgroups" if any_node.cgroups else "lb-plain"  # Part of a socket path.
     config = any_node.runner.folder / "haproxy.cfg"
     config.write_text(
         "defaults\n timeout client 5s\nfrontend a\n bind 192.0.2.1:8090\n"

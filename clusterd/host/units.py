@@ -11,6 +11,7 @@ The names of the block file and of the file that is renamed to it are frozen: gu
 and unit programs of different versions work together during an upgrade.
 """
 
+import errno
 import json
 import os
 import shlex
@@ -225,8 +226,8 @@ def is_populated(group: Path) -> bool:
     """Tell whether a cgroup or one below it has a process. Raises OSError."""
     try:
         return "populated 1" in (group / "cgroup.events").read_text(encoding="ascii")
-    except OSError:
-        if group.exists():
+    except OSError as error:
+        if error.errno not in (errno.ENOENT, errno.ENODEV):  # It has been removed.
             raise
         return False
 
@@ -254,7 +255,8 @@ def _encode(facts: UnitFacts) -> str:
 
 
 def _pids(group: Path) -> Iterator[int]:
-    for file in group.rglob("cgroup.procs"):
+    for folder, _, _ in os.walk(group):  # Unlike `rglob`, it skips what vanishes.
+        file = Path(folder, "cgroup.procs")
         with suppress(OSError):
             # A process of another PID namespace is listed as 0.
             yield from filter(None, map(int, file.read_text(encoding="ascii").split()))

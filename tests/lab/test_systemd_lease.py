@@ -288,3 +288,61 @@ def test_debian_postgresql_ends_with_the_lease(host):
     assert host.run("pg_isready")[0] == 0
     act(host, "postgresql", "stop")
     assert host.run("pgrep", "postgres")[0] == 1
+
+
+@pytest.mark.long
+def test_timer_that_elapsed_while_blocked_fires_again_after_a_start(host):
+    timer = "[Timer]\nOnCalendar=*:*:*\nAccuracySec=1ms\n"
+    host.add({"ticked.service": DAEMON, "ticked.timer": timer})
+    act(host, "ticked", "stop")
+    host.run("systemctl", "start", "ticked.timer")
+    host.until("systemctl show -P AssertTimestamp ticked | grep -q .")
+    assert host.state("ticked") == "inactive"
+
+    act(host, "ticked", "start")
+    first = host.run("systemctl", "show", "-P", "MainPID", "ticked")[1].strip()
+    host.run("kill", first)
+
+    host.until(f"systemctl show -P MainPID ticked | grep -qvx -e 0 -e {first}")
+    host.run("systemctl", "stop", "ticked.timer")
+
+
+def test_mount_unit_is_blocked_after_its_stop(host):
+    unit = r"run-my\x2ddisk.mount"
+    host.add({unit: "[Mount]\nWhat=tmpfs\nWhere=/run/my-disk\nType=tmpfs\n"})
+    act(host, unit, "start")
+    found = facts(host, unit)
+    assert (found["has_processes"], found["paths"]) == (False, ["/run/my-disk"])
+
+    act(host, unit, "stop")
+
+    assert_blocked(host, unit)
+
+
+def test_block_works_as_the_released_guard_sets_it(host):
+    """That guard only renames the file; it keeps running during an upgrade."""
+    act(host, "sliced", "start")
+    rename = "mv clusterd-starts-it clusterd-called-off-its-start"
+    host.run("sh", "-c", f"cd /run/systemd/system/sliced.service.d && {rename}")
+    host.run("systemctl", "kill", "sliced")
+
+    assert_blocked(host, "sliced")
+
+
+def test_api_service_monitor_puts_its_unit_under_the_lease(host):
+    host.add({"served.service": DAEMON})
+    host.run("systemctl", "start", "served")
+    variables = (
+        "CLUSTERD_GUARD=/run/guard",
+        "OCF_RESKEY_unit=served",
+        "HA_RSCTMP=/run",
+    )
+    agent = (sys.executable, str(TREE / "resource_agents/ApiService"))
+    monitor = ("env", *variables, "OCF_RESOURCE_INSTANCE=api", *agent, "monitor")
+    assert host.run(*monitor) == (0, "")
+    host.add({"served.service.d/~~~~~.conf": OVERRIDE})
+    assert host.run(*monitor) == (0, "")
+
+    end_lease(host, "served.service")
+
+    assert_blocked(host, "served")

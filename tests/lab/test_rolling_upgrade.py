@@ -13,6 +13,7 @@ from signal import SIGHUP, SIGTERM
 import pytest
 
 import clusterd
+from clusterd.api.client import AnswerFault
 from clusterd.raft.entry import EntryKind
 from clusterd.wire import raft
 from tests.compat.format_1 import entry_violations, snapshot_violations
@@ -79,8 +80,20 @@ class Operator:
 
     def settle(self):
         cluster, since = self.cluster, _now()
-        cluster.wait("all runs", lambda: cluster.is_whole(cluster.status()), TIMEOUT)
+        cluster.wait("all nodes agree that all runs", self._is_agreed, TIMEOUT)
         cluster.wait("requests succeed", lambda: self._is_served(since), TIMEOUT)
+
+    def _is_agreed(self):
+        """Ask every node: one that was cut off still reports its old state."""
+        cluster = self.cluster
+        try:
+            views = [cluster.status_of(node) for node in cluster.lab.nodes]
+        except AnswerFault:
+            return False
+        holders = [cluster.holder(each, "service") for each in views]
+        return all(map(cluster.is_whole, views)) and all(
+            each is holders[0] for each in holders
+        )
 
     def _is_served(self, since):
         return self._traffic.is_served(since, successes=10)

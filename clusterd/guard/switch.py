@@ -4,11 +4,11 @@ It does no I/O of its own: requests come in as types, answers go out as objects,
 what the daemon must hear without asking is collected in `events`.
 """
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Protocol
 
-from clusterd.guard.grip import Grip, Refused
+from clusterd.guard.grip import Refused
 from clusterd.guard.memory import Memory
 from clusterd.guard.release import RETRY, Host, SessionRelease, Unreleased
 from clusterd.host.guard_protocol import (
@@ -43,6 +43,53 @@ class Diary(Protocol):
         """Remember the end of the lease."""
 
 
+class AddressGrip(Protocol):
+    """What the switch needs of `clusterd.guard.grip.Grip`, which has the contracts."""
+
+    @property
+    def held(self) -> tuple[Hold, ...]:
+        """The addresses under the lease."""
+
+    @property
+    def expected(self) -> Mapping[str, str]:
+        """The addresses that foreign agents may add now, each with its instance."""
+
+    def holds(self, wanted: Hold) -> bool:
+        """Return whether `hold` would change nothing."""
+
+    def adopt(
+        self, held: Iterable[Hold], expected: Mapping[str, str], until: float
+    ) -> None:
+        """Continue to hold what a previous guard held."""
+
+    def check(self, wanted: Hold, until: float) -> None:
+        """Raise Refused when `wanted` may not be held now."""
+
+    def expect(self, coming: Expect, until: float) -> None:
+        """Let an agent add or remove an address. Raises Refused."""
+
+    def expect_nothing(self) -> None:
+        """Release what was expected."""
+
+    def hold(self, wanted: Hold, until: float) -> None:
+        """Add an address, or take over one that is up. Raises Refused."""
+
+    def release(self, ip: str, nic: str = "") -> None:
+        """Remove an address if it is present. Raises OSError."""
+
+    def suspend(self, instances: Collection[str]) -> None:
+        """Make the addresses of these instances permanent, and stop managing them."""
+
+    def renew(self, until: float) -> tuple[Hold, ...]:
+        """Hold everything until `until`; return what was lost."""
+
+    def trim_at(self, until: float) -> float | None:
+        """Return when lifetimes must be renewed once more."""
+
+    def let_go(self) -> tuple[Hold, ...]:
+        """Remove every address; return those that could not be removed."""
+
+
 @dataclass(slots=True)
 class Statistics:
     """How punctual we are. Times in seconds."""
@@ -63,7 +110,7 @@ class Switch:
     def __init__(
         self,
         *,
-        grip: Grip,
+        grip: AddressGrip,
         diary: Diary,
         enforcement: Enforcement,
         host: Host,

@@ -9,7 +9,20 @@ from clusterd.sim.dice import SeededDice
 ADDRESS = "ocf:clusterd:VIP"
 """Agent type whose resource is an address the guard holds (class kernel)."""
 SERVICE = "ocf:sim:Service"
-"""Agent type whose resource is a process."""
+"""Agent type whose resource is of any other kind."""
+
+
+class Kind(Enum):
+    """What an active resource consists of. Its `stop` or a power cut ends any kind."""
+
+    ADDRESS = "address"
+    """The guard holds it."""
+    PROCESS = "process"
+    """SIGKILL ends it."""
+    ROUTE = "route"
+    """State without a process, which inspection does not see."""
+    MOUNT = "mount"
+    """A mounted block device, which inspection sees."""
 
 
 class Temper(Enum):
@@ -21,6 +34,10 @@ class Temper(Enum):
     """Its starts, or its monitors, fail; its stops work."""
     HANGING = "hanging"
     """Does its work, then never returns: it is killed at its limit."""
+    STOP_FAILING = "failing to stop"
+    """Its stops fail and end nothing."""
+    STOP_HANGING = "hanging in stop"
+    """Its stops never return and end nothing."""
     LYING = "lying"
     """Says that it started what it did not, and that all is well. One that says
     "stopped" of what runs, or "unpromoted" of what is promoted, is not played: its word
@@ -69,6 +86,10 @@ class Agents:
         effect_at = took * self._dice.between(0.2, 1.0)
         if temper is Temper.HANGING:
             return Script(effect_at=effect_at, ends_at=None)
+        if temper is Temper.STOP_FAILING and action == "stop":
+            return Script(effect_at=None, ends_at=took, fails=True)
+        if temper is Temper.STOP_HANGING and action == "stop":
+            return Script(effect_at=None, ends_at=None)
         if temper is Temper.LYING and action in ("start", "monitor"):
             return Script(effect_at=None, ends_at=took, lies=True)
         if temper is Temper.FAILING and action in ("start", "promote", "monitor"):

@@ -4,7 +4,6 @@ None of them looks at what the product thinks: only at what left a node, what wa
 saved, and what is really active.
 """
 
-from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass
 
@@ -15,6 +14,7 @@ from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.node.effects import SendRaft
 from clusterd.raft.entry import Entry
 from clusterd.raft.message import MessageKind
+from clusterd.sim.excuses import Excuses
 from clusterd.sim.reality import Reality
 from clusterd.state.command import (
     Clear,
@@ -92,26 +92,6 @@ class CommittedStays:
             raise LawBroken("same-state", text)
 
 
-class Excuses:
-    """What may be late on machines that stand still (`freezes` says why)."""
-
-    def __init__(self) -> None:
-        self._open: Counter[tuple[NodeName, ReleaseClass]] = Counter()
-
-    def begin(self, node: NodeName, release: ReleaseClass) -> None:
-        """Excuse what `node` has of this class, once more."""
-        self._open[node, release] += 1
-
-    def end(self, node: NodeName, release: ReleaseClass) -> bool:
-        """Undo one excuse; tell whether it was the last."""
-        self._open[node, release] -= 1
-        return not self._open[node, release]
-
-    def cover(self, node: NodeName, release: ReleaseClass) -> bool:
-        """Tell whether what `node` has of this class may be late now."""
-        return self._open[node, release] > 0
-
-
 class AtMostOne:
     """An exclusive primitive is never active on two nodes, at the physical end."""
 
@@ -127,13 +107,12 @@ class AtMostOne:
 
     def appeared(self, name: ResourceName, node: NodeName) -> None:
         """Look at a primitive that has just become active on `node`."""
-        release = self._exclusive.get(name)
-        if release is None or self._excuses.cover(node, release):
+        if name not in self._exclusive or self._excuses.cover(node, name):
             return
         others = [
             each
             for each in self._reality.where(name)
-            if each != node and not self._excuses.cover(each, release)
+            if each != node and not self._excuses.cover(each, name)
         ]
         if others and node in self._reality.where(name):
             text = f"{name} came up on {node} while it is active on {', '.join(others)}"
@@ -170,8 +149,7 @@ class ProofBeforeStart:
 
     def appeared(self, name: ResourceName, node: NodeName, session: int) -> None:
         """Look at a primitive that `node` has brought up in its `session`."""
-        release = self._exclusive.get(name)
-        if release is None or self._excuses.cover(node, release):
+        if name not in self._exclusive or self._excuses.cover(node, name):
             return
         held = self._held.setdefault(name, set())
         for each in sorted(held, key=lambda h: (h.node, h.session)):
@@ -223,7 +201,7 @@ class ProofBeforeStart:
     ) -> None:
         """Forget what `node` held in sessions up to this one; None: in all."""
         for name, held in self._held.items():
-            if release in (None, self._exclusive[name]):
+            if release in (None, self._excuses.class_of(node, name)):
                 self._held[name] = {
                     each
                     for each in held

@@ -1,12 +1,14 @@
 """A machine of the cluster: disk, kernel, guard, runner, and a daemon that may die."""
 
 from dataclasses import replace
+from functools import partial
 from typing import TypeAlias, assert_never
 
 from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent, Unwatch
 from clusterd.executor.inputs import RunnerAttached, RunnerLost
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.note import Level
+from clusterd.model.resource import Release
 from clusterd.node.effects import (
     Answer,
     CallFenceAgent,
@@ -31,18 +33,34 @@ from clusterd.node.inputs import (
 )
 from clusterd.node.machine import NodeMachine
 from clusterd.node.settings import NodeSettings
+from clusterd.safety.timing import BOUNDS
 from clusterd.sim.clocks import Clock
 from clusterd.sim.daemon import Daemon
 from clusterd.sim.dice import SeededDice
 from clusterd.sim.disk import Disk
-from clusterd.sim.guard import Guard, Hands
+from clusterd.sim.fault import Heal
+from clusterd.sim.guard import Guard
+from clusterd.sim.guard_link import CONNECT_EVERY, GuardLink
+from clusterd.sim.host import Host
 from clusterd.sim.planner import carry_out
 from clusterd.sim.power import REBOOT_MAX, REBOOT_MIN
 from clusterd.sim.reality import Reality
-from clusterd.sim.runner import Runner, Surroundings
+from clusterd.sim.runner import Runner
+from clusterd.sim.scenario import STOP_TIMEOUTS
 from clusterd.sim.universe import Judge, Universe
 from clusterd.sim.watchdog import Watchdog
 from clusterd.sim.world import World
+
+GUARD_STARTUP = (0.05, 0.3)
+"""Seconds until a guard that the daemon has spawned runs."""
+SPAWN_EVERY = 1.0
+"""Seconds between two spawns of a guard, as in `host.guard_client`."""
+_CATCH_UP = {
+    Release.KERNEL: BOUNDS.kernel_lifetime,
+    Release.PROCESS: BOUNDS.process,
+    Release.STOP: BOUNDS.stop_startup + max(STOP_TIMEOUTS) + BOUNDS.process,
+}
+"""Seconds in which a node that resumes has ended each class."""
 
 _Rare: TypeAlias = (
     Persist
@@ -93,9 +111,10 @@ class Computer:
         self.disk.on_failed = lambda why: self.feed(PersistFailed(reason=why))
         self.clock = Clock(0.0, 1.0, 0.0)
         self.daemon: Daemon | None = None
+        self.host: Host | None = None
         self.guard: Guard | None = None
         self.runner: Runner | None = None
-        self._guard_link: Daemon | None = None
+        self._guard_link: GuardLink | None = None
         self._runner_link: Daemon | None = None
 
     @property
@@ -138,22 +157,26 @@ class Computer:
             dice.between(1 - drift, 1 + drift),
             dice.between(-2.0, 2.0),
         )
-        hands = Hands(
-            kill=self._kill,
-            remove=self._remove,
-            tell=self._from_guard,
-            note=self.tell,
-            watchdog=Watchdog(world, dice, universe.watchdog, self._reset),
-        )
-        self.guard = Guard(
-            world,
-            dice,
-            self.clock,
-            hands,
+        host = self.host = Host(
+            node=self.name,
+            world=world,
+            clock=self.clock,
+            dice=dice,
+            reality=universe.reality,
+            agents=universe.agents,
+            kinds=universe.kinds,
             has_filter=self.has_filter,
-            habits=universe.guard,
+            kill_agents=self._kill_agents,
+            end_resource=self._end_with_lease,
+            on_failed_stop=self._on_failed_stop,
+            log=self.tell,
         )
-        self.runner = self._new_runner(self.guard)
+        watchdog = Watchdog(world, self.clock, universe.watchdog, self._reset)
+        guard = self.guard = Guard(host, watchdog, universe.guard)
+        guard.on_death = partial(self._replace_guard, guard)
+        self.runner = self._new_runner(host, guard)
+        if not self.settings.is_witness:
+            guard.start()
         self.start_daemon()
 
     def power_off(self) -> None:
@@ -161,9 +184,9 @@ class Computer:
         self.kill_daemon()
         if self.guard is not None:
             self.guard.power_off()
-            self.guard.process.kill()
-            self.guard.kernel.kill()
-        self.guard = None
+        if self.host is not None:
+            self.host.kernel.kill()
+        self.host = self.guard = None
         if self.runner is not None:
             self.runner.die()
         self.runner = None
@@ -183,8 +206,8 @@ class Computer:
 
     def start_daemon(self) -> None:
         """Start the daemon from what the disk has."""
-        guard, runner, universe = self.guard, self.runner, self._universe
-        if guard is None or runner is None or self.daemon is not None:
+        host, guard, universe = self.host, self.guard, self._universe
+        if host is None or guard is None or self.daemon is not None:
             return
         if self.disk.is_spoilt:
             self.tell("the daemon cannot read its log")
@@ -205,16 +228,15 @@ class Computer:
         if settings.is_witness:  # It has no companions (`daemon.engine`).
             daemon.feed(RunnerAttached(boot=f"{self.name}-{self._boots}.{instance}"))
             return
-        # Connecting takes a moment each; the order is anybody's guess.
-        greetings = [self._greet_guard, self._greet_runner]
-        for greet in self._dice.some(greetings, 2):
-            greet(daemon)
+        self._guard_link = GuardLink(host, guard, daemon)
+        self._guard_link.connect()
+        self._greet_runner(daemon)
 
     def kill_daemon(self) -> None:
         """Kill the daemon; everything else goes on."""
         if self.daemon is not None:
             self.daemon.end()
-            self.daemon = None
+            self.daemon = self._guard_link = None
             self.disk.crash()
 
     def pause(self) -> None:
@@ -227,14 +249,48 @@ class Computer:
         if self.daemon is not None and self.daemon.is_paused:
             self.daemon.resume(timer_first=self._dice.chance(0.5))
 
+    def kill_guard(self, *, mid_step: bool = False) -> None:
+        """Kill the guard, now or just before it next writes its state file.
+
+        One that has only just started is spared: the daemon would delay the next.
+        """
+        guard = self.guard
+        if guard is None or not guard.is_responsive:
+            return
+        if self.world.now < guard.started_at + SPAWN_EVERY:
+            return
+        if mid_step:
+            guard.state_file.kills_writer = True
+        else:
+            guard.kill()
+
+    def excuse(self, release: Release) -> Heal:
+        """Excuse a class; it ends after the result is called and the node caught up."""
+        self.judge.excuse(self.name, release)
+        end = partial(self.judge.hold_to, self.name, release)
+        delay = _CATCH_UP[release] / self.clock.rate + 0.05
+        return lambda: self.world.after(delay, end)
+
+    def excuse_guard(self) -> Heal:
+        """Excuse the classes that depend on a running guard; see `excuse`."""
+        excuses = [self.excuse(Release.PROCESS)]
+        if not self._universe.watchdog:
+            excuses.append(self.excuse(Release.STOP))
+
+        def end() -> None:
+            for each in excuses:
+                each()
+
+        return end
+
     def restart_runner(self) -> None:
         """Kill the runner; the next one follows, with another boot."""
-        old, guard = self.runner, self.guard
-        if old is None or guard is None or self.settings.is_witness:
+        old = self.runner
+        if old is None or self.settings.is_witness:
             return
         self._runners += 1
         old.die()  # The next one kills the agents it left.
-        runner = self._new_runner(guard)
+        runner = self._new_runner(old.host, old.guard)
         runner.watched = old.watched
         self.runner = runner
         self._runner_link = None
@@ -255,21 +311,6 @@ class Computer:
         if self.daemon is not None:
             self.daemon.feed(what)
 
-    def _greet_guard(self, daemon: Daemon) -> None:
-        guard = self.guard
-
-        def greet() -> None:
-            if guard is None or guard is not self.guard or daemon.is_dead:
-                return
-            attached = guard.attach()
-            if attached is None:
-                self._greet_guard(daemon)
-            else:
-                self._guard_link = daemon
-                daemon.feed(attached)
-
-        self._universe.world.after(self._dice.between(0.001, 0.05), greet)
-
     def _greet_runner(self, daemon: Daemon) -> None:
         runner = self.runner
 
@@ -284,10 +325,6 @@ class Computer:
                 runner.process.do(greet)
 
         self._universe.world.after(self._dice.between(0.0, 0.05), knock)
-
-    def _from_guard(self, what: Input) -> None:
-        if self._guard_link is self.daemon:
-            self.feed(what)
 
     def _from_runner(self, what: Input) -> None:
         if self._runner_link is self.daemon:
@@ -313,10 +350,17 @@ class Computer:
                 what = RaftReceived(sender=self.name, message=effect.message)
                 network.send(self.name, effect.to, what)
         elif isinstance(effect, HoldLease):
-            if self.guard is not None:
-                self.guard.take(effect)
+            self._hold_lease(effect)
         else:
             self._perform_rare(effect)
+
+    def _hold_lease(self, lease: HoldLease) -> None:
+        link, guard, daemon = self._guard_link, self.guard, self.daemon
+        if link is None or guard is None or daemon is None:
+            return
+        link.hold_lease(lease)
+        if link.is_attached and guard.has_served(lease.until):
+            self.judge.renewed(self.name, daemon.machine.state)
 
     def _perform_rare(self, effect: _Rare) -> None:  # A table.
         match effect:
@@ -371,25 +415,38 @@ class Computer:
 
     # Companions.
 
-    def _new_runner(self, guard: Guard) -> Runner:
-        universe = self._universe
-        around = Surroundings(
-            node=self.name,
-            world=universe.world,
-            clock=self.clock,
-            reality=universe.reality,
-            agents=universe.agents,
-            guard=guard,
-            tell=self._from_runner,
-        )
-        return Runner(
-            around, f"{self.name}-{self._serial}-{self._boots}.{self._runners}"
-        )
+    def _new_runner(self, host: Host, guard: Guard) -> Runner:
+        boot = f"{self.name}-{self._serial}-{self._boots}.{self._runners}"
+        return Runner(host, guard, self._from_runner, boot)
 
-    def _kill(self, name: ResourceName) -> None:
-        if self.runner is not None:
-            self.runner.kill_all_of(name)
+    def _replace_guard(self, guard: Guard, end_excuse: Heal | None = None) -> None:
+        """Start the next guard as soon as a daemon runs to spawn it."""
+        daemon, link = self.daemon, self._guard_link
+        if guard is self.guard and (daemon is None or daemon.is_paused):
+            again = partial(
+                self._replace_guard, guard, end_excuse or self.excuse_guard()
+            )
+            self.world.after(CONNECT_EVERY, again)
+            return
+        if end_excuse is not None:
+            end_excuse()
+        if guard is self.guard and link is not None:
+            link.connect()
+            delay = self._dice.between(*GUARD_STARTUP)
+            self.world.after(delay, lambda: guard.process.do(guard.start))
 
-    def _remove(self, name: ResourceName) -> None:
-        if self.runner is not None:
-            self.runner.vanish(name)
+    def _kill_agents(self, name: ResourceName) -> bool:
+        return self.runner is not None and self.runner.kill_agents(name)
+
+    def _end_with_lease(self, name: ResourceName) -> None:
+        self.judge.ending(self.name, name)
+        self.kill_service(name)
+
+    def _on_failed_stop(self, name: ResourceName) -> None:
+        host = self.host
+        if (
+            host is not None
+            and not self._universe.watchdog
+            and not host.has_process(name)
+        ):
+            self.judge.stop_failed(self.name, name)

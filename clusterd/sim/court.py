@@ -12,16 +12,18 @@ from clusterd.sim.checkers import (
     Acknowledged,
     AtMostOne,
     CommittedStays,
-    Excuses,
     LawBroken,
     OneLeader,
     ProofBeforeStart,
 )
 from clusterd.sim.codec import SharedCodec
+from clusterd.sim.excuses import Excuses
 from clusterd.sim.losses import NeedlessLoss
+from clusterd.sim.maintenance import SurvivesMaintenance
 from clusterd.sim.reality import Reality
 from clusterd.sim.universe import Place
 from clusterd.state.command import Command, Evict
+from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
 
 
@@ -39,7 +41,8 @@ class Court:
         self._codec = codec
         self._losses = losses
         self._leaders = OneLeader()
-        self._excuses = Excuses()
+        self._excuses = Excuses(reality, {**exclusive, **writers})
+        self._maintenance = SurvivesMaintenance(reality)
         self.evictions = 0
         """How many were committed."""
         self.log = CommittedStays()
@@ -94,6 +97,18 @@ class Court:
         if self._excuses.end(node, release):
             self._at_most_one.look_at(node)
 
+    def stop_failed(self, node: NodeName, name: ResourceName) -> None:
+        """Record that the teardown on a node without a watchdog left a resource."""
+        self._excuses.stop_failed(node, name)
+
+    def renewed(self, node: NodeName, state: Replicated) -> None:
+        """Record that the guard of `node` served a lease derived from `state`."""
+        self._maintenance.renewed(node, state)
+
+    def ending(self, node: NodeName, name: ResourceName) -> None:
+        """Check a resource that is about to end with the lease. Raises LawBroken."""
+        self._maintenance.ending(node, name)
+
     def answered(self, node: NodeName, command: Command, reply: Reply) -> None:
         """Look at the answer to a user."""
         self.acknowledged.answered(node, command, reply)
@@ -118,11 +133,13 @@ class Court:
         for index in range(since + 1, state.index + 1):
             entry = place.disk.entry(index)
             if entry is not None and self.log.applied(place.name, entry):
-                self._committed(entry)
+                self._committed(entry, state)
 
-    def _committed(self, entry: Entry) -> None:
+    def _committed(self, entry: Entry, state: Replicated) -> None:
+        self._maintenance.committed(state)
         if entry.kind is EntryKind.NORMAL and entry.data:
             command = self._codec.proposal_from_bytes(entry.data).command
+            self._excuses.committed(command, state)
             self._proof.committed(command)
             self.evictions += isinstance(command, Evict)
 

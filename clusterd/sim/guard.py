@@ -1,314 +1,269 @@
-"""The dead man's switch of one machine, and the kernel clocks it winds up.
+"""The guard of one machine: the product's `Switch` and `Feeding` in virtual time.
 
-Follows `guard.switch`: a session whose lease ended is forfeited for ever, and
-"released" is said only when nothing of it is left. It outlives the daemon, not
-the power.
+This module stands in for `guard.main` and `guard.server` only. Every decision is made
+by the classes that the real guard runs.
 """
 
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from typing import Protocol
 
-from clusterd.model.names import InstanceName, ResourceName, history_name
-from clusterd.node.effects import HoldLease
-from clusterd.node.inputs import GuardAttached, GuardReleased, Input
-from clusterd.safety.timing import BOUNDS
-from clusterd.sim.clocks import Clock
-from clusterd.sim.dice import SeededDice
+from clusterd.guard.feeding import Feeding
+from clusterd.guard.memory import Memory
+from clusterd.guard.switch import Switch
+from clusterd.host.guard_protocol import (
+    Attach,
+    Enforcement,
+    Hold,
+    Lease,
+    Object,
+    Release,
+)
+from clusterd.host.netlink import Address
+from clusterd.sim.addresses import KernelAddresses, SimulatedGrip
 from clusterd.sim.freezer import Freezer
+from clusterd.sim.host import Host
+from clusterd.sim.teardown import SimulatedHost, TeardownLock
 from clusterd.sim.watchdog import Watchdog
-from clusterd.sim.world import World
 
-USEFUL = 0.050
-"""Seconds of lease that must be left for an address to be brought up."""
 LATE_MAX = 0.02
-"""Seconds by which the guard may look too late at its clock."""
-KILLING_MAX = 0.9
-"""Seconds killing takes; with LATE_MAX within `safety.timing.BOUNDS.process`."""
+"""Seconds by which the guard's timer may fire late."""
+_UNHEARD_MAX = 16
+"""Events kept for the next daemon, as in `guard.server`."""
+_NEVER = float("inf")
+_HEARD: Object = {"event": "heard"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class GuardHabits:
-    """How well a guard does its work; the default is as the real one does it."""
+class GuardBuild:
+    """The classes that a guard is made of; a mutant replaces one of them."""
 
-    late_max: float = LATE_MAX
-    kills: bool = True
-    takes_addresses: bool = True
-    feeds_on: bool = False
-    """The watchdog is fed although only a reset could end what is left."""
-    speaks_last: bool = True
-    """ "Released" is said when nothing is left."""
+    switch: type[Switch] = Switch
+    host: type[SimulatedHost] = SimulatedHost
+    grip: type[SimulatedGrip] = SimulatedGrip
 
 
-GOOD_GUARD = GuardHabits()
+REAL_GUARD = GuardBuild()
+
+
+class Peer(Protocol):
+    """A daemon's connection to the guard."""
+
+    def receive(self, event: Object) -> bool:
+        """Deliver an event; False if the daemon is dead."""
+        ...
+
+
+class GuardKilledError(Exception):
+    """The guard was killed in the middle of a step."""
+
+
+class StateFile:
+    """Implements `guard.switch.Diary`; keeps what `guard.memory.MemoryFile` keeps."""
+
+    def __init__(self) -> None:
+        self._memory = Memory()
+        self.until: float | None = None
+        self.kills_writer = False
+        """The guard is killed just before its next write of the memory."""
+
+    def note(self, memory: Memory) -> None:
+        """Store what is held. Raises GuardKilledError."""
+        if self.kills_writer:
+            raise GuardKilledError
+        self._memory = memory
+
+    def note_deadline(self, until: float) -> None:
+        """Store the end of the lease."""
+        self.until = until
+
+    def recall(self) -> Memory:
+        """Return what a new guard reads."""
+        if self.until is None:
+            return Memory()
+        lease = replace(self._memory.lease, until=self.until, sent=None, asked=0.0)
+        return replace(self._memory, lease=lease)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Hands:
-    """What the guard can do to its machine."""
-
-    kill: Callable[[ResourceName], None]
-    """End every process of a resource, its running agents too."""
-    remove: Callable[[ResourceName], None]
-    """Take an address away."""
-    tell: Callable[[Input], None]
-    """Tell the daemon, if it runs."""
-    note: Callable[[str], None]
-    """Add a line to the story."""
-    watchdog: Watchdog
+class _Process:
+    switch: Switch
+    feeding: Feeding
+    grip: SimulatedGrip
 
 
 class Guard:
-    """One guard since one boot. All times are the machine's boot-time clock."""
+    """The successive guard processes of one boot. `start` runs the first or next."""
 
     def __init__(
-        self,
-        world: World,
-        dice: SeededDice,
-        clock: Clock,
-        hands: Hands,
-        *,
-        has_filter: bool,
-        habits: GuardHabits = GOOD_GUARD,
+        self, host: Host, watchdog: Watchdog, build: GuardBuild = REAL_GUARD
     ) -> None:
-        self._world = world
-        self._habits = habits
-        self._dice = dice
-        self._clock = clock
-        self._hands = hands
-        self._has_filter = has_filter
-        self.watchdog = hands.watchdog
-        self._leased: Mapping[InstanceName, str] = {}
-        """What the last lease named that was in force when it was sent."""
-        self._until = 0.0
-        self._session = 0
-        self._exclusive: Mapping[InstanceName, str] = {}
-        self._in_force = False
-        self._forfeited = 0
-        self._released = 0
-        self._asked = 0.0
-        self._free_at = 0.0
-        """When it will have killed all that it has to kill by now (real time). Until
-        then it reads nothing: an old word must not hit what begins after it."""
-        self._addresses: dict[ResourceName, int] = {}
-        """Each with the session it was brought up in."""
-        self._mail: list[tuple[HoldLease, float]] = []
-        """Leases, and when they were sent."""
-        self._is_off = False
-        self._looks_at = float("inf")
-        """When the next look at the clock is due (real time)."""
+        self._host = host
+        self._build = build
+        self.watchdog = watchdog
+        self.addresses = KernelAddresses(host)
+        self.state_file = StateFile()
         self.process = Freezer()
-        """The guard's own process."""
-        self.kernel = Freezer()
-        """The kernel, whose clocks take addresses away without anybody's help."""
+        self.on_death: Callable[[], None] = lambda: None
+        self.generation = 0
+        """Changes whenever a process dies, which ends its connections."""
+        self.started_at = 0.0
+        """Real time."""
+        self._teardowns = TeardownLock()
+        self._running: _Process | None = None
+        self._inbox: list[tuple[Peer, Attach | Lease]] = []
+        self._daemon: Peer | None = None
+        self._unheard: list[Object] = []
+        self._is_busy = False
+        self._wake_at = _NEVER
+
+    @property
+    def is_alive(self) -> bool:
+        """Whether there is a process, frozen or not."""
+        return self._running is not None
+
+    @property
+    def is_responsive(self) -> bool:
+        """Whether a request would be served at once."""
+        return self._running is not None and not self.process.is_frozen
+
+    def start(self) -> None:
+        """Start a process that continues from the state file, as `guard.main` does."""
+        host, build = self._host, self._build
+        self.started_at = host.world.now
+        memory = self.state_file.recall()
+        grip = build.grip(host, self.addresses)
+        feeding = Feeding(self.watchdog.open, host.now, memory.watchdog)
+        has_filter = host.has_filter
+        switch = build.switch(
+            grip=grip,
+            diary=self.state_file,
+            enforcement=Enforcement.NFT if has_filter else Enforcement.KERNEL_LIFETIME,
+            host=build.host(host, self._teardowns),
+            clock=host.now,
+            watchdog=feeding.timeout,
+        )
+        switch.resume(memory)
+        self._running = _Process(switch=switch, feeding=feeding, grip=grip)
+        self._run()
+
+    def kill(self) -> None:
+        """Kill the process. The watchdog stays armed, and a teardown goes on."""
+        if self._running is None:
+            return
+        self._running = self._daemon = None
+        self._inbox, self._unheard = [], []
+        self.state_file.kills_writer = False
+        self.generation += 1
+        self._host.log("the guard dies")
+        self.on_death()
 
     def power_off(self) -> None:
         """End with the machine."""
-        self._is_off = True
-        self.watchdog.power_off()
+        self._running = None
+        self.process.kill()
+        self.watchdog.disarm()
 
-    def attach(self) -> Input | None:
-        """Return what a daemon that connects is told; None: ask again soon.
+    def send(self, peer: Peer, request: Attach | Lease) -> None:
+        """Queue a daemon's request; it is served as soon as the guard runs."""
+        self._inbox.append((peer, request))
+        if len(self._inbox) == 1:
+            self.process.do(self._run)
 
-        What is being taken away is not released yet: that has to be asked for.
-        """
-        if self.process.is_frozen:
+    def has_served(self, until: float) -> bool:
+        """Return whether the last lease was read, and is in force until then."""
+        is_read = self.is_responsive and not self._inbox
+        return is_read and self._host.now() < until == self.state_file.until
+
+    def hold(self, name: str, session: int | None) -> bool:
+        """Put an address under the lease for its agent; return whether that worked."""
+        address = Address(ip=name, prefix=32, nic="sim0")
+        return self._ask(Hold(resource=name, address=address, session=session))
+
+    def release(self, name: str) -> bool:
+        """Remove an address for its agent; return whether that worked."""
+        return self._ask(Release(resource=name, ip=name))
+
+    def holds(self, name: str) -> bool:
+        """Return whether the guard confirms that it holds this address."""
+        running = self._running
+        if running is None or self.process.is_frozen:
+            return False
+        return any(each.resource == name for each in running.grip.held)
+
+    def _ask(self, request: Hold | Release) -> bool:
+        if not self.is_responsive:
+            return False
+        answer = self._step(request)
+        return answer is not None and answer["ok"] is True
+
+    def _run(self) -> None:
+        self._step(None)
+
+    def _step(self, request: Hold | Release | None) -> Object | None:
+        """Run the server loop until the inbox is empty; answer an agent's request."""
+        running = self._running
+        if running is None or self._is_busy:
             return None
-        return GuardAttached(
-            has_filter=self._has_filter,
-            forfeited=self._forfeited,
-            watchdog=self.watchdog.timeout,
-        )
+        self._is_busy = True
+        try:
+            answer = self._iterate(running, request)
+            while self._inbox:
+                self._iterate(running, None)
+        except GuardKilledError:
+            self.kill()
+            return None
+        finally:
+            self._is_busy = False
+        self._arm(running)
+        return answer
 
-    def take(self, lease: HoldLease) -> None:
-        """Take in a lease from the daemon, as soon as the guard runs.
+    def _iterate(
+        self, running: _Process, request: Hold | Release | None
+    ) -> Object | None:
+        switch, feeding = running.switch, running.feeding
+        if lost := running.grip.notice():
+            switch.removed(lost)
+        self._read_inbox(switch)
+        answer = None if request is None else switch.answer(request)
+        switch.keep_time()
+        feeding.keep_time(is_overdue=switch.is_overdue)
+        switch.watchdog = feeding.timeout
+        if switch.events or self._unheard:
+            self._forward_events(switch)
+        return answer
 
-        Messages are read before clocks are looked at, all that are there, and of
-        several leases in a row only the last one counts: as in `guard.server`.
-        """
-        self._mail.append((lease, self._now()))
-        if len(self._mail) == 1:
-            self.process.do_first(self._read)
+    def _read_inbox(self, switch: Switch) -> None:
+        """Serve what has arrived; only the last of a peer's leases is a renewal."""
+        inbox, self._inbox = self._inbox, []
+        for index, (peer, request) in enumerate(inbox, 1):
+            if isinstance(request, Attach):
+                self._daemon = peer
+                peer.receive(switch.introduce())
+            elif index < len(inbox) and inbox[index][0] is peer:
+                switch.heed(request)
+            else:
+                switch.answer(request)
+                peer.receive(_HEARD)
 
-    def _read(self) -> None:
-        while self._mail:
-            if self._free_at > self._world.now:
-                self._world.at(self._free_at, lambda: self.process.do_first(self._read))
-                return
-            mail, self._mail = self._mail, []
-            for overtaken, sent in mail[:-1]:
-                self._heed(overtaken, sent)
-            self._take(*mail[-1])
-            if self._in_force and self._until <= self._now():
-                self._let_go(at_once=False)
+    def _forward_events(self, switch: Switch) -> None:
+        unheard, daemon = [*self._unheard, *switch.events], self._daemon
+        switch.events.clear()
+        while unheard and daemon is not None and daemon.receive(unheard[0]):
+            del unheard[0]
+        self._unheard = unheard[-_UNHEARD_MAX:]
 
-    def _heed(self, lease: HoldLease, sent: float) -> None:
-        """Note what may have been begun before we read this."""
-        if lease.until <= sent:
-            return
-        if lease.session > self._forfeited:
-            self._leased = lease.exclusive
-        elif "fence" in lease.exclusive.values():
-            self._starve()
+    def _arm(self, running: _Process) -> None:
+        host = self._host
+        lease, meal = running.switch.deadline(), running.feeding.deadline()
+        due = min(_NEVER if lease is None else lease, _NEVER if meal is None else meal)
+        real = host.clock.real(due)
+        if real + LATE_MAX < self._wake_at:
+            late = host.dice.between(0.0001, LATE_MAX)
+            self._wake_at = max(real, host.world.now) + late
+            host.world.at(self._wake_at, self._on_timer)
 
-    def _starve(self) -> None:
-        """Feed the watchdog no more: only a reset ends what is left."""
-        if not self._habits.feeds_on:
-            self.watchdog.starve()
-
-    def _take(self, lease: HoldLease, sent: float) -> None:
-        if self._is_off:
-            return
-        if lease.session < self._session and self._in_force:
-            return
-        self._asked = lease.asked
-        if lease.session <= self._forfeited:
-            self._heed(lease, sent)
-            self._end_latecomers(lease)
-            return
-        if lease.session > self._session and self._in_force:
-            self._let_go(at_once=True)
-        self._heed(lease, sent)
-        self._session = lease.session
-        self._exclusive = dict(lease.exclusive)
-        self._until = lease.until
-        self._in_force = True
-        if lease.until <= self._now():
-            self._let_go(at_once=True)
-        else:
-            self._wind_up()
-
-    def _end_latecomers(self, lease: HoldLease) -> None:
-        """Kill what was begun under an ended session, before or after its end."""
-        self._clear(_doomed(lease.exclusive), self._forfeited)
-
-    def hold(self, name: ResourceName, session: int | None = None) -> bool:
-        """Bring an address up for an agent, if the lease allows it.
-
-        `session`: under which the agent was started, if it says so.
-        """
-        if (
-            self.process.is_frozen
-            or not self._in_force
-            or session not in (None, self._session)
-            or self._until - self._now() < USEFUL
-        ):
-            return False
-        self._addresses[name] = self._session
-        return True
-
-    def release(self, name: ResourceName) -> bool:
-        """Take an address away for an agent, which waits in vain if we are frozen."""
-        if self.process.is_frozen:
-            return False
-        self._addresses.pop(name, None)
-        return True
-
-    def _now(self) -> float:
-        return self._clock.boot_time(self._world.now)
-
-    def _wind_up(self) -> None:
-        """Look at the clock when the lease ends; not before one that ends earlier."""
-        due = self._clock.real(self._until)
-        if due < self._looks_at:
-            self._looks_at = due
-            self._world.at(
-                due + self._dice.between(0.0, self._habits.late_max), self._look
-            )
-
-    def _look(self) -> None:
-        self._looks_at = float("inf")
-        if self._is_off or not self._in_force:
-            return
-        if self._until > self._now():
-            self._wind_up()
-        elif self.process.is_frozen:
-            until = self._until
-            self._world.at(
-                self._unheld_at(), lambda: self.kernel.do(lambda: self._expire(until))
-            )
-            self.process.do(self._look)
-        else:
-            self._let_go(at_once=False)
-
-    def _expire(self, until: float) -> None:
-        """Let the kernel take the addresses that nobody wound up again."""
-        if self._until == until and not self._is_off:
-            self._remove(self._session)
-
-    def _let_go(self, *, at_once: bool) -> None:
-        """Take everything away; only then say so. `at_once`: not by the clocks."""
-        self._in_force = False
-        if "fence" in self._leased.values():
-            self._starve()
-        self._leased = {}
-        session = self._session
-        self._forfeited = max(self._forfeited, session)
-        exclusive, self._exclusive = self._exclusive, {}
-        doomed = _doomed(exclusive)
-        if doomed or self._addresses:
-            names = " ".join((*sorted(self._addresses), *doomed))
-            self._hands.note(f"guard lets go of session {session}: {names}")
-        lingers = bool(self._addresses) and not at_once
-        unheld = self._unheld_at() if lingers else self._world.now
-        self._world.at(unheld, lambda: self.kernel.do(lambda: self._remove(session)))
-        self._clear(doomed, session, unheld)
-
-    def _clear(
-        self, doomed: list[ResourceName], session: int, unheld: float = 0.0
-    ) -> None:
-        """Kill, one call after the other; then say that nothing of `session` is left.
-
-        `unheld`: when its addresses are gone (real time).
-        """
-        asked = self._asked
-        killed = max(self._world.now, self._free_at)
-        if doomed:
-            killed += self._dice.between(0.001, KILLING_MAX)
-        self._free_at = max(unheld, killed)
-
-        def finish() -> None:
-            self._finish(session, asked)
-
-        self._world.at(killed, lambda: self.process.do(lambda: self._kill(doomed)))
-        self._world.at(self._free_at, lambda: self.process.do(finish))
-        if not self._habits.speaks_last:
-            finish()
-
-    def _unheld_at(self) -> float:
-        """Return when the kernel's own clocks will have taken the addresses."""
-        bound = BOUNDS.kernel_filter if self._has_filter else BOUNDS.kernel_lifetime
-        last = self._clock.real(self._until + bound)
-        return self._dice.between(self._world.now, max(self._world.now, last))
-
-    def _remove(self, session: int) -> None:
-        if self._is_off or not self._habits.takes_addresses:
-            return
-        gone = sorted(n for n, owner in self._addresses.items() if owner <= session)
-        for name in gone:
-            del self._addresses[name]
-            self._hands.remove(name)
-
-    def _kill(self, doomed: list[ResourceName]) -> None:
-        if self._is_off or not self._habits.kills:
-            return
-        for name in doomed:
-            self._hands.kill(name)
-
-    def _finish(self, session: int, asked: float) -> None:
-        if self._is_off:
-            return
-        self._released = max(self._released, session)
-        self._hands.tell(
-            GuardReleased(at=self._now(), session=self._released, asked=asked)
-        )
-
-
-def _doomed(exclusive: Mapping[InstanceName, str]) -> list[ResourceName]:
-    """Return the primitives that have to be killed at the end of a lease."""
-    return sorted(
-        {
-            history_name(instance)
-            for instance, release in exclusive.items()
-            if release == "process"
-        }
-    )
+    def _on_timer(self) -> None:
+        if self._host.world.now >= self._wake_at:
+            self._wake_at = _NEVER
+            self.process.do(self._run)

@@ -2,10 +2,11 @@
 
 from typing import Final
 
+from clusterd.sim import mutants_guard as guard
 from clusterd.sim import mutants_node as node
 from clusterd.sim import mutants_raft as raft
 from clusterd.sim.disk import DiskHabits
-from clusterd.sim.guard import GuardHabits
+from clusterd.sim.guard import GuardBuild
 from clusterd.sim.run import Product
 from clusterd.sim.scenario import Theme
 from clusterd.sim.universe import Build
@@ -19,6 +20,11 @@ def _in_log(build: Build) -> Product:
 def _in_leases(build: Build) -> Product:
     """Return a bug that shows where nodes fall silent and others take over."""
     return Product(build=build, theme=Theme.LEASES)
+
+
+def _in_guard(build: GuardBuild) -> Product:
+    """Return a bug of the guard."""
+    return Product(guard=build, theme=Theme.LEASES)
 
 
 def _of_two(build: Build) -> Product:
@@ -37,15 +43,22 @@ MUTANTS: Final = {
     "forgets-what-it-granted": _in_leases(node.ForgetsWhatItGranted),
     "starts-without-lease": _in_leases(node.StartsWithoutLease),
     "tells-no-guard": _in_leases(node.TellsNoGuard),
-    "guard-never-kills": Product(guard=GuardHabits(kills=False), theme=Theme.LEASES),
-    "guard-leaves-addresses": Product(
-        guard=GuardHabits(takes_addresses=False), theme=Theme.LEASES
+    "guard-never-kills": _in_guard(GuardBuild(host=guard.NeverKills)),
+    "guard-leaves-addresses": _in_guard(GuardBuild(grip=guard.LeavesAddresses)),
+    "guard-oversleeps": _in_guard(GuardBuild(switch=guard.Oversleeps)),
+    "guard-feeds-on": _in_guard(GuardBuild(switch=guard.FeedsOn)),
+    "guard-speaks-too-soon": _in_guard(GuardBuild(switch=guard.SpeaksTooSoon)),
+    # Evidence, class `stop` and maintenance.
+    "ignores-evidence": _in_leases(node.IgnoresEvidence),
+    "ignores-stop-timeouts": _in_leases(node.IgnoresStopTimeouts),
+    "skips-maintenance-probe": _in_leases(node.SkipsMaintenanceProbe),
+    "guard-never-stops": _in_guard(GuardBuild(host=guard.NeverStops)),
+    "guard-feeds-failed-stop": _in_guard(GuardBuild(switch=guard.FeedsAfterFailedStop)),
+    "guard-forgets-starving": _in_guard(GuardBuild(switch=guard.ForgetsStarving)),
+    "guard-reports-mid-teardown": _in_guard(
+        GuardBuild(switch=guard.ReportsBeforeTeardownEnds)
     ),
-    "guard-oversleeps": Product(guard=GuardHabits(late_max=2.0), theme=Theme.LEASES),
-    "guard-feeds-on": Product(guard=GuardHabits(feeds_on=True), theme=Theme.LEASES),
-    "guard-speaks-too-soon": Product(
-        guard=GuardHabits(speaks_last=False), theme=Theme.LEASES
-    ),
+    "guard-ignores-maintenance": _in_guard(GuardBuild(switch=guard.IgnoresMaintenance)),
     # The log.
     "votes-blindly": _in_log(raft.VotesBlindly),
     "forgets-its-vote": _in_log(raft.ForgetsItsVote),

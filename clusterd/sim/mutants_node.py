@@ -1,13 +1,18 @@
 """Deliberate bugs in the node around the log: leases, answers, duties."""
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
 
 from clusterd.coordinator import effects as wishes
 from clusterd.coordinator.duties import Situation
 from clusterd.executor.effects import RunAgent
+from clusterd.executor.inputs import AgentExited
 from clusterd.membership.heartbeat import Renew, RenewAck
-from clusterd.model.membership import Proof
+from clusterd.model.membership import MemberState, Proof
+from clusterd.model.names import history_name
+from clusterd.model.protection import Protection, Suspension
+from clusterd.model.resource import Release as ReleaseClass
+from clusterd.model.status import NodeHistory
 from clusterd.node.effects import Answer, Effect, HoldLease, SendLink
 from clusterd.node.fences import Wish
 from clusterd.node.inputs import (
@@ -21,6 +26,7 @@ from clusterd.node.machine import NodeMachine
 from clusterd.node.tenure import exclusive_on
 from clusterd.safety.timing import Timing
 from clusterd.state.command import Admit, Release, StartFencing
+from clusterd.state.protection import is_in_maintenance
 from clusterd.state.reply import Accepted
 
 
@@ -56,6 +62,56 @@ class StartsBeforeProof(NodeMachine):
     def _situation(self) -> Situation:
         at = super()._situation()
         return replace(at, timing=_careless(at.timing, -2.0))
+
+
+def _with_lost_records(
+    at: Situation, change: Callable[[NodeHistory, Protection], Protection]
+) -> Situation:
+    """Return the situation with other protection records for the lost nodes."""
+    lost = {each.name for each in at.state.members if each.state is MemberState.LOST}
+    if not lost:
+        return at
+    history = {
+        key: replace(each, protection=change(each, each.protection))
+        if each.protection is not None and each.node in lost
+        else each
+        for key, each in at.state.status.history.items()
+    }
+    status = replace(at.state.status, history=history)
+    return replace(at, state=replace(at.state, status=status))
+
+
+class IgnoresStopTimeouts(NodeMachine):
+    """The successor's wait for class `stop` leaves out the stop timeouts."""
+
+    def _situation(self) -> Situation:
+        at = super()._situation()
+        return _with_lost_records(at, lambda _, old: replace(old, stop_wait=0.0))
+
+
+class SkipsMaintenanceProbe(NodeMachine):
+    """After maintenance a resource counts as leased before a probe confirms it."""
+
+    def _situation(self) -> Situation:
+        at = super()._situation()
+
+        def resume(history: NodeHistory, old: Protection) -> Protection:
+            if is_in_maintenance(at.state, history_name(history.instance)):
+                return old
+            return replace(old, suspension=Suspension.NONE)
+
+        return _with_lost_records(at, resume)
+
+
+class IgnoresEvidence(NodeMachine):
+    """Whatever the node finds, a resource without an address counts as a process."""
+
+    def handle(self, what: Input, now: float, wall: float) -> list[Effect]:
+        """Replace the cautious classes in the runner's results."""
+        cautious = (ReleaseClass.STOP, ReleaseClass.FENCE)
+        if isinstance(what, AgentExited) and what.evidence in cautious:
+            what = replace(what, evidence=ReleaseClass.PROCESS)
+        return super().handle(what, now, wall)
 
 
 class ProlongsItself(NodeMachine):

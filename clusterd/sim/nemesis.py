@@ -12,12 +12,14 @@ from clusterd.sim.dice import SeededDice
 from clusterd.sim.disks import full_disk, slow_disk
 from clusterd.sim.fault import Fault
 from clusterd.sim.freezes import freeze_guard, freeze_machine, freeze_runner
+from clusterd.sim.lease_faults import LeaseFaults
 from clusterd.sim.network import Network, Weather, between
 from clusterd.sim.scenario import Scenario, Theme
 from clusterd.sim.series import Series
 from clusterd.sim.silences import Silences
 from clusterd.sim.story import Story
 from clusterd.sim.swaps import Swaps
+from clusterd.sim.workload import Workload
 from clusterd.sim.world import World
 
 
@@ -31,6 +33,7 @@ class Targets:
     computers: dict[NodeName, Computer]
     story: Story
     swaps: Swaps
+    workload: Workload
 
 
 class Nemesis:
@@ -106,7 +109,15 @@ class Nemesis:
 
     def _draw(self) -> Fault:
         if self._scenario.theme is Theme.LEASES and self._dice.chance(0.5):
-            aimed = (self._silence, self._series, self._one_way, self._freeze_guard)
+            aimed = (
+                self._silence,
+                self._series,
+                self._one_way,
+                self._freeze_guard,
+                self._bad_teardown,
+                self._bad_teardown,
+                self._cut_in_maintenance,
+            )
             return self._dice.pick(aimed)()
         kinds: list[tuple[int, Callable[[], Fault]]] = [
             (8, self._isolate),
@@ -137,6 +148,9 @@ class Nemesis:
                 (4, self._freeze_runner),
                 (3, self._full_disk),
                 (8, self._series),
+                (6, self._guard_dies),
+                (6, self._bad_teardown),
+                (4, self._cut_in_maintenance),
             ]
         return self._dice.weighted(kinds)()
 
@@ -217,6 +231,17 @@ class Nemesis:
         kind = dice.pick((series.stuck_disk, series.stuck_guard))
         return kind(*self._holder_and_others(), dice)
 
+    def _bad_teardown(self) -> Fault:
+        return self._lease_faults().bad_teardown(self._targets.agents)
+
+    def _cut_in_maintenance(self) -> Fault:
+        return self._lease_faults().cut_in_maintenance(self._targets.workload)
+
+    def _lease_faults(self) -> LeaseFaults:
+        one, others = self._holder_and_others()
+        network, victim = self._targets.network, self._targets.computers[one]
+        return LeaseFaults(self._scenario, network, victim, others, self._dice)
+
     def _holder_and_others(self) -> tuple[NodeName, list[NodeName]]:
         """Return who has something exclusive, and the others, the coordinator first."""
         computers, exclusive = self._targets.computers, self._scenario.exclusive
@@ -291,6 +316,18 @@ class Nemesis:
         victim = self._victim()
         heal = freeze_guard(victim)
         return Fault(text=f"guard of {victim.name} stopped", heal=heal)
+
+    def _guard_dies(self) -> Fault:
+        victim = self._victim()
+        guard, mid_step = victim.guard, self._dice.chance(0.5)
+        victim.kill_guard(mid_step=mid_step)
+
+        def heal() -> None:
+            if guard is not None:
+                guard.state_file.kills_writer = False
+
+        when = " at its next write" if mid_step else ""
+        return Fault(text=f"guard of {victim.name} killed{when}", heal=heal)
 
     def _freeze_runner(self) -> Fault:
         victim = self._victim()

@@ -20,7 +20,8 @@ class Reality:
     """The active copies of each primitive."""
 
     def __init__(self) -> None:
-        self._nodes: dict[ResourceName, set[NodeName]] = {}
+        self._nodes: dict[ResourceName, dict[NodeName, int]] = {}
+        """The activation of each copy."""
         self._witnesses: list[Witness] = []
         self.changes = 0
         """How often anything has come up or gone."""
@@ -60,15 +61,19 @@ class Reality:
         """Tell whether the primitive is active on `node`."""
         return node in self._nodes.get(name, ())
 
+    def activation(self, name: ResourceName, node: NodeName) -> int:
+        """Return a number unique to this copy since it came up; 0 if there is none."""
+        return self._nodes.get(name, {}).get(node, 0)
+
     def on(self, node: NodeName) -> list[ResourceName]:
         """Return what is active on `node`, sorted."""
         return sorted(name for name, nodes in self._nodes.items() if node in nodes)
 
     def appear(self, name: ResourceName, node: NodeName) -> None:
         """Note that the primitive is active on `node` from now on."""
-        nodes = self._nodes.setdefault(name, set())
+        nodes = self._nodes.setdefault(name, {})
         if node not in nodes:
-            nodes.add(node)
+            nodes[node] = self.changes + 1
             self._note(f"{name} came up on {node}")
             for witness in self._witnesses:
                 witness(name, node)
@@ -80,10 +85,10 @@ class Reality:
         """
         if self.is_active(writer(name), node):
             self.vanish(writer(name), node)
-        nodes = self._nodes.get(name, set())
+        nodes = self._nodes.get(name, {})
         was_there = node in nodes
         if was_there:
-            nodes.discard(node)
+            del nodes[node]
             self._note(f"{name} went from {node}")
         return was_there
 

@@ -25,14 +25,14 @@ from clusterd.sim.founding import (
     founder_settings,
     joiner_settings,
 )
-from clusterd.sim.guard import GOOD_GUARD, GuardHabits
+from clusterd.sim.guard import REAL_GUARD, GuardBuild
 from clusterd.sim.losses import NeedlessLoss
 from clusterd.sim.nemesis import Nemesis, Targets
 from clusterd.sim.network import Network
 from clusterd.sim.power import Power
 from clusterd.sim.reality import Reality
 from clusterd.sim.rest import check_end, unrest
-from clusterd.sim.scenario import Scenario, Theme
+from clusterd.sim.scenario import STOP_TIMEOUTS, Scenario, Theme
 from clusterd.sim.story import Story
 from clusterd.sim.swaps import Swaps
 from clusterd.sim.universe import Build, Universe
@@ -42,7 +42,7 @@ from clusterd.state.replicated import Replicated
 
 LOOK_EVERY = 1.0
 """Seconds between two looks whether the cluster has come to rest."""
-AGENTS_DONE = 5.0
+AGENTS_DONE = max(STOP_TIMEOUTS) + 1.0
 """Seconds, more than any limit of an operation."""
 TIDY_EVERY = 15.0
 """Seconds after which the operator tidies up once more while it has not, and has been
@@ -82,7 +82,7 @@ class Product:
 
     build: Build = NodeMachine
     disk: DiskHabits | None = None
-    guard: GuardHabits = GOOD_GUARD
+    guard: GuardBuild = REAL_GUARD
     nodes: int = 0
     """In how large a cluster its bug can show; 0: in any."""
     theme: Theme | None = None
@@ -129,6 +129,7 @@ class Run:
         self._ballots = Ballots(scenario, self._world, self._workload, self._swaps)
         targets = Targets(
             swaps=self._swaps,
+            workload=self._workload,
             world=self._world,
             network=self._network,
             agents=self._agents,
@@ -234,6 +235,7 @@ class Run:
             codec=self._codec,
             build=self._product.build,
             guard=self._product.guard,
+            kinds=scenario.kinds,
             watchdog=scenario.watchdog,
             judge=self._court,
             on_answer=self._workload.answered,
@@ -295,7 +297,9 @@ def _words(scenario: Scenario) -> str:
         f" ({scenario.founders} founders), timing {scenario.timing.name},"
         f" {'with' if scenario.has_filter else 'no'} filter, {len(scenario.apps)} apps,"
         f" snapshot every {scenario.snapshot_every}, without quorum"
-        f" {scenario.policy.value}"
+        f" {scenario.policy.value}, watchdog {scenario.watchdog} s,"
+        f" format {scenario.format}"
+        + "".join([f", {n} is a {scenario.kinds[n].value}" for n in scenario.apps])
     )
 
 

@@ -11,21 +11,28 @@ from functools import partial
 
 from clusterd.executor.effects import RunAgent
 from clusterd.executor.inputs import AgentExited, Noticed, RunnerAttached
-from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
+from clusterd.model.names import InstanceName, ResourceName, history_name
+from clusterd.model.resource import Release
 from clusterd.model.result import ExitCode
 from clusterd.node.inputs import Input
-from clusterd.sim.agents import ADDRESS, Agents
-from clusterd.sim.clocks import Clock
+from clusterd.sim.agents import Kind
 from clusterd.sim.freezer import Freezer
 from clusterd.sim.guard import Guard
-from clusterd.sim.reality import Reality, writer
-from clusterd.sim.world import World
+from clusterd.sim.host import Host
+from clusterd.sim.reality import writer
 
 FORK = 0.001
 """Seconds from the order to the agent's first instruction."""
 NOTICING = 0.003
 """Seconds from a death to the news of it."""
 KILLED = 9
+_RUNNING = (ExitCode.SUCCESS.value, ExitCode.PROMOTED.value)
+_EVIDENCE = {
+    Kind.ADDRESS: Release.KERNEL,
+    Kind.PROCESS: Release.PROCESS,
+    Kind.ROUTE: Release.STOP,
+    Kind.MOUNT: Release.FENCE,
+}
 
 
 @dataclass(slots=True, kw_only=True)
@@ -39,38 +46,24 @@ class Run:
     """Killed, though the runner may not have seen that yet."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Surroundings:
-    """What agents on one machine act upon."""
-
-    node: NodeName
-    world: World
-    clock: Clock
-    reality: Reality
-    agents: Agents
-    guard: Guard
-    tell: Callable[[Input], None]
-    """Tell the daemon, if it runs."""
-
-
 @dataclass(slots=True)
 class Runner:
     """One runner since its own start."""
 
-    around: Surroundings
+    host: Host
+    guard: Guard
+    tell: Callable[[Input], None]
+    """Tell the daemon, if it runs."""
     boot: str
     runs: dict[str, Run] = field(default_factory=dict)
     watched: dict[ResourceName, InstanceName] = field(default_factory=dict)
     process: Freezer = field(default_factory=Freezer)
     """The runner's own process."""
-    machine: Freezer = field(default_factory=Freezer)
-    """Everything here, the agents too."""
 
     def die(self) -> None:
         """Be gone, with all agents; what they have done stays."""
         self.runs.clear()
         self.process.kill()
-        self.machine.kill()
 
     def attach(self) -> list[Input]:
         """Return what a daemon that connects is told."""
@@ -91,11 +84,16 @@ class Runner:
         known = self.runs.get(order.run)
         if known is not None:
             if known.result is not None:
-                self.around.tell(known.result)
+                self.tell(known.result)
             return
+        name = history_name(order.instance)
+        if order.leased:
+            self.host.records.before_run(order)
         if order.forced:
-            self.kill_all_of(history_name(order.instance))
-        run = Run(order=order, begun=self.around.world.now + FORK)
+            self.kill_agents(name)
+            if self.host.has_process(name):
+                self.vanish(name)
+        run = Run(order=order, begun=self.host.world.now + FORK)
         self.runs[order.run] = run
         if order.action in ("start", "stop"):
             self.unwatch(order.instance)
@@ -121,28 +119,32 @@ class Runner:
         """Send no more news of this instance."""
         self.watched.pop(history_name(instance), None)
 
-    def kill_all_of(self, name: ResourceName) -> None:
-        """Kill the processes of a primitive and its agents, as the guard does."""
-        for run in list(self.runs.values()):
-            if history_name(run.order.instance) == name and run.result is None:
-                run.is_dead = True
-                self._end(run, signal=KILLED)
-        self.vanish(name)
+    def kill_agents(self, name: ResourceName) -> bool:
+        """Kill the running agents of a resource; return whether there were any."""
+        victims = [
+            run
+            for run in self.runs.values()
+            if run.result is None
+            and not run.is_dead
+            and history_name(run.order.instance) == name
+        ]
+        for run in victims:
+            run.is_dead = True
+            self._end(run, signal=KILLED)
+        return bool(victims)
 
     def vanish(self, name: ResourceName) -> None:
         """Let a resource be gone without an agent's doing."""
-        around = self.around
-        if around.reality.vanish(name, around.node) and name in self.watched:
+        host = self.host
+        if host.reality.vanish(name, host.node) and name in self.watched:
             instance = self.watched[name]
             news = Noticed(instance=instance, what="it is gone")
-            around.world.after(
-                NOTICING, lambda: self.process.do(lambda: around.tell(news))
-            )
+            host.world.after(NOTICING, lambda: self.process.do(lambda: self.tell(news)))
 
     def _plan(self, run: Run) -> None:
-        around, order = self.around, run.order
+        host, order = self.host, run.order
         name = history_name(order.instance)
-        script = around.agents.script(around.node, name, order.action, order.timeout)
+        script = host.agents.script(host.node, name, order.action, order.timeout)
         status = [1 if script.fails else 0]
 
         def act() -> None:
@@ -150,19 +152,21 @@ class Runner:
                 status[0] = max(status[0], self._act(order, name))
 
         def leave() -> None:
+            if run.is_dead or run.result is not None or not self._is_mine(run):
+                return
             seen = self._last_look(order, name, status[0])
             is_lie = script.lies and seen != ExitCode.PROMOTED.value
             self._end(run, status=0 if is_lie else seen)
 
-        world = around.world
-        begun = around.clock.boot_time(run.begun)
+        world = host.world
+        begun = host.clock.boot_time(run.begun)
         if order.not_after is not None and begun >= order.not_after:
-            world.at(run.begun, lambda: self._end(run, error="its lease has ended"))
+            world.at(run.begun, lambda: self._end(run, too_late=True))
             return
         if script.effect_at is not None and order.action != "monitor":
-            world.at(run.begun + script.effect_at, lambda: self.machine.do(act))
+            world.at(run.begun + script.effect_at, lambda: host.kernel.do(act))
         if script.ends_at is not None and script.ends_at < order.timeout:
-            world.at(run.begun + script.ends_at, lambda: self.machine.do(leave))
+            world.at(run.begun + script.ends_at, lambda: host.kernel.do(leave))
         else:
             limit = run.begun + order.timeout
             world.at(limit, lambda: self._end(run, timed_out=True))
@@ -172,32 +176,41 @@ class Runner:
 
     def _act(self, order: RunAgent, name: ResourceName) -> int:
         """Do what the agent is for; return its exit code."""
-        around = self.around
-        is_address = order.agent == ADDRESS and order.leased
+        host = self.host
+        if order.leased and host.kind_of(name) is Kind.ADDRESS:
+            if order.action == "start":
+                return 0 if self.guard.hold(name, _session(order)) else 1
+            if order.action == "stop":
+                return 0 if self.guard.release(name) else 1
         if order.action == "start":
-            session = int(order.environment.get("CLUSTERD_SESSION", "0"))
-            if is_address and not around.guard.hold(name, session):
-                return 1
-            around.reality.appear(name, around.node)
+            host.reality.appear(name, host.node)
         elif order.action == "stop":
-            if is_address and not around.guard.release(name):
-                return 1
-            around.reality.vanish(name, around.node)
+            host.reality.vanish(name, host.node)
         elif order.action == "promote":
-            if not around.reality.is_active(name, around.node):
+            if not host.reality.is_active(name, host.node):
                 return 1
-            around.reality.appear(writer(name), around.node)
+            host.reality.appear(writer(name), host.node)
         elif order.action == "demote":
-            around.reality.vanish(writer(name), around.node)
+            host.reality.vanish(writer(name), host.node)
         return 0
 
     def _last_look(self, order: RunAgent, name: ResourceName, status: int) -> int:
         if order.action != "monitor" or status:
             return status
-        reality, node = self.around.reality, self.around.node
+        reality, node = self.host.reality, self.host.node
+        if order.leased and self.guard.addresses.is_permanent(name):
+            self.guard.hold(name, _session(order))  # The agent ignores a refusal.
         if reality.is_active(writer(name), node):
             return ExitCode.PROMOTED.value
         return 0 if reality.is_active(name, node) else ExitCode.NOT_RUNNING.value
+
+    def _inspect(self, name: ResourceName) -> Release:
+        """Return the evidence for a resource that its agent reports as running."""
+        kind = self.host.kind_of(name)
+        is_unheld = kind is Kind.ADDRESS and not self.guard.holds(name)
+        if is_unheld or not self.host.is_active(name):
+            return Release.STOP
+        return _EVIDENCE[kind]
 
     def _end(
         self,
@@ -206,31 +219,41 @@ class Runner:
         status: int | None = None,
         signal: int | None = None,
         timed_out: bool = False,
-        error: str = "",
+        too_late: bool = False,
     ) -> None:
         if self.process.is_frozen:
             # It sees how its child ended when it runs again; nothing is lost.
             again = partial(self._end, run)
             self.process.do(
                 lambda: again(
-                    status=status, signal=signal, timed_out=timed_out, error=error
+                    status=status, signal=signal, timed_out=timed_out, too_late=too_late
                 )
             )
             return
-        around = self.around
+        host = self.host
         if run.result is not None or not self._is_mine(run):
             return
-        real = around.world.now
+        order, real = run.order, host.world.now
+        name = history_name(order.instance)
+        is_inspected = order.inspect and status in _RUNNING
         run.result = AgentExited(
             run=run.order.run,
             status=status,
             signal=signal,
             timed_out=timed_out,
-            error=error,
+            too_late=too_late,
             duration=max(0.0, real - run.begun),
-            wall=around.clock.wall(real),
+            wall=host.clock.wall(real),
+            evidence=self._inspect(name) if is_inspected else None,
         )
-        name = history_name(run.order.instance)
-        if run.order.watch and status == 0:
-            self.watched[name] = run.order.instance
-        around.tell(run.result)
+        if order.leased:
+            host.records.after_run(order, run.result)
+        is_watchable = host.kind_of(name) in (Kind.ADDRESS, Kind.PROCESS)
+        if order.watch and status == 0 and is_watchable:
+            self.watched[name] = order.instance
+        self.tell(run.result)
+
+
+def _session(order: RunAgent) -> int | None:
+    session = order.environment.get("CLUSTERD_SESSION")
+    return None if session is None else int(session)

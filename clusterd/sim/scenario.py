@@ -1,6 +1,7 @@
 """What one seed is about: its nodes, timing, resources. Drawn, never hand-made."""
 
 import math
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from enum import Enum
 
@@ -20,12 +21,12 @@ from clusterd.model.resource import (
 )
 from clusterd.model.score import INFINITY
 from clusterd.safety.timing import DEFAULT, FAST, FASTEST, SLOW, Timing
-from clusterd.sim.agents import ADDRESS, SERVICE
+from clusterd.sim.agents import ADDRESS, SERVICE, Kind
 from clusterd.sim.database import DB, DBS, MONITORS, databases, follower, tastes
 from clusterd.sim.dice import SeededDice
 from clusterd.sim.power import switch
 from clusterd.sim.reality import writer
-from clusterd.state.formats import FORMAT
+from clusterd.state.formats import FORMAT, FORMAT_2
 
 
 class Theme(Enum):
@@ -41,7 +42,25 @@ class Theme(Enum):
     LOG = "log"
 
 
-_LIMITS = (("start", 4.0), ("stop", 4.0), ("monitor", 3.0))
+STOP_TIMEOUTS = (1.0, 4.0, 8.0)
+_NEEDED_CLASS = {
+    Kind.ADDRESS: Release.KERNEL,
+    Kind.PROCESS: Release.PROCESS,
+    Kind.ROUTE: Release.STOP,
+    Kind.MOUNT: Release.STOP,  # Until the node has reported evidence.
+}
+_SETTINGS: dict[Kind, tuple[tuple[int, Release | None], ...]] = {
+    Kind.ADDRESS: ((1, None), (1, Release.KERNEL)),
+    Kind.PROCESS: (
+        (5, None),
+        (2, Release.PROCESS),
+        (2, Release.STOP),
+        (1, Release.FENCE),
+    ),
+    Kind.ROUTE: ((6, None), (3, Release.STOP), (1, Release.FENCE)),
+    Kind.MOUNT: ((3, None), (1, Release.FENCE)),
+}
+"""The values of `release:` that are not too optimistic for a kind, with weights."""
 SLOWEST = Timing(name="slowest", heartbeat=4.0, loss=32.0, lease=48.0)
 """No profile, but what others choose where machines are moved while they run."""
 _ACTIVITY = {Theme.SERVICES: 100.0, Theme.LEASES: 100.0, Theme.LOG: 60.0}
@@ -86,6 +105,8 @@ class Scenario:
     activity: float
     patience: float
     apps: tuple[ResourceName, ...]
+    kinds: Mapping[ResourceName, Kind]
+    """Of the address and the apps; everything else is a process."""
     snapshot_every: int
     append_bytes: int
     has_switch: bool = False
@@ -93,9 +114,7 @@ class Scenario:
     has_database: bool = False
     """Whether there is a promotable clone."""
     policy: NoQuorumPolicy = NoQuorumPolicy.STOP
-    fenced: ResourceName | None = None
-    """What lives by the lease, but only a reset can end."""
-    watchdog: float = 0.0
+    watchdog: int = 0
     """Seconds after which a machine resets that is not fed; 0: nobody feeds one."""
     format: int = FORMAT
     """Which the log begins with (`state.formats`): of an older version in some seeds,
@@ -116,19 +135,13 @@ class Scenario:
 
     @property
     def exclusive(self) -> dict[ResourceName, Release]:
-        """The primitives of which two active copies are a catastrophe."""
+        """The exclusive primitives, with the least cautious class that ends each."""
         if self.theme is Theme.LOG:
             return {}
         names = (VIP, *self.apps)
         if self.policy is not NoQuorumPolicy.STOP:
             return dict.fromkeys(names, Release.FENCE)
-        return {each: self.release_of(each) for each in names}
-
-    def release_of(self, name: ResourceName) -> Release:
-        """Return what ends a primitive with the lease, where there is one."""
-        if name == self.fenced:
-            return Release.FENCE
-        return Release.KERNEL if name == VIP else Release.PROCESS
+        return {each: _NEEDED_CLASS[self.kinds[each]] for each in names}
 
     @property
     def writers(self) -> dict[ResourceName, Release]:
@@ -167,9 +180,8 @@ def draw(seed: int, nodes: int, theme: Theme | None = None) -> Scenario:
         timing = replace(timing, name=f"{timing.name},drift=0.05", drift=0.05)
     names = tuple(NodeName(f"n{number}") for number in range(1, nodes + 1))
     has_switch = SeededDice(seed, "fencing").chance(0.4)
-    dogs = SeededDice(seed, "watchdog")
-    has_fenced = theme is not Theme.LOG and dogs.chance(0.3)
-    has_watchdog = has_fenced and dogs.chance(0.7)
+    has_watchdog = theme is not Theme.LOG and SeededDice(seed, "watchdog").chance(0.4)
+    log_format = FORMAT - 1 if SeededDice(seed, "format").chance(0.15) else FORMAT
     votes = SeededDice(seed, "witness")
     has_witness = nodes >= WITNESSED and votes.chance(0.2)
     return Scenario(
@@ -182,6 +194,7 @@ def draw(seed: int, nodes: int, theme: Theme | None = None) -> Scenario:
         activity=_ACTIVITY[theme] * timing.loss,
         patience=60.0 + 20.0 * timing.loss + has_switch * FENCING_PATIENCE,
         apps=APPS[: 1 + dice(len(APPS))] if theme is not Theme.LOG else (),
+        kinds=_draw_kinds(SeededDice(seed, "kinds"), log_format),
         snapshot_every=dice.pick((60, 150, 1000)),
         append_bytes=dice.pick((1, 1000, 1 << 20)),
         has_switch=has_switch,
@@ -194,24 +207,33 @@ def draw(seed: int, nodes: int, theme: Theme | None = None) -> Scenario:
                 (1, NoQuorumPolicy.FENCE),
             )
         ),
-        fenced=APPS[0] if has_fenced else None,
-        watchdog=math.ceil(2 * timing.lease) if has_watchdog else 0.0,
-        format=FORMAT - 1 if SeededDice(seed, "format").chance(0.15) else FORMAT,
+        watchdog=math.ceil(2 * timing.lease) if has_watchdog else 0,
+        format=log_format,
         witness=votes.pick(names[1:]) if has_witness else None,
     )
 
 
-def configuration(scenario: Scenario, dice: SeededDice) -> Configuration:
-    """Return a configuration in which everything can run somewhere."""
+def _draw_kinds(dice: SeededDice, log_format: int) -> dict[ResourceName, Kind]:
+    routes = 4 if log_format >= FORMAT_2 else 0  # Format 1 takes them for processes.
+    weights = ((6, Kind.PROCESS), (routes, Kind.ROUTE), (1, Kind.MOUNT))
+    return {VIP: Kind.ADDRESS} | {name: dice.weighted(weights) for name in APPS}
+
+
+def configuration(
+    scenario: Scenario, dice: SeededDice, log_format: int
+) -> Configuration:
+    """Return a configuration for this format in which everything can run somewhere."""
     if scenario.theme is Theme.LOG:
         return Configuration(cluster_name="sim")
     has_proxies = scenario.theme is Theme.SERVICES
     together = has_proxies and dice.chance(0.7)
     pace = scenario.pace
-    resources: list[Resource] = [_vip(dice, pace)]
+    resources: list[Resource] = [_exclusive(VIP, scenario, dice, log_format)]
     if has_proxies:
         resources.append(_proxies(dice, pace))
-    resources.extend(_app(name, scenario, dice) for name in scenario.apps)
+    resources.extend(
+        _exclusive(name, scenario, dice, log_format) for name in scenario.apps
+    )
     if scenario.has_switch:
         resources.append(switch())
     constraints: list[Constraint] = []
@@ -262,10 +284,42 @@ def with_role(
     return replace(wanted, resources=changed)
 
 
+def with_new_protection(
+    wanted: Configuration, scenario: Scenario, dice: SeededDice, log_format: int
+) -> Configuration:
+    """Return the configuration with another `release:` or stop timeout for one app."""
+    name = dice.pick(scenario.apps)
+
+    def change(app: Primitive) -> Primitive:
+        if dice.chance(0.5):
+            release = _draw_release(scenario.kinds[name], dice, log_format)
+            return replace(app, meta=replace(app.meta, release=release))
+        others = [each for each in app.operations if each.name != "stop"]
+        return replace(app, operations=(*others, _draw_stop(dice)))
+
+    changed = [
+        change(each) if isinstance(each, Primitive) and each.name == name else each
+        for each in wanted.resources
+    ]
+    return replace(wanted, resources=tuple(changed))
+
+
+def _draw_release(kind: Kind, dice: SeededDice, log_format: int) -> Release | None:
+    release = dice.weighted(_SETTINGS[kind])
+    if log_format >= FORMAT_2:
+        return release
+    if kind is Kind.MOUNT:
+        return Release.FENCE  # The agent's name does not give it away.
+    return None if release is Release.STOP else release
+
+
+def _draw_stop(dice: SeededDice) -> OperationSpec:
+    return OperationSpec(name="stop", timeout=dice.pick(STOP_TIMEOUTS))
+
+
 def _primitive(
     name: ResourceName, agent: str, meta: Meta, dice: SeededDice, pace: float
 ) -> Primitive:
-    limits = [OperationSpec(name=what, timeout=limit) for what, limit in _LIMITS]
     monitor = OperationSpec(
         name="monitor", interval=round(dice.pick(MONITORS) * pace), timeout=3.0
     )
@@ -273,13 +327,13 @@ def _primitive(
         name=name,
         agent=AgentName.parse(agent),
         params={"mark": str(dice(3))},
-        operations=(*limits[:2], monitor),
+        operations=(
+            OperationSpec(name="start", timeout=4.0),
+            _draw_stop(dice),
+            monitor,
+        ),
         meta=meta,
     )
-
-
-def _vip(dice: SeededDice, pace: float) -> Primitive:
-    return _primitive(VIP, ADDRESS, Meta(release=Release.KERNEL), dice, pace)
 
 
 def _proxies(dice: SeededDice, pace: float) -> Clone:
@@ -287,9 +341,13 @@ def _proxies(dice: SeededDice, pace: float) -> Clone:
     return Clone(name=PROXIES, child=child, interleave=True)
 
 
-def _app(name: ResourceName, scenario: Scenario, dice: SeededDice) -> Primitive:
-    meta = Meta(release=scenario.release_of(name))
-    return _primitive(name, SERVICE, meta, dice, scenario.pace)
+def _exclusive(
+    name: ResourceName, scenario: Scenario, dice: SeededDice, log_format: int
+) -> Primitive:
+    kind = scenario.kinds[name]
+    meta = Meta(release=_draw_release(kind, dice, log_format))
+    agent = ADDRESS if kind is Kind.ADDRESS else SERVICE
+    return _primitive(name, agent, meta, dice, scenario.pace)
 
 
 def _colocation(name: ResourceName, other: ResourceName, score: int) -> Colocation:

@@ -1,25 +1,26 @@
 """What all machines of a run share, and who looks at what they do."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Protocol
 
 from clusterd.model.dice import Dice
-from clusterd.model.names import NodeName
+from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Release
 from clusterd.node.codec import Codec
 from clusterd.node.effects import Answer, Effect
 from clusterd.node.machine import NodeMachine
 from clusterd.node.settings import NodeSettings
 from clusterd.raft.machine import Restored
-from clusterd.sim.agents import Agents
+from clusterd.sim.agents import Agents, Kind
 from clusterd.sim.disk import Disk
-from clusterd.sim.guard import GuardHabits
+from clusterd.sim.guard import GuardBuild
 from clusterd.sim.network import Network
 from clusterd.sim.power import Power
 from clusterd.sim.reality import Reality
 from clusterd.sim.story import Story
 from clusterd.sim.world import World
+from clusterd.state.replicated import Replicated
 
 
 class Place(Protocol):
@@ -72,6 +73,18 @@ class Judge(Protocol):
         """End an excuse. Raises LawBroken."""
         ...
 
+    def stop_failed(self, node: NodeName, name: ResourceName) -> None:
+        """Record that the teardown on a node without a watchdog left a resource."""
+        ...
+
+    def renewed(self, node: NodeName, state: Replicated) -> None:
+        """Record that the guard of `node` served a lease derived from `state`."""
+        ...
+
+    def ending(self, node: NodeName, name: ResourceName) -> None:
+        """Check a resource that is about to end with the lease. Raises LawBroken."""
+        ...
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Universe:
@@ -88,8 +101,9 @@ class Universe:
     story: Story
     codec: Codec
     build: Build
-    guard: GuardHabits
-    watchdog: float
+    guard: GuardBuild
+    kinds: Mapping[ResourceName, Kind]
+    watchdog: int
     """As in `scenario`."""
     judge: Judge
     on_answer: Callable[[Answer], None]

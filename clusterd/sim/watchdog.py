@@ -1,56 +1,49 @@
-"""The timer that resets a machine whose guard feeds it no more (`guard.feeding`)."""
+"""A watchdog device: it resets the machine unless it is fed in time."""
 
 from collections.abc import Callable
 
-from clusterd.sim.dice import SeededDice
+from clusterd.sim.clocks import Clock
 from clusterd.sim.world import World
-
-MEALS = 4
-"""Feedings in one timeout, as in `guard.feeding`."""
 
 
 class Watchdog:
-    """One machine's; its clock runs on while the machine stands still."""
+    """Implements `guard.feeding.Dog`. It keeps counting while the machine is paused."""
 
     def __init__(
-        self,
-        world: World,
-        dice: SeededDice,
-        timeout: float,
-        reset: Callable[[], None],
+        self, world: World, clock: Clock, timeout: int, reset: Callable[[], None]
     ) -> None:
-        """Be fed from now on; `timeout` in seconds, 0: there is none."""
+        """`timeout` is in seconds; 0 stands for a machine without a watchdog."""
         self.timeout = timeout
         self._world = world
-        self._dice = dice
+        self._clock = clock
         self._reset = reset
-        self._fed_at = world.now
-        self._causes = 0
-        self._due = object()
-        """The reset that will come, unless another one is due by then."""
+        self._expires: float | None = None
+        """Real time; None while it is disarmed."""
+        self._has_timer = False
 
-    def starve(self) -> None:
-        """Feed it no more, for one cause (more)."""
-        self._causes += 1
-        if self._causes > 1 or not self.timeout:
-            return
-        meal = self._world.now - self._dice.between(0.0, self.timeout / MEALS)
-        due = self._due = object()
-
-        def bite() -> None:
-            if self._due is due:
-                self._reset()
-
-        self._world.at(max(self._fed_at, meal) + self.timeout, bite)
+    def open(self) -> "Watchdog | None":
+        """Arm the device, which also feeds it; None if there is none."""
+        if not self.timeout:
+            return None
+        self.feed()
+        return self
 
     def feed(self) -> None:
-        """Let one cause be over; with the last one it is fed again."""
-        self._causes -= 1
-        if not self._causes:
-            self._fed_at = self._world.now
-            self._due = object()
+        """Restart the timeout."""
+        self._expires = self._world.now + self.timeout / self._clock.rate
+        if not self._has_timer:
+            self._check()
 
-    def power_off(self) -> None:
-        """End with the machine."""
-        self._due = object()
-        self.timeout = 0.0
+    def disarm(self) -> None:
+        """Cancel the reset."""
+        self._expires = None
+
+    def _check(self) -> None:
+        self._has_timer = False
+        if self._expires is None:
+            return
+        if self._world.now >= self._expires:
+            self._reset()
+        else:
+            self._has_timer = True
+            self._world.at(self._expires, self._check)

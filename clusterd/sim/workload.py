@@ -20,6 +20,7 @@ from clusterd.sim.scenario import (
     Scenario,
     Theme,
     configuration,
+    with_new_protection,
     with_role,
 )
 from clusterd.sim.story import Story
@@ -91,7 +92,7 @@ class Workload:
         self.register = Register()
         self.on_removed: Callable[[NodeName], None] = lambda _: None
         """Hears of members that an operator removed on a whim."""
-        self.wanted = configuration(scenario, self._dice)
+        self.wanted = configuration(scenario, self._dice, scenario.format)
 
     @property
     def wishes(self) -> int:
@@ -107,6 +108,9 @@ class Workload:
         """Give the cluster its first configuration, then ask for this and that."""
         self.insist(self._configure(self.wanted))
         self._world.after(self._beat.between(*self._pause), self._wish)
+        if self._scenario.format < FORMAT and self._luck.chance(0.7):
+            delay = self._luck.between(0.1, 0.8) * self._scenario.activity
+            self._world.after(delay, lambda: self.insist(self._finalize()))
 
     def end(self) -> None:
         """Take back everything temporary, so that all is wanted everywhere.
@@ -247,6 +251,7 @@ class Workload:
         if self._scenario.movable:
             kinds += [
                 (12, self._move),
+                (8, self._change_protection),
                 (6, self._some_clean_up),
                 (4, self._ban),
                 (3, self._pin),
@@ -270,7 +275,7 @@ class Workload:
         """Change parameters, roles or everything."""
         dice = self._dice
         if not self._scenario.movable or dice.chance(0.4):
-            self.wanted = configuration(self._scenario, dice)
+            self.wanted = configuration(self._scenario, dice, self._log_format())
         else:
             name = dice.pick(self._scenario.movable)
             role = dice.pick((None, None, Role.STOPPED))
@@ -281,6 +286,18 @@ class Workload:
             kept = tuple(each for each in wanted.resources if each.name != gone)
             wanted = replace(wanted, resources=kept, constraints=())
         return self._configure(wanted)
+
+    def _change_protection(self) -> Command:
+        """Change a `release:` or a stop timeout, which restarts nothing."""
+        self.wanted = with_new_protection(
+            self.wanted, self._scenario, self._dice, self._log_format()
+        )
+        return self._configure(self.wanted)
+
+    def _log_format(self) -> int:
+        machines = [each.machine for each in self._computers.values()]
+        formats = [m.state.format for m in machines if m and m.state.members]
+        return max(formats, default=self._scenario.format)
 
     def _standby(self) -> Command:
         return SetHold(hold=self._hold(HoldKind.STANDBY, None))

@@ -19,8 +19,21 @@ SAMPLE = "0:6"
 """Seeds that are played both ways after each build."""
 AS_THEY_ARE = ("__init__.py", "__main__.py", "wire/reflect.py")
 """What runs once; `reflect` has fields that are called like their types."""
+INTERPRETED = ("clusterd/host/", "clusterd/runner/", "clusterd/guard/")
+"""Packages with I/O. The simulator spends no time there, except in `DECISION_LOGIC`."""
+DECISION_LOGIC = (
+    "guard/switch.py",
+    "guard/release.py",
+    "guard/feeding.py",
+    "guard/memory.py",
+    "host/guard_protocol.py",
+)
 NO_MUTANTS = "from clusterd.sim.run import Product\nMUTANTS: dict[str, Product] = {}\n"
 """Deliberate bugs replace methods, which compiled classes do not let them."""
+MYPY_INI = (
+    "[mypy]\n[mypy-clusterd.host.guard_protocol]\ndisable_error_code = arg-type\n"
+)
+"""Rewriting a module drops its comments, and with them `type: ignore`."""
 SETUP = """\
 from mypyc.build import mypycify
 from setuptools import setup
@@ -54,14 +67,15 @@ def _copy(folder: Path) -> None:
     rooms = {"records": ["clusterd/_records.py"]}
     for path in _needed():
         source = (ROOT / path).read_text(encoding="utf-8")
-        if not path.endswith(AS_THEY_ARE):
+        is_io = path.startswith(INTERPRETED) and not path.endswith(DECISION_LOGIC)
+        if not is_io and not path.endswith(AS_THEY_ARE):
             source = rewrite(source)
             rooms.setdefault(Path(path).parts[1], []).append(path)
         _write(folder / path, source)
     records = Path(__file__).with_name("records.py").read_text(encoding="utf-8")
     _write(folder / "clusterd/_records.py", records)
     _write(folder / "clusterd/sim/mutants.py", NO_MUTANTS)
-    _write(folder / "mypy.ini", "[mypy]\n")
+    _write(folder / "mypy.ini", MYPY_INI)
     # A library a room: a change compiles only that one again.
     libraries = [(paths, room) for room, paths in rooms.items()]
     libraries.sort(key=lambda each: -len(each[0]))  # The longest job begins first.

@@ -13,11 +13,11 @@ from clusterd.sim.checkers import (
     Acknowledged,
     AtMostOne,
     CommittedStays,
-    Excuses,
     LawBroken,
     OneLeader,
     ProofBeforeStart,
 )
+from clusterd.sim.excuses import Excuses
 from clusterd.sim.reality import Reality
 from clusterd.state.command import Clear, ClearHold, Record, Release
 from clusterd.state.replicated import Replicated
@@ -69,7 +69,7 @@ def test_replicas_that_differ_after_one_entry_are_a_crime() -> None:
 def test_two_copies_of_something_exclusive_are_a_crime() -> None:
     """At any moment; of anything else they are not."""
     reality = Reality()
-    reality.watch(AtMostOne(reality, EXCLUSIVE, Excuses()).appeared)
+    reality.watch(AtMostOne(reality, EXCLUSIVE, Excuses(reality, EXCLUSIVE)).appeared)
     for node in (N1, N2):
         reality.appear(WEB, node)
     reality.appear(VIP, N1)
@@ -82,7 +82,8 @@ def test_two_copies_of_something_exclusive_are_a_crime() -> None:
 
 def test_what_a_frozen_node_has_is_excused_until_it_goes_on() -> None:
     """For its class alone, and then it is looked at again."""
-    reality, excuses = Reality(), Excuses()
+    reality = Reality()
+    excuses = Excuses(reality, EXCLUSIVE)
     judge = AtMostOne(reality, EXCLUSIVE, excuses)
     reality.watch(judge.appeared)
     excuses.begin(N1, ReleaseClass.PROCESS)
@@ -96,7 +97,8 @@ def test_what_a_frozen_node_has_is_excused_until_it_goes_on() -> None:
 
 def test_an_excuse_of_one_class_is_none_for_another() -> None:
     """The kernel takes an address also from a guard that stands still."""
-    reality, excuses = Reality(), Excuses()
+    reality = Reality()
+    excuses = Excuses(reality, EXCLUSIVE)
     reality.watch(AtMostOne(reality, EXCLUSIVE, excuses).appeared)
     excuses.begin(N1, ReleaseClass.PROCESS)
     reality.appear(VIP, N1)
@@ -108,7 +110,7 @@ def test_an_excuse_of_one_class_is_none_for_another() -> None:
 def test_a_machine_that_stands_still_is_judged_when_it_goes_on() -> None:
     """Meanwhile nobody can see what it has."""
     reality = Reality()
-    reality.watch(AtMostOne(reality, EXCLUSIVE, Excuses()).appeared)
+    reality.watch(AtMostOne(reality, EXCLUSIVE, Excuses(reality, EXCLUSIVE)).appeared)
     reality.appear(VIP, N1)
     reality.darken(N1, "first")
     reality.darken(N1, "second")
@@ -133,7 +135,7 @@ def stopped(node: NodeName, code: ExitCode = ExitCode.SUCCESS) -> Record:
 
 def test_coming_up_elsewhere_without_proof_is_a_crime() -> None:
     """Even if it happens to be gone where it was."""
-    judge = ProofBeforeStart(EXCLUSIVE, Excuses())
+    judge = ProofBeforeStart(EXCLUSIVE, Excuses(Reality(), EXCLUSIVE))
     judge.appeared(VIP, N1, 3)
     judge.committed(stopped(N1, ExitCode.GENERIC_ERROR))
     judge.committed(Release(node=N1, session=2, proof=Proof.LEASE))
@@ -156,7 +158,7 @@ def test_with_proof_it_may_come_up_elsewhere(
     proof: Record | Release | Clear,
 ) -> None:
     """Stopped there, or the session is over, or the class of the resource is."""
-    judge = ProofBeforeStart(EXCLUSIVE, Excuses())
+    judge = ProofBeforeStart(EXCLUSIVE, Excuses(Reality(), EXCLUSIVE))
     judge.appeared(VIP, N1, 3)
 
     judge.committed(proof)
@@ -166,7 +168,7 @@ def test_with_proof_it_may_come_up_elsewhere(
 
 def test_an_answer_repeated_later_proves_nothing_new() -> None:
     """It was about the time before the address came up again."""
-    judge = ProofBeforeStart(EXCLUSIVE, Excuses())
+    judge = ProofBeforeStart(EXCLUSIVE, Excuses(Reality(), EXCLUSIVE))
     judge.appeared(VIP, N1, 3)
     judge.committed(stopped(N1))
     judge.appeared(VIP, N1, 3)

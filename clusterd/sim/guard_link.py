@@ -1,0 +1,102 @@
+"""One daemon's connection to the guard; a model of `host.guard_client`."""
+
+from collections.abc import Mapping
+from typing import cast
+
+from clusterd.host.guard_protocol import Attach, Enforcement, Lease, Object
+from clusterd.model.protection import StopStep
+from clusterd.node.effects import HoldLease
+from clusterd.node.inputs import GuardAttached, GuardReleased, GuardStalled
+from clusterd.sim.daemon import Daemon
+from clusterd.sim.guard import Guard
+from clusterd.sim.host import Host
+
+CONNECT_EVERY = 0.05
+"""Seconds between two attempts to connect."""
+
+
+class GuardLink:
+    """Sends the newest lease, again after a reconnect, and detects a stalled guard."""
+
+    def __init__(self, host: Host, guard: Guard, daemon: Daemon) -> None:
+        self._host = host
+        self._guard = guard
+        self._daemon = daemon
+        self._patience = daemon.machine.settings.timing.lease
+        self._lease: HoldLease | None = None
+        self._attached = -1
+        """The generation of the guard that has answered."""
+        self._is_connecting = False
+        self._unanswered_since: float | None = None
+        self._is_stalled = False
+
+    @property
+    def is_attached(self) -> bool:
+        """Whether leases reach the present guard."""
+        return self._attached == self._guard.generation
+
+    def connect(self) -> None:
+        """Attach to the guard as soon as both it and the daemon run."""
+        if not self._is_connecting:
+            self._is_connecting = True
+            delay = self._host.dice.between(0.001, CONNECT_EVERY)
+            self._host.after(delay, self._try_to_connect)
+
+    def hold_lease(self, lease: HoldLease) -> None:
+        """Send a lease, now or after connecting."""
+        self._lease = lease
+        now = self._host.now()
+        if self._unanswered_since is None:
+            self._unanswered_since = now
+        elif now - self._unanswered_since > self._patience and not self._is_stalled:
+            self._is_stalled = True
+            self._daemon.feed(GuardStalled())
+        self._flush()
+
+    def receive(self, event: Object) -> bool:
+        """Pass an event of the guard on to the daemon; False if that is dead."""
+        daemon = self._daemon
+        if daemon.is_dead:
+            return False
+        self._unanswered_since = None
+        self._is_stalled = False
+        if event["event"] == "attached":
+            self._attached = self._guard.generation
+            self._flush()
+            attached = GuardAttached(
+                has_filter=event["enforcement"] == Enforcement.NFT.value,
+                forfeited=cast("int", event["forfeited"]),
+                watchdog=cast("float", event["watchdog"]),
+            )
+            daemon.feed(attached)
+        elif event["event"] == "released":
+            released = GuardReleased(
+                at=cast("float", event["at"]),
+                session=cast("int", event["session"]),
+                asked=cast("float", event.get("asked", 0.0)),
+            )
+            daemon.feed(released)
+        return True
+
+    def _try_to_connect(self) -> None:
+        if self._daemon.is_dead:
+            return
+        if self._daemon.is_paused or not self._guard.is_alive:
+            self._host.after(CONNECT_EVERY, self._try_to_connect)
+        else:
+            self._is_connecting = False
+            self._guard.send(self, Attach())
+
+    def _flush(self) -> None:
+        wanted = self._lease
+        if wanted is None or not self.is_attached:
+            return
+        lease = Lease(
+            until=wanted.until,
+            session=wanted.session,
+            exclusive=cast("Mapping[str, str]", wanted.exclusive),
+            sent=self._host.now(),
+            asked=wanted.asked,
+            stops=cast("Mapping[str, StopStep]", wanted.stops),
+        )
+        self._guard.send(self, lease)

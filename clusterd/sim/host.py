@@ -1,0 +1,58 @@
+"""The operating system of one machine since one boot, as guard and runner use it."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.sim.agents import Agents, Kind
+from clusterd.sim.clocks import Clock
+from clusterd.sim.dice import SeededDice
+from clusterd.sim.freezer import Freezer
+from clusterd.sim.reality import Reality
+from clusterd.sim.stop_records import MemoryStopRecords
+from clusterd.sim.world import World
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Host:
+    """State that outlives daemon, guard and runner, but not a reboot."""
+
+    node: NodeName
+    world: World
+    clock: Clock
+    dice: SeededDice
+    reality: Reality
+    agents: Agents
+    kinds: Mapping[ResourceName, Kind]
+    has_filter: bool
+    kill_agents: Callable[[ResourceName], bool]
+    """Kill the runner's agents of a resource; return whether there were any."""
+    end_resource: Callable[[ResourceName], None]
+    """End a resource on behalf of the guard, the teardown or a kernel timer."""
+    on_failed_stop: Callable[[ResourceName], None]
+    """Called when a stop of the teardown fails or times out."""
+    log: Callable[[str], None]
+    """Add a line to the story."""
+    records: MemoryStopRecords = field(default_factory=MemoryStopRecords)
+    kernel: Freezer = field(default_factory=Freezer)
+    """Frozen while the whole machine is paused, and killed with its power."""
+
+    def now(self) -> float:
+        """Return the boot-time clock."""
+        return self.clock.boot_time(self.world.now)
+
+    def after(self, delay: float, action: Callable[[], None]) -> None:
+        """Run `action` in `delay` real seconds, or when the machine resumes."""
+        self.world.after(delay, lambda: self.kernel.do(action))
+
+    def kind_of(self, name: ResourceName) -> Kind:
+        """Return what a resource consists of."""
+        return self.kinds.get(name, Kind.PROCESS)
+
+    def is_active(self, name: ResourceName) -> bool:
+        """Return whether a resource is active on this machine."""
+        return self.reality.is_active(name, self.node)
+
+    def has_process(self, name: ResourceName) -> bool:
+        """Return whether a resource is active here and SIGKILL would end it."""
+        return self.kind_of(name) is Kind.PROCESS and self.is_active(name)

@@ -1,0 +1,108 @@
+"""Compound faults aimed at the teardown, at guard restarts and at maintenance."""
+
+from collections.abc import Sequence
+
+from clusterd.model.names import NodeName
+from clusterd.model.status import Hold, HoldKind
+from clusterd.sim.agents import Agents, Temper
+from clusterd.sim.clocks import WALL_EPOCH
+from clusterd.sim.computers import Computer
+from clusterd.sim.dice import SeededDice
+from clusterd.sim.fault import Fault
+from clusterd.sim.network import Network, between
+from clusterd.sim.scenario import STOP_TIMEOUTS, Scenario
+from clusterd.sim.workload import Workload
+from clusterd.state.command import SetHold
+
+_BAD_STOPS = (Temper.SLOW, Temper.STOP_FAILING, Temper.STOP_HANGING)
+
+
+class LeaseFaults:
+    """Cuts `victim` off from `others` while something else is going on there."""
+
+    def __init__(
+        self,
+        scenario: Scenario,
+        network: Network,
+        victim: Computer,
+        others: Sequence[NodeName],
+        dice: SeededDice,
+    ) -> None:
+        self._scenario = scenario
+        self._network = network
+        self._victim = victim
+        self._world = victim.world
+        self._ways = between([victim.name], others)
+        self._dice = dice
+        self._is_cut = False
+        self._is_healed = False
+
+    def bad_teardown(self, agents: Agents) -> Fault:
+        """Make the stops slow, fail or hang, and perhaps keep killing the guard.
+
+        A short cut lets the node report its release; a long one lets the wait run out.
+        """
+        dice, node, scenario = self._dice, self._victim.name, self._scenario
+        lease, temper = scenario.timing.lease, dice.pick(_BAD_STOPS)
+        for name in scenario.primitives:
+            agents.set_temper(node, name, temper)
+        self._cut()
+        text = f"{node} is cut off, its agents are {temper.value}"
+        if dice.chance(0.3):
+            self._world.after(dice.between(1.1, 2.0) * lease, self._mend)
+            text += ", the cut is short"
+        if dice.chance(0.4):
+            self._world.after(dice.between(0.5, 1.5) * lease, self._keep_killing_guard)
+            text += ", its guard keeps dying"
+
+        def heal() -> None:
+            self._heal()
+            for name in scenario.primitives:
+                agents.set_temper(node, name, Temper.WELL)
+
+        wait = 2 * lease + 2 * scenario.watchdog + 1.5 * max(STOP_TIMEOUTS)
+        return Fault(text=text, heal=heal, at_least=dice.between(0.7, 1.3) * wait)
+
+    def cut_in_maintenance(self, workload: Workload) -> Fault:
+        """Begin a maintenance that ends before, during or after the cut."""
+        dice, node = self._dice, self._victim.name
+        lease = self._scenario.timing.lease
+        wall = WALL_EPOCH + self._world.now
+        resource = dice.pick(self._scenario.movable) if dice.chance(0.5) else None
+        hold = Hold(
+            kind=HoldKind.MAINTENANCE,
+            node=None,
+            resource=resource,
+            author="nemesis",
+            since_wall=wall,
+            until_wall=wall + dice.between(0.5, 5.0) * lease + 2.0,
+        )
+        workload.ask(node, SetHold(hold=hold))
+        self._world.after(dice.between(0.0, 1.5) * lease, self._cut)
+        return Fault(
+            text=f"{node} is cut off in maintenance of {resource or 'the cluster'}",
+            heal=self._heal,
+            at_least=dice.between(3.0, 7.0) * lease + 3.0,
+        )
+
+    def _keep_killing_guard(self) -> None:
+        if not self._is_healed:
+            self._victim.kill_guard(mid_step=self._dice.chance(0.3))
+            pause = self._dice.between(0.3, 1.2) * self._scenario.timing.lease
+            self._world.after(pause, self._keep_killing_guard)
+
+    def _cut(self) -> None:
+        if not self._is_healed:
+            self._is_cut = True
+            self._network.cut(self._ways)
+
+    def _mend(self) -> None:
+        if self._is_cut:
+            self._is_cut = False
+            self._network.mend(self._ways)
+
+    def _heal(self) -> None:
+        self._is_healed = True
+        if (guard := self._victim.guard) is not None:
+            guard.state_file.kills_writer = False
+        self._mend()

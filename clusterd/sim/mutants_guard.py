@@ -1,0 +1,121 @@
+"""Deliberate bugs in the guard: subclasses of its real logic and of its ports."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+
+from clusterd.guard.memory import Memory
+from clusterd.guard.release import Unreleased
+from clusterd.guard.switch import Switch
+from clusterd.host.guard_protocol import Hold, Lease
+from clusterd.model.protection import GuardRule
+from clusterd.sim.addresses import PERMANENT, SimulatedGrip
+from clusterd.sim.teardown import SimulatedHost
+
+_OVERSLEEP = 2.0
+
+
+class NeverKills(SimulatedHost):
+    """A kill pass finds nothing."""
+
+    def kill(self, instances: Iterable[str]) -> Sequence[str]:
+        """Skip all instances."""
+        del instances
+        return ()
+
+
+class NeverStops(SimulatedHost):
+    """The stop records are not read, so no teardown runs."""
+
+    def unstopped(self, resources: Iterable[str]) -> Mapping[str, int]:
+        """Find no record."""
+        del resources
+        return {}
+
+
+class LeavesAddresses(SimulatedGrip):
+    """Addresses get no lifetime and are not removed."""
+
+    def hold(self, wanted: Hold, until: float) -> None:
+        """Add the address for good, and forget it."""
+        del until
+        self._kernel.add(wanted.address.ip, PERMANENT)
+
+
+class Oversleeps(Switch):
+    """The release begins two seconds after the end of the lease."""
+
+    def deadline(self) -> float | None:
+        """Set the timer too late."""
+        due = super().deadline()
+        return due + _OVERSLEEP if due is not None and self._in_force else due
+
+    def _keep_lease(self, now: float) -> None:
+        super()._keep_lease(now - _OVERSLEEP)
+
+
+class FeedsOn(Switch):
+    """The watchdog is fed although only a reset ends class `fence`."""
+
+    @property
+    def is_overdue(self) -> bool:
+        """Ignore that a reset is needed."""
+        return self._release is not None and self._release.is_overdue
+
+
+class FeedsAfterFailedStop(Switch):
+    """The watchdog is fed although a stop has failed or is late."""
+
+    @property
+    def is_overdue(self) -> bool:
+        """Starve it for class `fence` only."""
+        return self._needs_reset
+
+
+class ForgetsStarving(Switch):
+    """A restarted guard does not know that its predecessor starved the watchdog."""
+
+    def resume(self, memory: Memory) -> None:
+        """Drop the unfinished release and the pending reset."""
+        super().resume(replace(memory, unreleased=None, needs_reset=False))
+
+
+class IgnoresMaintenance(Switch):
+    """Instances in maintenance are killed like any other."""
+
+    def _renew(self, lease: Lease) -> None:
+        rules = {
+            name: GuardRule.PROCESS.value if rule == GuardRule.SUSPENDED else rule
+            for name, rule in lease.exclusive.items()
+        }
+        super()._renew(replace(lease, exclusive=rules))
+
+
+class _ReportsEarly(Switch):
+    def _report_release(self) -> None:
+        self.events.append(
+            {
+                "event": "released",
+                "at": self._clock(),
+                "session": self._forfeited,
+                "asked": self._asked,
+            }
+        )
+
+
+class SpeaksTooSoon(_ReportsEarly):
+    """The release is reported when it begins."""
+
+    def _release_more(self, left: Unreleased) -> None:
+        super()._release_more(left)
+        self._report_release()
+
+
+class ReportsBeforeTeardownEnds(_ReportsEarly):
+    """The release is reported when the processes are dead, while stops still run."""
+
+    def _advance(self) -> None:
+        super()._advance()
+        release = self._release
+        is_killing = release is not None and release._killing  # noqa: SLF001  # The bug.
+        if not is_killing and self._host.is_tearing_down():
+            self._report_release()

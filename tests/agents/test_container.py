@@ -171,6 +171,7 @@ def test_the_images_own_check_counts_at_level_10(container: Resource) -> None:
     assert (well, ill) == (0, [0, 190, 1])
 
 
+@pytest.mark.long
 def test_an_engine_that_hangs_keeps_no_container_alive(
     container: Resource, tmp_path: Path
 ) -> None:
@@ -239,6 +240,7 @@ def test_several_can_ask_the_agent_at_once(inhabited: Resource) -> None:
     assert [each.code for each in ended] == [0] * 4
 
 
+@pytest.mark.long
 def test_nothing_in_the_container_outlives_an_action_that_is_killed(
     inhabited: Resource,
 ) -> None:

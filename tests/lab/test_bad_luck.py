@@ -203,7 +203,9 @@ def test_a_killed_companion_is_replaced_and_nothing_is_restarted(
         assert stricken.happened(since, "vip") == []
 
 
-@pytest.mark.parametrize("place", ["elsewhere", "on the coordinator"])
+@pytest.mark.parametrize(
+    "place", [pytest.param("elsewhere", marks=pytest.mark.long), "on the coordinator"]
+)
 def test_a_coordinator_killed_while_a_start_is_under_way(
     stricken: Stricken, place: str
 ) -> None:
@@ -240,6 +242,7 @@ def _is_other(stricken: Stricken, former: Host) -> bool:
     return status is not None and status["coordinator"] not in (None, former.name)
 
 
+@pytest.mark.long
 def test_an_agent_that_one_node_lacks_is_used_on_the_others(
     stricken: Stricken,
 ) -> None:

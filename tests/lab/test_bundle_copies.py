@@ -16,6 +16,7 @@ from tests.lab.topology import NETWORK
 
 pytestmark = [
     pytest.mark.lab,
+    pytest.mark.long,
     pytest.mark.skipif(os.getuid() != 0, reason="containers need their own users"),
 ]
 PATIENCE = 60.0

@@ -52,7 +52,7 @@ def _believes(scene: Scene, node: Host, seconds: int) -> bool:
     return abs(status["now_wall"] - wall_now() - seconds) < LIMIT
 
 
-@pytest.mark.parametrize("step", [-STEP, STEP])
+@pytest.mark.parametrize("step", [-STEP, pytest.param(STEP, marks=pytest.mark.long)])
 def test_steps_move_nothing_and_a_cut_ends_the_lease(scene: Scene, step: int) -> None:
     """The holder's clock goes one way, the others' the other; and back in the cut."""
     cluster, holder = scene.cluster, scene.holder()

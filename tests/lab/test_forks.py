@@ -58,6 +58,7 @@ def _is_one_swarm(scene: Scene) -> bool:
     return sizes == [0, 0, FORKS] and scene.is_whole()
 
 
+@pytest.mark.long
 def test_a_monitor_that_hangs_takes_all_its_children_along(scene: Scene) -> None:
     """At its limit its whole process group is killed."""
     cluster, began = scene.cluster, time.monotonic()

@@ -222,13 +222,30 @@ def test_a_good_agent_has_nothing_to_mend(shop: Path) -> None:
         ("#!/bin/sh", "#!/bin/nowhere", "/bin/nowhere, named in its first line"),
         ("#!/bin/sh\n", "#!/bin/sh\r\n", "CR LF"),
         ("#!/bin/sh\n", "", "does not name an interpreter"),
-        ("<version>1.1</version>", "", "no `<version>`"),
+        pytest.param(
+            "<version>1.1</version>", "", "no `<version>`", marks=pytest.mark.long
+        ),
         ("rm -f", "rm", "`stop` answers 1"),
-        ("exit 7", "exit 1", "a probe says 7"),
-        ("exit 3", "exit 0", "unimplemented"),
-        ("rm -f", "trap '' TERM; sleep 60; rm", "`stop` took longer than 2 s"),
-        ("rm -f", "exit 77; rm", "exit status 77, which OCF does not define"),
-        ("rm -f", "kill -SEGV $$; rm", "`stop`: interrupted by SIGSEGV"),
+        pytest.param("exit 7", "exit 1", "a probe says 7", marks=pytest.mark.long),
+        pytest.param("exit 3", "exit 0", "unimplemented", marks=pytest.mark.long),
+        pytest.param(
+            "rm -f",
+            "trap '' TERM; sleep 60; rm",
+            "`stop` took longer than 2 s",
+            marks=pytest.mark.long,
+        ),
+        pytest.param(
+            "rm -f",
+            "exit 77; rm",
+            "exit status 77, which OCF does not define",
+            marks=pytest.mark.long,
+        ),
+        pytest.param(
+            "rm -f",
+            "kill -SEGV $$; rm",
+            "`stop`: interrupted by SIGSEGV",
+            marks=pytest.mark.long,
+        ),
     ],
 )
 def test_what_is_wrong_with_an_agent_is_told(
@@ -250,7 +267,9 @@ def test_an_agent_without_its_bit_is_not_run(shop: Path) -> None:
     assert "not executable (chmod 755)" in said.out
 
 
-@pytest.mark.parametrize("language", ["python", "shell"])
+@pytest.mark.parametrize(
+    "language", ["python", pytest.param("shell", marks=pytest.mark.long)]
+)
 def test_a_new_agent_works_and_is_not_overwritten(
     language: str, tmp_path: Path
 ) -> None:

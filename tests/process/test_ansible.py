@@ -118,6 +118,7 @@ def _played(node: LoneDaemon, folder: Path) -> dict[str, dict[str, object]]:
     return said
 
 
+@pytest.mark.long
 def test_a_play_changes_what_differs_and_nothing_else(
     node: LoneDaemon, tmp_path: Path
 ) -> None:

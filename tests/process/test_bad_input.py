@@ -144,6 +144,7 @@ def test_an_agent_that_cannot_describe_itself_is_refused_with_the_reason(
     assert "cluster.yaml:4:" in done.stderr
 
 
+@pytest.mark.long
 def test_an_agent_that_hangs_at_meta_data_holds_up_no_other(node: LoneDaemon) -> None:
     """The file is refused for the one agent that cannot be asked, not for all."""
     for number in range(9):

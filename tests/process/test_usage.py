@@ -82,6 +82,7 @@ def test_any_node_tells_what_a_resource_uses() -> None:
         _end_job(first)
 
 
+@pytest.mark.long
 def test_metrics_have_what_resources_use() -> None:
     """Also of what an earlier daemon started."""
     with machines("n1") as (machine,):

@@ -30,7 +30,11 @@ DECISION_LOGIC = (
 )
 NO_MUTANTS = "from clusterd.sim.run import Product\nMUTANTS: dict[str, Product] = {}\n"
 """Deliberate bugs replace methods, which compiled classes do not let them."""
-MYPY_INI = (
+MYPY_INI = """\
+[mypy]
+[mypy-clusterd.host.guard_protocol]
+disable_error_code = arg-type
+"""
     "[mypy]\n[mypy-clusterd.host.guard_protocol]\ndisable_error_code = arg-type\n"
 )
 """Rewriting a module drops its comments, and with them `type: ignore`."""

@@ -22,7 +22,7 @@ import pytest
 
 from clusterd.model.names import NodeName
 from clusterd.state.documents import ResourceDocument, StatusDocument
-from tests.loopback import reserve_address, reserve_port
+from tests.loopback import reserve_address
 from tests.waiting import wait_until
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -30,7 +30,6 @@ PATIENCE = 30.0
 """Seconds before something that does not happen fails a test."""
 PERIOD = 0.1
 PORT = 17600
-free_port = reserve_port
 UNREACHABLE = 8
 """How `clusterctl` ends when nobody answers at the socket."""
 

@@ -12,7 +12,8 @@ from clusterd.daemon import exposition
 from clusterd.net import enrol_server
 from clusterd.net.addresses import enrol_address, split_address, user_address
 from clusterd.wire.enrol import JoinRequest, answer_from_bytes, request_to_bytes
-from tests.process.lone_daemon import PATIENCE, free_port, machines
+from tests.loopback import reserve_port
+from tests.process.lone_daemon import PATIENCE, machines
 
 pytestmark = pytest.mark.process
 
@@ -24,7 +25,7 @@ def daemon():
     with machines("n1") as (machine,):
         machine.found()
         machine.stop()
-        machine.metrics = f"127.0.0.1:{free_port()}"
+        machine.metrics = f"127.0.0.1:{reserve_port()}"
         machine.start("--metrics", machine.metrics)
         machine.wait("readiness", lambda: b"200 OK" in _get(machine.metrics, "/ready"))
         machine.wait("a coordinator", lambda: machine.status()["coordinator"])

@@ -118,6 +118,7 @@ async def replace(asked: Asked) -> Json:
     text = arguments.text("text")
     if (
         new == state.configuration
+        and _declarations(new) == _declarations(state.configuration)
         and state.versions
         and text == state.versions[-1].text
     ):
@@ -132,6 +133,33 @@ async def replace(asked: Asked) -> Json:
         "index": accepted.index,
         "changed": True,
     }
+
+
+async def reread_declarations(asked: Asked) -> None:
+    """Store what the agents declare and an earlier log format could not hold."""
+    state = asked.state()
+    if not state.versions:
+        return
+    text = state.versions[-1].text
+    new = (await _load_text(asked, text, f"version {state.version}")).configuration
+    old = state.configuration
+    if new is None or new != old or _declarations(new) == _declarations(old):
+        return
+    await asked.commit(
+        Configure(
+            text=text,
+            configuration=new,
+            base=state.version,
+            author=asked.request.author,
+            message="upgrade finalized: agent metadata read again",
+            wall=asked.door.now_wall(),
+        )
+    )
+
+
+def _declarations(configuration: Configuration) -> list[tuple[str, tuple[str, ...]]]:
+    """Return the agent metadata that configurations are not compared by."""
+    return [(e.declared_release, e.private) for e in configuration.primitives()]
 
 
 def _unchanged(state: Replicated) -> dict[str, Json]:

@@ -1,6 +1,7 @@
 """`upgrade`, `upgrade-finalize`: from when on older versions may take part no more."""
 
 from clusterd.api.asked import Asked
+from clusterd.api.config_verbs import reread_declarations
 from clusterd.api.faults import RequestRefused
 from clusterd.api.protocol import Exit, Fault, Json
 from clusterd.state.command import Finalize
@@ -41,6 +42,7 @@ async def finalize(asked: Asked) -> Json:
             wall=asked.door.now_wall(),
         )
     )
+    await reread_declarations(asked)
     return {"changed": True, "version": own}
 
 

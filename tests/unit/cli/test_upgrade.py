@@ -83,3 +83,23 @@ def test_an_upgrade_is_finalized_when_every_node_has_it(
     assert (due.code, done.code, again.code, after.code) == (10, 0, 0, 0)
     assert "finalized already" in again.stdout
     assert door.replicated.format == FORMAT
+
+
+def test_finalize_reads_the_agents_declarations_again(server, tmp_path):
+    """Format 1 cannot store them, and the unchanged text would never be applied."""
+    door = server.door
+    load_without_metadata = door.load_configuration
+
+    async def load_with_declaration(text, file):
+        loaded = await load_without_metadata(text, file)
+        first, *others = loaded.configuration.resources
+        resources = (replace(first, declared_release="fence"), *others)
+        declared = replace(loaded.configuration, resources=resources)
+        return replace(loaded, configuration=declared)
+
+    door.load_configuration = load_with_declaration
+    door.replicated = replace(door.replicated, format=1)
+
+    console(server.path, tmp_path, "cluster upgrade finalize")
+
+    assert door.replicated.configuration.resources[0].declared_release == "fence"

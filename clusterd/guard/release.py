@@ -19,6 +19,8 @@ RETRY = 0.5
 """Seconds until processes that survived SIGKILL are killed again."""
 STOP_RETRY = 2.0
 """Seconds until a stop that starves the watchdog is tried again."""
+TEARDOWN_MARGIN = 10.0
+"""Seconds beyond its timeouts after which the teardown counts as failed."""
 
 _KILLED = (GuardRule.PROCESS, GuardRule.UNKNOWN)
 _NEVER = float("inf")
@@ -71,6 +73,7 @@ class SessionRelease:
         self._attempted: Mapping[str, int] = {}
         self._is_stopping = False
         self._retry_at = _NEVER
+        self._give_up_at = _NEVER
         self._has_failed = False
         self._now = ended
         self.failed_stops: list[str] = []
@@ -163,14 +166,14 @@ class SessionRelease:
 
     def _tear_down(self, now: float) -> None:
         """Start the teardown for stops that were not tried, or are to be retried."""
-        self._is_stopping = self._host.is_tearing_down()
+        self._is_stopping = self._host.is_tearing_down() and now < self._give_up_at
         self._unstopped = self._host.unstopped(self._rules)
         if self._is_stopping:
             return
         is_new = any(self._attempted.get(n) != v for n, v in self._unstopped.items())
         if is_new or (self._unstopped and now >= self._retry_at):
             self._retry_at = _NEVER
-            self._is_stopping = self._start_teardown()
+            self._is_stopping = self._start_teardown(now)
             if self._is_stopping:
                 return
         self.failed_stops = list(self._unstopped)
@@ -181,9 +184,12 @@ class SessionRelease:
         else:
             self._retry_at = _NEVER
 
-    def _start_teardown(self) -> bool:
+    def _start_teardown(self, now: float) -> bool:
         self._attempted = self._unstopped
         steps = {name: self._step(name) for name in self._unstopped}
+        # Each stop may be tried twice. A teardown that takes longer is itself stuck.
+        longest = max(max(e.within, e.stop_timeout) for e in steps.values())
+        self._give_up_at = now + 2 * longest + TEARDOWN_MARGIN
         try:
             self._host.start_teardown(
                 steps, self.unreleased.ended + BOUNDS.stop_startup

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from clusterd.guard.release import POLL, STOP_RETRY
+from clusterd.guard.release import POLL, STOP_RETRY, TEARDOWN_MARGIN
 from clusterd.host.guard_protocol import Lease
 from clusterd.host.netlink import FOREVER
 from clusterd.model.protection import StopStep
@@ -193,3 +193,11 @@ def test_address_in_maintenance_outlasts_the_lease(is_added_later):
 
     assert kernel.valid == {VIP.address: FOREVER}
     assert kernel.memory.held == ()
+
+
+def test_teardown_that_never_exits_counts_as_failed():
+    kernel, switch = lease_ended("process")
+
+    after(2 * 5.0 + TEARDOWN_MARGIN, kernel, switch)
+
+    assert events(switch) == ["stuck", "released"]

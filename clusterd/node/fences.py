@@ -27,7 +27,7 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.note import Level, Note
 from clusterd.state.activity import is_active
 from clusterd.state.command import Admit, Command, EndFencing, Evict, StartFencing
-from clusterd.state.holdings import holdings, stop_wait
+from clusterd.state.holdings import holdings, teardown_time
 from clusterd.state.importance import importance
 from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
@@ -215,7 +215,7 @@ class Fences:
             if member.state is not MemberState.LOST or at.state.fencing_of(member.name):
                 continue
             since = self._lost.setdefault((member.name, member.session), at.now)
-            grace = 2 * at.timing.lease + stop_wait(at.state, member.name)
+            grace = 2 * at.timing.lease + teardown_time(at.state, member.name)
             if _is_heard(member, at) and at.now - since < grace:
                 continue
             if _is_back(member, at):

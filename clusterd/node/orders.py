@@ -9,6 +9,7 @@ from dataclasses import replace
 from clusterd.executor.inputs import Adopt, AgentExited, Begin, Cancel, Recorded
 from clusterd.model.exclusive import release_of
 from clusterd.model.names import NodeName, history_name
+from clusterd.model.protection import Suspension
 from clusterd.model.result import Outcome
 from clusterd.model.status import Operation
 from clusterd.state.command import Command, Intend, Record
@@ -131,6 +132,12 @@ def _stands(state: Replicated, operation: Operation) -> bool:
 
 
 def _needs_lease(state: Replicated, operation: Operation) -> bool:
-    if operation.operation not in _NEED_A_LEASE:
-        return False
-    return release_of(state.configuration, history_name(operation.instance)) is not None
+    name = history_name(operation.instance)
+    if operation.operation in _NEED_A_LEASE:
+        return release_of(state.configuration, name) is not None
+    # The result of such a probe confirms that the guard enforces a new rule. After
+    # the lease has ended, the guard would not apply it.
+    history = state.status.of(operation.node, name)
+    protection = None if history is None else history.protection
+    is_resuming = protection is not None and protection.suspension is Suspension.ENDING
+    return operation.verifies or (is_resuming and operation.finds_evidence)

@@ -38,7 +38,10 @@ def stops_on(state: Replicated, node: NodeName) -> dict[ResourceName, StopStep]:
         steps[name] = plan.get(name, StopStep())
         history = state.status.of(node, name)
         if history is not None and history.protection is not None:
-            steps[name] = replace(steps[name], within=history.protection.stop_within)
+            within = history.protection.stop_within
+            # A resource that was removed from the configuration keeps its time.
+            step = plan.get(name, StopStep(stop_timeout=within))
+            steps[name] = replace(step, within=within)
     return steps
 
 

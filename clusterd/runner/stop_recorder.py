@@ -5,8 +5,10 @@ from clusterd.host.stop_records import StopRecord, StopRecords
 
 _BRINGS_UP = ("start", "promote", "migrate_from", "reload-agent")
 _PROMOTED = (8, 9, 191)
-_ABSENT = {"monitor": (2, 5, 7), "status": (1, 2, 3, 150)}
+_ABSENT = {"monitor": (7,), "status": (1, 2, 3)}
 """Exit codes by which an OCF probe or an LSB status says that nothing runs."""
+_CANNOT_LOOK = (2, 5, 150)
+"""Bad arguments or not installed: an existing record stays, and none is created."""
 
 
 def before_run(records: StopRecords, order: Run) -> None:
@@ -30,7 +32,7 @@ def after_run(records: StopRecords, order: Run, result: Exited) -> None:
     elif action in _ABSENT and order.inspect and _needs_record(order):
         if result.status in _ABSENT[action]:
             records.remove(order.instance)
-        elif result.errno is None:
+        elif result.errno is None and result.status not in _CANNOT_LOOK:
             records.write(_record(order, is_promoted=result.status in _PROMOTED))
 
 

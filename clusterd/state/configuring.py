@@ -18,7 +18,7 @@ from clusterd.state.command import (
 )
 from clusterd.state.formats import FORMAT_2, uses_release_stop
 from clusterd.state.presence import in_standby, parts_of
-from clusterd.state.protection import suspend_for_maintenance
+from clusterd.state.protection import inherit_from_removed, suspend_for_maintenance
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply
 
@@ -54,7 +54,7 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
         configuration=command.configuration,
         versions=(*state.versions, version)[-VERSIONS_KEPT:],
     )
-    changed = suspend_for_maintenance(forget_needs(changed))
+    changed = suspend_for_maintenance(inherit_from_removed(forget_needs(changed)))
     told = entry(
         "configured",
         f"configuration v{version.version}",

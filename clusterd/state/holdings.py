@@ -118,6 +118,14 @@ def stop_wait(state: Replicated, node: NodeName) -> float:
     return max(waits)
 
 
+def teardown_time(state: Replicated, node: NodeName) -> float:
+    """Return the seconds that `node` may need to stop its resources of all classes."""
+    plan = stop_plan(state.configuration)
+    steps = (plan.get(name, StopStep()) for name in leased(state, node))
+    longest = max((each.within for each in steps), default=0.0)
+    return BOUNDS.stop_startup + max(longest, stop_wait(state, node))
+
+
 def release_bound(state: Replicated, member: Member, release: Release) -> float | None:
     """Return how long after its lease `member` may still hold this class (seconds).
 

@@ -9,14 +9,14 @@ such records: there the class is the one in the operation.
 from collections.abc import Iterator
 from dataclasses import replace
 
-from clusterd.model.exclusive import release_setting
+from clusterd.model.exclusive import bringing_up, release_setting
 from clusterd.model.membership import MemberState
-from clusterd.model.names import ResourceName, history_name
+from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.protection import Protection, StopStep, Suspension
 from clusterd.model.release_class import most_cautious
 from clusterd.model.resource import Release
 from clusterd.model.result import ExitCode, OperationResult, Outcome
-from clusterd.model.status import NodeHistory, Operation
+from clusterd.model.status import NodeHistory, Operation, history_key
 from clusterd.model.stop_plan import stop_plan
 from clusterd.state.activity import is_active, may_be_active
 from clusterd.state.formats import FORMAT_2
@@ -100,6 +100,41 @@ def suspend_for_maintenance(state: Replicated) -> Replicated:
     if not suspended:
         return state
     history = {**state.status.history, **suspended}
+    return replace(state, status=replace(state.status, history=history))
+
+
+def inherit_from_removed(state: Replicated) -> Replicated:
+    """Give new primitives the record of a removed one with the same agent.
+
+    It may be the same resource under another name, which must keep waiting for a lost
+    node. On a node that is online, the first probe replaces the record.
+    """
+    configuration = state.configuration
+    removed: dict[tuple[NodeName, str], Protection] = {}
+    for each in state.status.history.values():
+        order, record = bringing_up(each), each.protection
+        if order and record and not configuration.top_of(history_name(each.instance)):
+            known = removed.get((each.node, order.agent), record)
+            removed[each.node, order.agent] = replace(
+                record,
+                release=most_cautious(known.release, record.release),
+                stop_wait=max(known.stop_wait, record.stop_wait),
+                evidence=None,
+                awaits="",
+            )
+    inherited = {
+        history_key(node, each.name): NodeHistory(
+            node=node, instance=InstanceName(each.name), protection=record
+        )
+        for (node, agent), record in removed.items()
+        for each in configuration.primitives()
+        if str(each.agent) == agent
+        and each.name in stop_plan(configuration)
+        and state.status.of(node, each.name) is None
+    }
+    if not inherited:
+        return state
+    history = {**state.status.history, **inherited}
     return replace(state, status=replace(state.status, history=history))
 
 

@@ -9,7 +9,7 @@ from clusterd.model.resource import primitives_of
 from clusterd.model.result import ExitCode, FailCount, OperationResult, Outcome
 from clusterd.model.score import INFINITY
 from clusterd.model.status import NodeHistory, Status, monitor_key
-from clusterd.state.activity import is_active
+from clusterd.state.activity import in_question, is_active
 from clusterd.state.chronicle import entry, remember
 from clusterd.state.command import CleanUp, Forget, Record
 from clusterd.state.configuring import finish_moves
@@ -23,6 +23,7 @@ NOTICED = "noticed"
 
 NOTIFY = "notify"
 """The action that only tells an agent something."""
+_CANNOT_LOOK = (ExitCode.NOT_INSTALLED, ExitCode.BAD_ARGUMENTS)
 _BRINGS_UP = frozenset({"start", "migrate_from", "monitor"})
 """After these it is known with which parameters it runs."""
 
@@ -52,7 +53,7 @@ def clean_up(state: Replicated, command: CleanUp) -> tuple[Replicated, Reply]:
     online = {m.name for m in state.members if m.state is MemberState.ONLINE}
     # What a lost node may still run is all that is known of it: it stays.
     history = {
-        key: _cleaned(each)
+        key: _cleaned(each, state)
         if each.node in online and concerned(each.node, each.instance)
         else each
         for key, each in status.history.items()
@@ -126,6 +127,9 @@ def _take(
     if result.interval:
         new = _take_recurring(history, result)
     else:
+        if _verifies(history, result) and result.code in _CANNOT_LOOK:
+            # Of a resource that is known to run, this does not mean that it stopped.
+            result = replace(result, code=ExitCode.GENERIC_ERROR)
         new = _take_one_off(history, result)
         if new.protection is not None:
             new = replace(new, protection=after_result(new, result))
@@ -178,7 +182,8 @@ def _take_one_off(history: NodeHistory, result: OperationResult) -> NodeHistory:
     new = replace(history, pending=pending, last=result)
     if result.outcome is Outcome.CANCELLED or result.operation == NOTIFY:
         return replace(history, pending=pending)  # Nothing has changed.
-    if _only_verifies(history, result):
+    is_running = _is_discovery(result) and result.code is not ExitCode.NOT_RUNNING
+    if is_running and _verifies(history, result):
         return replace(history, pending=pending)
     if result.is_failure and not _is_discovery(result):
         return replace(new, failure=result, last_failure=result)
@@ -190,15 +195,10 @@ def _take_one_off(history: NodeHistory, result: OperationResult) -> NodeHistory:
     return _brought_up(new, result, history)
 
 
-def _only_verifies(history: NodeHistory, result: OperationResult) -> bool:
-    """Tell whether a probe for release evidence found the resource still running."""
-    return (
-        _is_discovery(result)
-        and result.code is not ExitCode.NOT_RUNNING
-        and any(
-            p.verifies for p in history.pending if p.operation_id == result.operation_id
-        )
-    )
+def _verifies(history: NodeHistory, result: OperationResult) -> bool:
+    """Tell whether this answers a probe that only renews the release evidence."""
+    orders = (p for p in history.pending if p.operation_id == result.operation_id)
+    return any(each.verifies for each in orders)
 
 
 def _brought_up(
@@ -309,7 +309,7 @@ def _names(state: Replicated, resource: ResourceName | None) -> set[str] | None:
     return parts & {resource} or parts
 
 
-def _cleaned(history: NodeHistory) -> NodeHistory | None:
+def _cleaned(history: NodeHistory, state: Replicated) -> NodeHistory | None:
     """Return what is left after a cleanup; None: nothing, so it is probed again.
 
     What runs well, and what is under way, is kept: it needs no second look.
@@ -317,4 +317,7 @@ def _cleaned(history: NodeHistory) -> NodeHistory | None:
     runs_well = is_active(history) and history.failure is None
     if history.pending or runs_well:
         return replace(history, failure=None, last_failure=None)
+    is_configured = state.configuration.top_of(history_name(history.instance))
+    if history.protection is not None and is_configured:
+        return in_question(history)  # Its release class holds until the probe's result.
     return None

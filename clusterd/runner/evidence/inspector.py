@@ -57,8 +57,13 @@ _MAX_GUARD_REPLY = 1 << 20
 """Bytes. Older guards list the addresses of all resources."""
 _MAX_DETAIL = 200
 
-_RUNNING = {"start": (0, 190), "monitor": (0, 8, 190, 191), "status": (0,)}
-_STOPPED = {"stop": (0,), "monitor": (7,), "status": (1, 2, 3)}
+_RUNNING = {
+    "start": (0, 190),
+    "migrate_from": (0, 190),
+    "monitor": (0, 8, 190, 191),
+    "status": (0,),
+}
+_STOPPED = {"stop": (0,), "migrate_to": (0,), "monitor": (7,), "status": (1, 2, 3)}
 """Exit codes by action: OCF for `monitor`, LSB for `status`."""
 
 

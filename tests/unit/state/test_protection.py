@@ -1,12 +1,25 @@
 """The release class follows evidence, and the node is never behind the coordinator."""
 
+from dataclasses import replace
+
 import pytest
 
+from clusterd.executor.inputs import Begin
+from clusterd.model.configuration import Configuration
 from clusterd.model.resource import Release
 from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import Hold, HoldKind
+from clusterd.node.orders import Orders
 from clusterd.node.tenure import stops_on
-from clusterd.state.command import CleanUp, ClearHold, Evict, Finalize, SetHold
+from clusterd.state.command import (
+    CleanUp,
+    ClearHold,
+    Configure,
+    Evict,
+    Finalize,
+    Intend,
+    SetHold,
+)
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.holdings import holdings, stop_wait
 from clusterd.state.protection import verifications
@@ -183,3 +196,63 @@ def test_maintenance_does_not_suspend_on_a_lost_node():
     log.accepted(MAINTENANCE)
 
     assert views(log) == ("process", "process")
+
+
+def test_probe_that_ends_a_suspension_waits_for_the_lease():
+    """Without a lease the guard would not take the resource back."""
+    log = running(Release.PROCESS)
+    log.accepted(MAINTENANCE)
+    log.accepted(ClearHold(kind=HoldKind.MAINTENANCE))
+    orders = Orders(N2)
+    orders.ready(log.state, lease_valid=False)
+
+    probe = verify(log)
+    orders.note(Intend(operations=(probe,)))
+
+    assert orders.ready(log.state, lease_valid=False) == []
+    assert orders.ready(log.state, lease_valid=True) == [Begin(operation=probe)]
+
+
+def test_missing_agent_does_not_make_a_running_resource_stopped():
+    log = running(Release.PROCESS)
+    configure(log, release=Release.STOP)
+
+    log.answer(verify(log), ExitCode.NOT_INSTALLED, outcome=Outcome.ERROR)
+
+    assert DB in holdings(log.state, N2)
+    assert log.history(N2, DB).failure is not None
+
+
+def test_cleanup_keeps_the_class_of_a_resource_that_did_not_stop():
+    log = running(Release.FENCE)
+    log.answer(log.order(N2, "stop", DB), ExitCode.GENERIC_ERROR)
+
+    log.accepted(CleanUp())
+    cleaned = log.history(N2, DB).is_in_question
+    log.answer(log.order(N2, "monitor", DB, exclusive=True), ExitCode.GENERIC_ERROR)
+
+    assert cleaned
+    assert views(log)[0] == "fence"
+
+
+def renamed(log):
+    (db,) = log.state.configuration.resources
+    resources = (replace(db, name="db2"),)
+    log.accepted(Configure(text="", configuration=Configuration(resources=resources)))
+
+
+def test_renamed_resource_keeps_waiting_for_the_lost_node():
+    log = running(Release.FENCE)
+    log.accepted(Evict(node=N2, session=1, reason="silent"))
+
+    renamed(log)
+
+    assert holdings(log.state, N2)["db2"] is Release.FENCE
+
+
+def test_removed_resource_keeps_its_stop_timeout():
+    log = running(Release.STOP, stop=300.0)
+
+    renamed(log)
+
+    assert stops_on(log.state, N2)[DB].stop_timeout == 300.0

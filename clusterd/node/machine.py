@@ -60,6 +60,7 @@ from clusterd.node.recollection import hear, recollect
 from clusterd.node.recovery import NOT_ALONE, without_others
 from clusterd.state.command import EndFencing, Release, SetAttributes
 from clusterd.state.formats import FORMAT_2
+from clusterd.state.protection import fail_unleased_address
 from clusterd.state.reply import Accepted
 
 
@@ -330,6 +331,7 @@ class NodeMachine(NodeParts):
                     result = replace(result, finished_wall=at)
                     if self.state.format < FORMAT_2:
                         result = replace(result, evidence=None, evidence_detail="")
+                    result = fail_unleased_address(self.state, result)
                     self._desk.record(result, self._now, self._executor.under_way)
                 case deeds.Mention(note=note):
                     effects.append(Tell(note=note))

@@ -23,6 +23,7 @@ from clusterd.state.formats import FORMAT_2
 from clusterd.state.presence import in_maintenance, is_managed
 from clusterd.state.replicated import Replicated
 
+_VIP = "ocf:clusterd:VIP"
 _OF_A_START = ("name", "on_fail", "start_delay", "migrate_source", "migrate_target")
 """Meta attributes of a start that a probe does not get."""
 
@@ -78,6 +79,30 @@ def after_result(history: NodeHistory, result: OperationResult) -> Protection | 
         stop_wait=old.stop_within,
         suspension=Suspension.NONE if is_ending else old.suspension,
     )
+
+
+def fail_unleased_address(
+    state: Replicated, result: OperationResult
+) -> OperationResult:
+    """Turn a probe that ends a maintenance into a failure if its address is unleased.
+
+    `clusterd:VIP` succeeds even if the guard was down or refused the address. It has no
+    stop record either, so nothing would remove the address after the lease. The failure
+    keeps the resource suspended until it has been restarted.
+    """
+    if result.evidence in (None, Release.KERNEL):
+        return result
+    history = state.status.of(result.node, history_name(result.instance))
+    record = None if history is None else history.protection
+    if history is None or record is None or record.suspension is not Suspension.ENDING:
+        return result
+    if not any(
+        each.operation_id == result.operation_id and each.agent == _VIP
+        for each in history.pending
+    ):
+        return result
+    reason = "the guard did not put the address under the lease after maintenance"
+    return replace(result, code=ExitCode.GENERIC_ERROR, reason=reason)
 
 
 def suspend_for_maintenance(state: Replicated) -> Replicated:

@@ -18,13 +18,14 @@ from clusterd.state.command import (
     Evict,
     Finalize,
     Intend,
+    Record,
     SetHold,
 )
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.holdings import holdings, stop_wait
-from clusterd.state.protection import verifications
+from clusterd.state.protection import fail_unleased_address, verifications
 from clusterd.state.reply import Refused
-from tests.unit.state.log import DB, N1, N2, N3, admitted
+from tests.unit.state.log import DB, N1, N2, N3, a_result, admitted
 from tests.unit.state.protected import configure, finalized, running, verify, views
 
 MAINTENANCE = SetHold(hold=Hold(kind=HoldKind.MAINTENANCE))
@@ -171,6 +172,23 @@ def test_probe_that_times_out_does_not_end_the_suspension():
     log.answer(verify(log), ExitCode.GENERIC_ERROR, outcome=Outcome.TIMEOUT)
 
     assert views(log)[0] == "fence"
+
+
+@pytest.mark.parametrize(
+    ("evidence", "expected"), [(Release.KERNEL, "kernel"), (Release.STOP, "fence")]
+)
+def test_address_stays_suspended_unless_the_guard_holds_it_again(evidence, expected):
+    log = finalized(declared="kernel")
+    start = log.order(N2, "start", DB, agent="ocf:clusterd:VIP")
+    log.answer(start, evidence=Release.KERNEL)
+    log.accepted(MAINTENANCE)
+    log.accepted(ClearHold(kind=HoldKind.MAINTENANCE))
+    found = a_result(verify(log), ExitCode.SUCCESS, evidence=evidence)
+
+    log.put(Record(results=(fail_unleased_address(log.state, found),)))
+
+    assert views(log)[0] == expected
+    assert (log.history(N2, DB).failure is None) == (evidence is Release.KERNEL)
 
 
 def test_unmanaged_resource_is_suspended():

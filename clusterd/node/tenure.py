@@ -6,8 +6,8 @@ from dataclasses import replace
 from clusterd.membership.machine import MembershipMachine
 from clusterd.model.membership import Member, MemberState, machine_of
 from clusterd.model.names import InstanceName, NodeName, ResourceName, instance_name
-from clusterd.model.protection import GuardRule, StopStep
-from clusterd.model.resource import Clone
+from clusterd.model.protection import GuardRule, Protection, StopStep
+from clusterd.model.resource import Clone, Release
 from clusterd.model.status import NodeHistory
 from clusterd.model.stop_plan import stop_plan
 from clusterd.node.effects import HoldLease
@@ -41,8 +41,23 @@ def stops_on(state: Replicated, node: NodeName) -> dict[ResourceName, StopStep]:
             within = history.protection.stop_within
             # A resource that was removed from the configuration keeps its time.
             step = plan.get(name, StopStep(stop_timeout=within))
-            steps[name] = replace(step, within=within)
+            steps[name] = _as_recorded(step, history.protection)
     return steps
+
+
+def _as_recorded(step: StopStep, protection: Protection) -> StopStep:
+    """Fit a step into the recorded limit, which lags behind a raised timeout."""
+    within = protection.stop_within
+    own = step.stop_timeout + step.demote_timeout
+    if protection.release is not Release.STOP or own <= within:
+        return replace(step, within=within)
+    share = within / own
+    return replace(
+        step,
+        stop_timeout=step.stop_timeout * share,
+        demote_timeout=step.demote_timeout * share,
+        within=within,
+    )
 
 
 def _instances(

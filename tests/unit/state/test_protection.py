@@ -148,6 +148,18 @@ def test_release_stop_is_refused_before_finalize():
     assert "finalize" in reply.hint
 
 
+def test_raised_stop_timeout_applies_only_once_the_coordinator_waits_for_it():
+    log = running(Release.STOP)
+
+    configure(log, stop=60.0)
+    before = stops_on(log.state, N2)[DB].stop_timeout, stop_wait(log.state, N2)
+    verify(log)
+    after = stops_on(log.state, N2)[DB].stop_timeout, stop_wait(log.state, N2)
+
+    assert before == (5.0, 5.0)
+    assert after == (60.0, 60.0)
+
+
 def test_maintenance_suspends_until_the_node_confirms_its_end():
     log = running(Release.PROCESS)
 

@@ -106,6 +106,7 @@ _ERRNO: dict[int | None, type[StorageFault]] = {
     errno.EACCES: StorageDenied,
     errno.EPERM: StorageDenied,
     errno.EROFS: StorageDenied,
+    errno.ENOENT: StorageDenied,
     errno.ENOSPC: StorageFull,
     errno.EDQUOT: StorageFull,
 }

@@ -77,7 +77,7 @@ def test_writers_who_change_different_things_do_not_disturb_each_other(
         tmp_path,
         "resource create db clusterd:Dummy --if-version 1",
         f"config apply {file} --if-version 1",
-        "resource update vip ip=10.0.0.1 --if-version 1",
+        "resource update vip ip=10.0.0.99 --if-version 1",
     )
 
     assert (first.code, second.code, third.code) == (0, 0, 6)

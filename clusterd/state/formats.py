@@ -19,6 +19,7 @@ FORMAT_1 = 1
 `AttributeKind.NEED` and `Clone.copies`."""
 FORMAT_2 = 2
 """Adds everything that the format 1 schema fixture does not list."""
+LAST_FORMAT_1_VERSION = "0.1.0"
 FORMAT = FORMAT_2
 """The newest format that this version reads and writes."""
 

@@ -19,6 +19,7 @@ from clusterd.state.command import (
     TakeOver,
 )
 from clusterd.state.forgetting import end_holds, forget_node, let_go
+from clusterd.state.formats import FORMAT_2, LAST_FORMAT_1_VERSION
 from clusterd.state.holdings import holdings
 from clusterd.state.replicated import JoinToken, Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply
@@ -75,6 +76,13 @@ def add_member(state: Replicated, command: AddMember) -> tuple[Replicated, Reply
             why=Refusal.NAME_TAKEN,
             text=f'a node named "{command.node}" ({known.address}) is a member',
             hint=f"choose another name, or clusterctl node remove {command.node}",
+        )
+    if state.format >= FORMAT_2 and command.version == LAST_FORMAT_1_VERSION:
+        return state, Refused(
+            why=Refusal.NOT_SAFE,
+            text=f"{command.node} runs clusterd {command.version},"
+            " which cannot read the log of this cluster",
+            hint=f"upgrade clusterd on {command.node}; the token stays valid",
         )
     return _let_in(state, command, token)
 

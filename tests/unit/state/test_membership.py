@@ -13,6 +13,7 @@ from clusterd.state.command import (
     Clear,
     Command,
     Evict,
+    Finalize,
     IssueToken,
     Release,
     RemoveMember,
@@ -20,6 +21,7 @@ from clusterd.state.command import (
     SetVote,
     TakeOver,
 )
+from clusterd.state.formats import FORMAT_2
 from clusterd.state.reply import Refusal
 from tests.unit.state.log import DB, N1, N2, N3, VIP, WEB, Log, admitted, joined
 
@@ -314,3 +316,15 @@ def test_a_coordinator_is_known_to_all(log: Log) -> None:
     log.accepted(TakeOver(node=N2, term=7))
 
     assert (log.state.coordinator, log.state.term) == (N2, 7)
+
+
+def test_version_that_cannot_read_the_log_may_not_join():
+    log = joined(N1)
+    log.accepted(Finalize(format=FORMAT_2, version="0.2.0"))
+    log.accepted(IssueToken(digest="d", expires_wall=100.0))
+    join = AddMember(token_digest="d", node=N2, address="b:1", version="0.1.0")  # noqa: S106
+
+    reply = log.refused(join)
+
+    assert "cannot read the log" in reply.text
+    log.accepted(replace(join, version="0.2.0"))

@@ -29,15 +29,16 @@ def after_run(records: StopRecords, order: Run, result: Exited) -> None:
     elif action == "demote" and result.status == 0 and _needs_record(order):
         if records.read(order.instance) is not None:
             records.write(_record(order, is_promoted=False))
-    elif action in _ABSENT and order.inspect and _needs_record(order):
-        if result.status in _ABSENT[action]:
+    elif action in _ABSENT and order.inspect and order.leased:
+        is_enforced = result.evidence == "kernel" and not _needs_record(order)
+        if result.status in _ABSENT[action] or is_enforced:
             records.remove(order.instance)
         elif result.errno is None and result.status not in _CANNOT_LOOK:
             records.write(_record(order, is_promoted=result.status in _PROMOTED))
 
 
 def _needs_record(order: Run) -> bool:
-    """Tell whether a stop adds anything: that of `clusterd:VIP` only asks the guard."""
+    """Tell whether a stop is needed: the guard ends what `clusterd:VIP` starts."""
     names = ("OCF_RESOURCE_PROVIDER", "OCF_RESOURCE_TYPE")
     agent = tuple(order.environment.get(each) for each in names)
     return order.leased and agent != ("clusterd", "VIP")

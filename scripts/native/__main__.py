@@ -35,8 +35,6 @@ MYPY_INI = """\
 [mypy-clusterd.host.guard_protocol]
 disable_error_code = arg-type
 """
-    "[mypy]\n[mypy-clusterd.host.guard_protocol]\ndisable_error_code = arg-type\n"
-)
 """Rewriting a module drops its comments, and with them `type: ignore`."""
 SETUP = """\
 from mypyc.build import mypycify

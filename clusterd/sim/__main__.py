@@ -120,6 +120,9 @@ def _try_mutants(options: argparse.Namespace) -> int:
 
 def _verdicts(options: argparse.Namespace, mutant: str) -> Iterator[Verdict]:
     seeds: Iterable[int] = options.seeds or (MUTANT_SEEDS if mutant else range(50))
+    product = product_of(mutant)
+    if (needs := product.needs) is not None:
+        seeds = (e for e in seeds if needs(scenario_of(options.nodes, product, e)))
     judge = partial(play, options.nodes, mutant)
     if options.jobs == 1:
         yield from map(judge, seeds)

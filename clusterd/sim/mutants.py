@@ -2,13 +2,16 @@
 
 from typing import Final
 
+from clusterd.guard.switch import Switch
+from clusterd.model.configuration import NoQuorumPolicy
 from clusterd.sim import mutants_guard as guard
 from clusterd.sim import mutants_node as node
 from clusterd.sim import mutants_raft as raft
+from clusterd.sim.agents import Kind
 from clusterd.sim.disk import DiskHabits
 from clusterd.sim.guard import GuardBuild
 from clusterd.sim.run import Product
-from clusterd.sim.scenario import Theme
+from clusterd.sim.scenario import Scenario, Theme
 from clusterd.sim.universe import Build
 
 
@@ -25,6 +28,21 @@ def _in_leases(build: Build) -> Product:
 def _in_guard(build: GuardBuild) -> Product:
     """Return a bug of the guard."""
     return Product(guard=build, theme=Theme.LEASES)
+
+
+def _with_watchdog(switch: type[Switch], kind: Kind) -> Product:
+    """Return a bug that shows where the wait for this kind rests on a watchdog."""
+
+    def needs(scenario: Scenario) -> bool:
+        kinds = {scenario.kinds[name] for name in scenario.apps}
+        return (
+            bool(scenario.watchdog)
+            and not scenario.has_switch
+            and scenario.policy is NoQuorumPolicy.STOP
+            and kinds - {Kind.PROCESS} == {kind}
+        )
+
+    return Product(guard=GuardBuild(switch=switch), theme=Theme.LEASES, needs=needs)
 
 
 def _of_two(build: Build) -> Product:
@@ -46,17 +64,17 @@ MUTANTS: Final = {
     "guard-never-kills": _in_guard(GuardBuild(host=guard.NeverKills)),
     "guard-leaves-addresses": _in_guard(GuardBuild(grip=guard.LeavesAddresses)),
     "guard-oversleeps": _in_guard(GuardBuild(switch=guard.Oversleeps)),
-    "guard-feeds-on": _in_guard(GuardBuild(switch=guard.FeedsOn)),
+    "guard-feeds-on": _with_watchdog(guard.FeedsOn, Kind.MOUNT),
     "guard-speaks-too-soon": _in_guard(GuardBuild(switch=guard.SpeaksTooSoon)),
     # Evidence, class `stop` and maintenance.
     "ignores-evidence": _in_leases(node.IgnoresEvidence),
     "ignores-stop-timeouts": _in_leases(node.IgnoresStopTimeouts),
     "skips-maintenance-probe": _in_leases(node.SkipsMaintenanceProbe),
     "guard-never-stops": _in_guard(GuardBuild(host=guard.NeverStops)),
-    "guard-feeds-failed-stop": _in_guard(GuardBuild(switch=guard.FeedsAfterFailedStop)),
-    "guard-forgets-starving": _in_guard(GuardBuild(switch=guard.ForgetsStarving)),
-    "guard-reports-mid-teardown": _in_guard(
-        GuardBuild(switch=guard.ReportsBeforeTeardownEnds)
+    "guard-feeds-failed-stop": _with_watchdog(guard.FeedsAfterFailedStop, Kind.ROUTE),
+    "guard-forgets-starving": _with_watchdog(guard.ForgetsStarving, Kind.ROUTE),
+    "guard-reports-mid-teardown": _with_watchdog(
+        guard.ReportsBeforeTeardownEnds, Kind.ROUTE
     ),
     "guard-ignores-maintenance": _in_guard(GuardBuild(switch=guard.IgnoresMaintenance)),
     # The log.

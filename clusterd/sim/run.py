@@ -3,7 +3,7 @@
 import functools
 import gc
 import traceback
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 
@@ -87,6 +87,8 @@ class Product:
     """In how large a cluster its bug can show; 0: in any."""
     theme: Theme | None = None
     """What a seed must be about for its bug to show; None: anything."""
+    needs: Callable[[Scenario], bool] | None = None
+    """Whether its bug can show in a scenario; other seeds are skipped."""
 
 
 class Run:

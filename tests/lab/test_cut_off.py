@@ -10,7 +10,7 @@ import pytest
 from tests.lab.arp import ArpWitness
 from tests.lab.cluster import DAEMON, Cluster
 from tests.lab.holders import Holders
-from tests.lab.host import Host, LabFault
+from tests.lab.host import Host
 from tests.lab.storm.blows import BY_NAME, GUARD, RUNNER
 from tests.lab.topology import lab
 
@@ -76,26 +76,21 @@ resources:
 @pytest.fixture
 def cluster() -> Iterator[Cluster]:
     """Run both resources on three nodes."""
-    try:
-        with lab() as built:
-            made = Cluster(built)
-            (made.agents / "test").mkdir()
-            for name, text in (("IPaddr2", FOREIGN), ("Server", SERVER)):
-                agent = made.agents / "test" / name
-                agent.write_text(text)
-                agent.chmod(0o755)
-            for node in built.nodes:
-                (node.disk / "srv/data").mkdir()
-                made.start(node)
-            made.form()
-            file = built.folder / "cut-off.yaml"
-            file.write_text(CONFIGURATION)
-            made.apply(file)
-            yield made
-    except LabFault as fault:
-        if "may we use namespaces" in str(fault):
-            pytest.skip(str(fault))
-        raise
+    with lab() as built:
+        made = Cluster(built)
+        (made.agents / "test").mkdir()
+        for name, text in (("IPaddr2", FOREIGN), ("Server", SERVER)):
+            agent = made.agents / "test" / name
+            agent.write_text(text)
+            agent.chmod(0o755)
+        for node in built.nodes:
+            (node.disk / "srv/data").mkdir()
+            made.start(node)
+        made.form()
+        file = built.folder / "cut-off.yaml"
+        file.write_text(CONFIGURATION)
+        made.apply(file)
+        yield made
 
 
 def holder(cluster: Cluster, name: str, besides: Host | None = None) -> Host | None:

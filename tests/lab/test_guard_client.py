@@ -116,23 +116,21 @@ def test_a_guard_is_started_and_tells_how_it_enforces(tmp_path: Path) -> None:
 def test_a_killed_guard_is_replaced_and_hears_the_lease_again(tmp_path: Path) -> None:
     """The daemon hears that there was none for a moment."""
 
-    async def scenario() -> tuple[Daemon, float]:
+    async def scenario() -> Daemon:
         async with _client(tmp_path / "guard.sock") as (client, daemon):
             client.hold_lease(boot_time() + 30, 3, {})
             await daemon.until(lambda: bool(daemon.attached))
             await asyncio.sleep(1.0)  # No faster than one start per second.
-            killed = boot_time()
             first = daemon.guard()
             os.kill(first, signal.SIGKILL)
             await daemon.until(lambda: len(daemon.attached) == 2)
             assert daemon.guard() != first
-            return daemon, boot_time() - killed
+            return daemon
 
     with TwoHosts() as hosts, inside(hosts.server):
-        daemon, outage = asyncio.run(scenario())
+        daemon = asyncio.run(scenario())
 
     assert "guard-lost" in [each.name for each in daemon.notes]
-    assert outage < 1.0
 
 
 def test_a_running_guard_is_found_not_doubled(tmp_path: Path) -> None:

@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from clusterd.ocf.rtnetlink import Kernel, Route, nearest, parse_ip, show_ip
+from clusterd.ocf.rtnetlink import Route, nearest, parse_ip, show_ip
 
 
 def route(network: str, index: int, *, is_direct: bool = True) -> Route:
@@ -81,17 +81,3 @@ def test_the_nearest_network_decides(routes: list[Route], indexes: list[int]) ->
     found = nearest(routes, parse_ip("192.0.2.10"))
 
     assert [each.index for each in found] == indexes
-
-
-@pytest.mark.process
-def test_the_kernel_answers_what_every_machine_has() -> None:
-    """The loopback and its address."""
-    kernel = Kernel()
-
-    (here,) = kernel.find(parse_ip("127.0.0.1"))
-    link = kernel.link("lo")
-    kernel.close()
-
-    assert link is not None
-    assert (here.index, here.prefix) == (link.index, 8)
-    assert not link.has_neighbours

@@ -106,6 +106,11 @@ class ForeignAddresses:
         elif has_started:
             self._remember(claim)
         elif action == "monitor" and result.status not in {None, _NOT_RUNNING}:
+            is_pinging = order.environment["OCF_RESOURCE_TYPE"] == "IPv6addr"
+            if is_pinging and result.status == _SUCCESS and _is_remote(claim.address):
+                # Its monitor succeeds wherever the address answers a ping. That would
+                # count as active on several nodes, and restart the real holder.
+                return replace(result, status=_NOT_RUNNING)
             self._hold(claim, is_monitor=True)
         return result
 
@@ -220,6 +225,17 @@ def _locate(address: AgentAddress) -> Lifetime | None:
         return next(iter(leased), None)
     # A host's copy on a dummy interface has the longest prefix.
     return min(found, key=lambda each: each.address.prefix, default=None)
+
+
+def _is_remote(address: AgentAddress) -> bool:
+    """Return whether it is certain that the resource's address is not on this node."""
+    try:
+        with closing(Addresses()) as addresses:
+            return not any(
+                addresses.locate(address.ip, nic) for nic in (address.nic, "")
+            )
+    except OSError:
+        return False
 
 
 def _request(verb: str, claim: _Claim) -> Object:

@@ -45,12 +45,7 @@ def _plan(configuration: Configuration) -> StopPlan:
         for each in primitives_of(top)
         if each.name in leased
     }
-    # Each edge is a vertex too, so that two sets of size n cost 2n links and not n².
-    before: dict[str, list[str]] = defaultdict(list)
-    for number, (earlier, later) in enumerate(_edges(configuration)):
-        before[f"#{number}"] = _primitives(configuration, earlier)
-        for name in _primitives(configuration, later):
-            before[name].append(f"#{number}")
+    before = _graph(configuration)
     done: dict[str, tuple[int, float]] = {}
     plan: dict[ResourceName, StopStep] = {}
     for vertex in _depth_first(timeouts, before):
@@ -66,6 +61,44 @@ def _plan(configuration: Configuration) -> StopPlan:
             level += 1
         done[vertex] = level, within
     return plan
+
+
+def slowest_related(
+    configuration: Configuration, waits: Mapping[str, float]
+) -> dict[str, str]:
+    """Return, for each of `waits`, the resource whose release its failover waits for.
+
+    A resource starts elsewhere only when its dependents are released too, and when its
+    prerequisites have started.
+    """
+    before = _graph(configuration)
+    order = list(_depth_first([*waits, *before], before))
+    slowest = {name: (waits.get(name, 0.0), name) for name in order}
+
+    def raise_to(vertex: str, other: str) -> None:
+        if slowest[other][0] > slowest[vertex][0]:
+            slowest[vertex] = slowest[other]
+
+    for vertex in order:
+        for dependent in before.get(vertex, ()):
+            raise_to(vertex, dependent)
+    for vertex in reversed(order):
+        for dependent in before.get(vertex, ()):
+            raise_to(dependent, vertex)
+    return {name: slowest[name][1] for name in waits}
+
+
+def _graph(configuration: Configuration) -> dict[str, list[str]]:
+    """Return what stops before each vertex.
+
+    Each edge is a vertex too, so that two sets of size n cost 2n links and not n².
+    """
+    before: dict[str, list[str]] = defaultdict(list)
+    for number, (earlier, later) in enumerate(_edges(configuration)):
+        before[f"#{number}"] = _primitives(configuration, earlier)
+        for name in _primitives(configuration, later):
+            before[name].append(f"#{number}")
+    return dict(before)
 
 
 def _depth_first(

@@ -126,7 +126,8 @@ class ProtectionDocument(TypedDict):
 
     `node` is None if it runs nowhere. `basis` is where the class `release` comes from.
     `wait`: seconds from the node's last acknowledged heartbeat until the resource may
-    start elsewhere without fencing; None: it may not.
+    start elsewhere without fencing; None: it may not. `waits_for`: the resource that
+    causes this wait through a group or order constraint; empty: the resource itself.
     """
 
     resource: str
@@ -136,6 +137,7 @@ class ProtectionDocument(TypedDict):
     mechanism: str
     evidence: str
     wait: float | None
+    waits_for: str
     has_fencing: bool
     advice: str
 

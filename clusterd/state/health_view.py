@@ -163,7 +163,9 @@ def _fencing(state: Replicated, _: Sequence[Vitals]) -> Iterator[Finding]:
     stuck = dict.fromkeys(
         each["resource"]
         for each in protection_documents(state, "")
-        if each["wait"] is None and each["basis"] != "maintenance"
+        if each["wait"] is None
+        and each["basis"] != "maintenance"
+        and not each["waits_for"]
     )
     if stuck:
         text = (

@@ -1,5 +1,6 @@
 """What protects each exclusive resource, how long its failover waits, and advice."""
 
+import math
 from collections.abc import Iterator
 from functools import cache
 
@@ -8,7 +9,7 @@ from clusterd.model.membership import Member
 from clusterd.model.names import ResourceName
 from clusterd.model.protection import Protection, StopStep, Suspension
 from clusterd.model.resource import Release
-from clusterd.model.stop_plan import stop_plan
+from clusterd.model.stop_plan import slowest_related, stop_plan
 from clusterd.safety.lease import wait
 from clusterd.safety.timing import BOUNDS, DEFAULT, timing_named
 from clusterd.state.activity import is_active
@@ -32,12 +33,27 @@ def protection_documents(state: Replicated, timing: str) -> list[ProtectionDocum
     `timing`: the name of the cluster's profile; empty for the default one.
     """
     view = _View(state, timing)
-    return [
+    documents = [
         document
         for name, farewell in farewells(state.configuration).items()
         if farewell is not None and farewell.proof is not None and state.hosts
         for document in view.documents(name, farewell)
     ]
+    for node in {each["node"] for each in documents}:
+        _add_ordering(state, [each for each in documents if each["node"] == node])
+    return documents
+
+
+def _add_ordering(state: Replicated, documents: list[ProtectionDocument]) -> None:
+    """Raise each wait to that of the slowest resource that it is ordered with."""
+    own = {each["resource"]: each["wait"] for each in documents}
+    if len(set(own.values())) < 2:
+        return
+    waits = {name: math.inf if each is None else each for name, each in own.items()}
+    slowest = slowest_related(state.configuration, waits)
+    for each in documents:
+        if (other := slowest[each["resource"]]) != each["resource"]:
+            each["wait"], each["waits_for"] = own[other], other
 
 
 class _View:
@@ -123,6 +139,7 @@ class _View:
             "mechanism": _mechanism(release, basis),
             "evidence": "",
             "wait": None if bound is None else wait(self._timing, bound),
+            "waits_for": "",
             "has_fencing": self._has_fencing,
             "advice": self._advice(release, basis, member),
         }

@@ -34,9 +34,15 @@ def protection_table(documents: Sequence[ProtectionDocument], width: int) -> Pic
             each["resource"],
             each["node"] or "",
             each["release"],
-            "fencing" if each["wait"] is None else f"{each['wait']:.1f} s",
+            _wait(each),
             ": ".join(filter(None, (_BASES.get(each["basis"]), each["evidence"]))),
         )
         for each in documents
     ]
     return table(("EXCLUSIVE", "ON", "RELEASE", "WAIT", "BASIS"), rows, width)
+
+
+def _wait(document: ProtectionDocument) -> str:
+    wait, other = document["wait"], document["waits_for"]
+    text = "fencing" if wait is None else f"{wait:.1f} s"
+    return f"{text} ({other})" if other else text

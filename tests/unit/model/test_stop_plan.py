@@ -1,10 +1,10 @@
 """The stop order of a node without a lease."""
 
 from clusterd.config.loader import load
-from clusterd.model.stop_plan import stop_plan
+from clusterd.model.stop_plan import slowest_related, stop_plan
 
 
-def plan(text, names="abcd"):
+def configuration(text, names="abcd"):
     resources = "".join(
         f"  {name}: {{agent: 'test:T', operations: {{stop: {{timeout: 5s}}}}}}\n"
         for name in names
@@ -15,7 +15,11 @@ def plan(text, names="abcd"):
         metadata=None,
     )
     assert loaded.configuration is not None, loaded.diagnostics
-    steps = stop_plan(loaded.configuration)
+    return loaded.configuration
+
+
+def plan(text, names="abcd"):
+    steps = stop_plan(configuration(text, names))
     return {name: (each.level, each.within) for name, each in steps.items()}
 
 
@@ -61,3 +65,11 @@ def test_long_chain_needs_no_recursion():
     found = plan(f"groups:\n  g: {{members: [{', '.join(names)}]}}\n", names)
 
     assert found["r0"] == (1499, 7500)
+
+
+def test_failover_waits_for_dependents_and_for_those_of_its_prerequisites():
+    text = "constraints:\n  order: [{first: a, then: b}, {first: a, then: c}]\n"
+
+    found = slowest_related(configuration(text), {"a": 1, "b": 2, "c": 20, "d": 1})
+
+    assert found == {"a": "c", "b": "c", "c": "c", "d": "d"}

@@ -25,9 +25,18 @@ def _in_leases(build: Build) -> Product:
     return Product(build=build, theme=Theme.LEASES)
 
 
-def _in_guard(build: GuardBuild) -> Product:
-    """Return a bug of the guard."""
-    return Product(guard=build, theme=Theme.LEASES)
+def _relies_on_lease(scenario: Scenario) -> bool:
+    return scenario.policy is NoQuorumPolicy.STOP and not scenario.has_switch
+
+
+def _in_guard(build: GuardBuild, kind: Kind | None = None) -> Product:
+    """Return a bug of the guard, which may show only for apps of one kind."""
+
+    def needs(scenario: Scenario) -> bool:
+        kinds = {scenario.kinds[name] for name in scenario.apps}
+        return _relies_on_lease(scenario) and (kind is None or kinds == {kind})
+
+    return Product(guard=build, theme=Theme.LEASES, needs=needs)
 
 
 def _with_watchdog(switch: type[Switch], kind: Kind) -> Product:
@@ -37,8 +46,7 @@ def _with_watchdog(switch: type[Switch], kind: Kind) -> Product:
         kinds = {scenario.kinds[name] for name in scenario.apps}
         return (
             bool(scenario.watchdog)
-            and not scenario.has_switch
-            and scenario.policy is NoQuorumPolicy.STOP
+            and _relies_on_lease(scenario)
             and kinds - {Kind.PROCESS} == {kind}
         )
 
@@ -61,9 +69,9 @@ MUTANTS: Final = {
     "forgets-what-it-granted": _in_leases(node.ForgetsWhatItGranted),
     "starts-without-lease": _in_leases(node.StartsWithoutLease),
     "tells-no-guard": _in_leases(node.TellsNoGuard),
-    "guard-never-kills": _in_guard(GuardBuild(host=guard.NeverKills)),
+    "guard-never-kills": _in_guard(GuardBuild(host=guard.NeverKills), Kind.PROCESS),
     "guard-leaves-addresses": _in_guard(GuardBuild(grip=guard.LeavesAddresses)),
-    "guard-oversleeps": _in_guard(GuardBuild(switch=guard.Oversleeps)),
+    "guard-oversleeps": _in_guard(GuardBuild(switch=guard.Oversleeps), Kind.PROCESS),
     "guard-feeds-on": _with_watchdog(guard.FeedsOn, Kind.MOUNT),
     "guard-speaks-too-soon": _in_guard(GuardBuild(switch=guard.SpeaksTooSoon)),
     # Evidence, class `stop` and maintenance.

@@ -12,6 +12,8 @@ OCF_ROOT = "/usr/lib/ocf"
 OWN_AGENTS = Path(sys.prefix) / "lib/ocf/resource.d/clusterd"
 POSTGRES = max(Path("/usr/lib/postgresql").glob("*/bin"), default=Path("/nonexistent"))
 WRITER = "/usr/local/bin/lab-writer"
+_SLOWLY = "sleep 3;"
+"""Delays a stop beyond the wait for class `process`, so that a wrong class overlaps."""
 
 COMMON_FILES = {
     WRITER: """\
@@ -114,7 +116,8 @@ class Kind:
     observer collects. `install` runs on each host's first boot, `prepare` after it.
     `mounts`: it has a loop device, which replaces `@DEVICE@` in all strings, and fails
     over from an unreachable host only with a watchdog. `after`: the kind that it is
-    grouped behind.
+    grouped behind. `starts_first`: it adds an address that no parameter names. Every
+    start at the same time would get class `stop`, which would hide its faults.
     """
 
     name: str
@@ -129,6 +132,7 @@ class Kind:
     prepare: str = ""
     mounts: bool = False
     after: str = ""
+    starts_first: bool = False
 
     @property
     def evidence(self):
@@ -289,6 +293,7 @@ _UNIT_KINDS = (
         service=f"ExecStartPre=ip address replace {NETWORK}.20/24 dev eth0\n"
         f"ExecStopPost=-ip address del {NETWORK}.20/24 dev eth0",
         probes={"unit-with-address.ip": ("address", f"{NETWORK}.20")},
+        starts_first=True,
     ),
     _unit(
         "unit-oneshot-mount",
@@ -326,7 +331,7 @@ _SCRIPT_KINDS = (
     _script(
         "ocf-systemctl",
         "systemctl start behind-agent",
-        "systemctl stop behind-agent",
+        f"{_SLOWLY} systemctl stop behind-agent",
         "systemctl -q is-active behind-agent",
         {
             f"{UNITS}/behind-agent.service": _service(
@@ -337,7 +342,7 @@ _SCRIPT_KINDS = (
     _script(
         "ocf-process-and-unit",
         "systemctl start beside-agent && daemon_start",
-        "daemon_stop; systemctl stop beside-agent",
+        f"daemon_stop; {_SLOWLY} systemctl stop beside-agent",
         "daemon_runs",
         {f"{UNITS}/beside-agent.service": _service("ocf-process-and-unit.unit")},
         writes=("ocf-process-and-unit", "ocf-process-and-unit.unit"),
@@ -345,7 +350,7 @@ _SCRIPT_KINDS = (
     _script(
         "ocf-no-process",
         "touch /run/no-process",
-        "rm -f /run/no-process",
+        f"{_SLOWLY} rm -f /run/no-process",
         "test -e /run/no-process",
         writes=(),
         probes={"ocf-no-process": ("file", "/run/no-process")},
@@ -353,9 +358,10 @@ _SCRIPT_KINDS = (
     _script(
         "ocf-process-and-address",
         f"ip address replace {NETWORK}.21/24 dev eth0 && daemon_start",
-        f"daemon_stop; ip address flush dev eth0 to {NETWORK}.21/32",
+        f"daemon_stop; {_SLOWLY} ip address flush dev eth0 to {NETWORK}.21/32",
         "daemon_runs",
         probes={"ocf-process-and-address.ip": ("address", f"{NETWORK}.21")},
+        starts_first=True,
     ),
     _ocf(
         "process",

@@ -142,35 +142,9 @@ class Scenario:
 
     def apply(self):
         """Configure all kinds, and wait until they run on the victim."""
-        timeouts = {"start": {"timeout": "30s"}, "stop": {"timeout": STOP_TIMEOUT}}
-        configuration = {
-            "cluster": {"name": "matrix"},
-            "nodes": {host.name: {} for host in self.rack.hosts},
-            "defaults": {"stickiness": 1000},
-            "resources": {
-                kind.name: {
-                    "agent": kind.agent,
-                    "params": self._with_device(kind, kind.params),
-                    "meta": kind.meta,
-                    "operations": timeouts,
-                }
-                for kind in self.kinds
-            },
-            "groups": {
-                f"{kind.after}-group": {"members": [kind.after, kind.name]}
-                for kind in self.kinds
-                if kind.after
-            },
-            "constraints": {
-                "location": [{"pattern": ".*", "prefers": self.victim.name}]
-            },
-        }
-        (self.rack.shared / "matrix.yaml").write_text(json.dumps(configuration))
-        said = self.founder.run(
-            "clusterctl", "config", "apply", "/lab/matrix.yaml", "--yes", "--no-wait"
-        )
-        (self.rack.folder / "apply.txt").write_text(said)
-        self._await_settled("before the fault")
+        if first := [kind for kind in self.kinds if kind.starts_first]:
+            self._configure(first)
+        self._configure(self.kinds)
         self.await_active(self.kinds, [self.victim], "does not run before the fault")
         self.outcome.classes = {r["name"]: r["release"] for r in self._resources()}
         self._save_status("before")
@@ -240,6 +214,37 @@ class Scenario:
             wait_until(problem, are_all_seen, PATIENCE, period=0.5)
         for kind, name in missing:
             self.outcome.problems[kind.name].append(f"{name} {problem}")
+
+    def _configure(self, kinds):
+        timeouts = {"start": {"timeout": "30s"}, "stop": {"timeout": STOP_TIMEOUT}}
+        configuration = {
+            "cluster": {"name": "matrix"},
+            "nodes": {host.name: {} for host in self.rack.hosts},
+            "defaults": {"stickiness": 1000},
+            "resources": {
+                kind.name: {
+                    "agent": kind.agent,
+                    "params": self._with_device(kind, kind.params),
+                    "meta": kind.meta,
+                    "operations": timeouts,
+                }
+                for kind in kinds
+            },
+            "groups": {
+                f"{kind.after}-group": {"members": [kind.after, kind.name]}
+                for kind in kinds
+                if kind.after
+            },
+            "constraints": {
+                "location": [{"pattern": ".*", "prefers": self.victim.name}]
+            },
+        }
+        (self.rack.shared / "matrix.yaml").write_text(json.dumps(configuration))
+        said = self.founder.run(
+            "clusterctl", "config", "apply", "/lab/matrix.yaml", "--yes", "--no-wait"
+        )
+        (self.rack.folder / "apply.txt").write_text(said)
+        self._await_settled("before the fault")
 
     def _inject(self, fault):
         """Inject a fault; return the function that repairs it."""

@@ -136,7 +136,9 @@ class Unit:
             return self.kind != "target"
         group = self.cgroup()
         if not self.is_wrapper and group is not None and is_populated(group):
-            return False
+            # `ExecStopPost=` runs in the unit's cgroup, where the guard would kill it.
+            cleanup = self.commands("ExecStopPost")
+            return any(Path(argv[0]).name not in (*_NO_OPS, "rm") for argv in cleanup)
         stops = self.commands(*_STOP_COMMANDS)
         return any(Path(argv[0]).name not in _NO_OPS for argv in stops)
 

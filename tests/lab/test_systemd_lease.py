@@ -50,6 +50,8 @@ UNITS = {
     "steps.service": f"{DAEMON}ExecStartPre=-/bin/sleep 1004\n",
     "legacy.service": f"{DAEMON}Slice=machine.slice\n",
     "late.service": DAEMON,
+    "undoing.service": f"{DAEMON}ExecStopPost=-/bin/umount /run/undone\n",
+    "tidy.service": f"{DAEMON}ExecStopPost=/bin/rm -f /run/tidy.pid\n",
     "script.service": f"{DAEMON}Restart=always\n",
 }
 KILL = """
@@ -181,6 +183,13 @@ def test_wrapper_covers_its_workers_but_not_shared_services(host):
     assert host.state("part") == "inactive"
     assert host.state("shared") == "active"
     assert "add `PartOf=hollow.service`" in act(host, "hollow", "start", expect=1)
+
+
+@pytest.mark.parametrize(("unit", "is_killable"), [("undoing", False), ("tidy", True)])
+def test_daemon_that_cleans_up_after_itself_needs_its_stop(host, unit, is_killable):
+    act(host, unit, "start")
+
+    assert facts(host, f"{unit}.service")["has_processes"] == is_killable
 
 
 def test_oneshot_with_a_stop_command_is_not_ended_by_killing(host):

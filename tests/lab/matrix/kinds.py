@@ -291,7 +291,7 @@ _UNIT_KINDS = (
     _simple_unit(
         "unit-with-address",
         service=f"ExecStartPre=ip address replace {NETWORK}.20/24 dev eth0\n"
-        f"ExecStopPost=-ip address del {NETWORK}.20/24 dev eth0",
+        f"ExecStopPost=-sh -c 'sleep 1; ip address del {NETWORK}.20/24 dev eth0'",
         probes={"unit-with-address.ip": ("address", f"{NETWORK}.20")},
         starts_first=True,
     ),

@@ -46,15 +46,21 @@ def find_unit(name: str, running: Path = RUNNING) -> Path | None:
     return next((file for file in places if file.exists()), None)
 
 
+def uses_systemctl(program: Path) -> bool:
+    """Tell whether a program is a script that may call `systemctl`."""
+    try:
+        with program.open("rb") as file:
+            is_script = file.peek(2).startswith(b"#!")
+            return is_script and bool(_USES_SYSTEMCTL.search(file.read()))
+    except OSError:
+        return False
+
+
 def unit_of_script(script: Path) -> str:
     """Return the unit that an init script may hand its work to; empty if it cannot."""
     if not (is_systemd_running() and _SYSTEM_BUS.exists()):
         return ""
-    try:
-        text = script.read_bytes() if os.access(script, os.X_OK) else b""
-    except OSError:
-        return ""
-    if not (text.startswith(b"#!") and _USES_SYSTEMCTL.search(text)):
+    if not (os.access(script, os.X_OK) and uses_systemctl(script)):
         return ""
     return full_name(f"{script.name.removesuffix('.sh')}.service") or ""
 

@@ -279,17 +279,20 @@ def test_runner_is_never_adopted(node, name):
 
 def test_service_started_through_systemctl_is_stop(node):
     unit = "[Service]\nExecStart=/bin/sleep 1000\nRestart=always\n"
-    node.host.add({"tomcat.service": unit, "unrelated.service": unit})
+    node.host.add({f"{e}.service": unit for e in ("tomcat", "helper", "unrelated")})
+    node.sh("echo systemctl start unrelated >/run/host-job")
     report = "systemctl show -P MainPID tomcat >$CLUSTERD_WATCH"
 
     named = node.script("a", "start", f"systemctl start tomcat; {DAEMON}", x="tomcat")
     reported = node.script("b", "monitor", report)
-    bystander = node.script("c", "start", f"systemctl start unrelated; {DAEMON}")
+    bystander = node.script("c", "start", f"sh /run/host-job; {DAEMON}")
+    unnamed = node.script("d", "start", f"systemctl start helper; {DAEMON}")
 
     assert (named.evidence, reported.evidence) == ("stop", "stop")
     assert "tomcat.service" in named.evidence_detail
     assert "tomcat.service" in reported.evidence_detail
     assert bystander.evidence == "process"
+    assert unnamed.evidence_detail == "its start activated helper.service"
 
 
 @pytest.mark.parametrize(

@@ -36,7 +36,7 @@ class Change:
     names: frozenset[str]
     """A start whose parameters contain one of these words claims the change."""
     needs_claim: bool = False
-    """The host makes such changes by itself, so an unclaimed one is ignored."""
+    """The host starts services by itself, so an unclaimed one is usually ignored."""
 
 
 @dataclass(frozen=True, slots=True)

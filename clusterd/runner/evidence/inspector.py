@@ -23,6 +23,7 @@ from clusterd.host.descent import Descent
 from clusterd.host.guard_protocol import encode, parse_object
 from clusterd.host.process import file_name
 from clusterd.host.runner_protocol import Exited, Run
+from clusterd.host.unit_files import uses_systemctl
 from clusterd.host.units import unit_of
 from clusterd.runner.evidence import storage
 from clusterd.runner.evidence.changes import Snapshot, changes_since, take_snapshot
@@ -290,6 +291,7 @@ def _attributed_change(inspection: _Inspection) -> Evidence | None:
     """Return the most serious change during a start that the start may have made.
 
     A change belongs to the overlapping starts that name it, or else to all of them.
+    A service that nobody names belongs only to the agents that use `systemctl`.
     """
     if inspection.snapshot is None:
         return None
@@ -300,8 +302,10 @@ def _attributed_change(inspection: _Inspection) -> Evidence | None:
     others = set[str]().union(*map(claimed_names, inspection.overlapping))
     address_starts = filter(_is_address_agent, inspection.overlapping)
     own = own.difference(*map(claimed_names, address_starts))  # It only binds to those.
+    starts_units = uses_systemctl(Path(inspection.order.argv[0]))
     for change in changes:
-        is_unclaimed = not change.needs_claim and change.names.isdisjoint(others)
+        is_suspect = starts_units or not change.needs_claim
+        is_unclaimed = is_suspect and change.names.isdisjoint(others)
         if is_unclaimed or not change.names.isdisjoint(own):
             return change.evidence
     return None

@@ -19,7 +19,8 @@ from tests.lab.matrix.kinds import CLEAN_DATABASE, COMMON_FILES, UNITS
 from tests.lab.matrix.rack import Rack, wait_until
 
 TREE = Path(__file__).resolve().parents[3]
-STOP_TIMEOUT = "5s"
+STOP_TIMEOUT = "8s"
+"""All stops run at once after a lost lease, and some take 3 s on purpose."""
 WATCHDOG_TIMEOUT = 2.0
 """What the daemon asks for with the `fast` profile; a pipe cannot be told."""
 PATIENCE = 60.0

@@ -24,6 +24,9 @@ resources:
     agent: "test:Stateful"
     params: {journal: JOURNAL}
     operations:
+      # It has no process, so a failover waits for these two.
+      demote: {timeout: 4s}
+      stop: {timeout: 4s}
       monitor:
         - {interval: 2s, role: promoted}
         - {interval: 3s, role: unpromoted}

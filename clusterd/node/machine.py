@@ -20,6 +20,7 @@ from clusterd.executor.inputs import (
 from clusterd.executor.inputs import Input as ExecutorInput
 from clusterd.membership.heartbeat import RenewAck
 from clusterd.model.note import Level, Note
+from clusterd.model.result import OperationResult
 from clusterd.node import fences
 from clusterd.node.consensus import Step
 from clusterd.node.effects import (
@@ -62,6 +63,7 @@ from clusterd.state.command import EndFencing, Release, SetAttributes
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.protection import fail_unleased_address
 from clusterd.state.reply import Accepted
+from clusterd.state.result import NOTICED
 
 
 class NodeMachine(NodeParts):
@@ -325,6 +327,8 @@ class NodeMachine(NodeParts):
         effects: list[Effect] = []
         for each in done:
             match each:
+                case deeds.Report(result=result) if self._is_caused_by_release(result):
+                    pass  # The next session begins with a probe.
                 case deeds.Report(result=result):
                     # Without a run of an agent nobody has looked at the wall clock.
                     at = result.finished_wall or self._orders.date(self._wall)
@@ -340,6 +344,16 @@ class NodeMachine(NodeParts):
                 case _:
                     effects.append(each)
         return effects
+
+    def _is_caused_by_release(self, result: OperationResult) -> bool:
+        """Tell whether a monitor failed because this node ended the resource itself."""
+        return (
+            result.operation == "monitor"
+            and (bool(result.interval) or result.operation_id.endswith(f"@{NOTICED}"))
+            and result.is_failure
+            and self._tenure.is_over(self._now)
+            and self._tenure.is_leased(result.instance)
+        )
 
     def _bind_to_lease(self, run: deeds.RunAgent) -> deeds.RunAgent:
         """Limit a start to the present lease; keep maintenance out of the lease."""

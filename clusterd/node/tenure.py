@@ -214,6 +214,15 @@ class Tenure:
             )
         ]
 
+    @property
+    def is_releasing(self) -> bool:
+        """Whether the session has ended, and the guard is not done with it yet."""
+        return self.released < self._session <= self.forfeited
+
+    def is_leased(self, instance: InstanceName) -> bool:
+        """Tell whether this instance ends with the lease."""
+        return self._exclusive.get(instance) not in (None, GuardRule.SUSPENDED)
+
     def is_suspended(self, instance: InstanceName) -> bool:
         """Tell whether maintenance has taken this instance out of the lease."""
         return self._exclusive.get(instance) == GuardRule.SUSPENDED

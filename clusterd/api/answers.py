@@ -30,7 +30,6 @@ class DifferenceDocument(TypedDict):
 
     kind: str
     rendered: str
-    name: NotRequired[str]
 
 
 class DiagnosticDocument(TypedDict):
@@ -69,6 +68,7 @@ class ComparisonDocument(TypedDict):
     summary: list[str] | None
     not_compared: NotRequired[list[str]]
     protection: NotRequired[list[ProtectionDocument]]
+    protection_changed: NotRequired[list[str]]
 
 
 class ApplyAnswer(ComparisonDocument):

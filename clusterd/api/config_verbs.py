@@ -20,6 +20,7 @@ from clusterd.model.configuration import Configuration
 from clusterd.model.secrets import HIDDEN, is_secret
 from clusterd.state.command import Configure
 from clusterd.state.formats import readable
+from clusterd.state.protection import with_verifications_done
 from clusterd.state.protection_view import protection_documents
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.wire.codec import to_data
@@ -213,8 +214,16 @@ async def _preview(
     answer = _compared(state, loaded, ok=True, changes=changes, plan=plan)
     if secret:
         answer["not_compared"] = [*sorted(secret)]
-    protection = protection_documents(imagined, asked.door.live().timing)
+    timing = asked.door.live().timing
+    protection = protection_documents(with_verifications_done(imagined), timing)
+    before = protection_documents(state, timing)
+    same = {(each["resource"], each["release"], each["wait"]) for each in before}
     answer["protection"] = cast("Json", protection)
+    answer["protection_changed"] = [
+        each["resource"]
+        for each in protection
+        if (each["resource"], each["release"], each["wait"]) not in same
+    ]
     if asked.arguments.flag("with_configuration"):
         answer["configuration"] = to_data(new, Configuration)
     return answer

@@ -84,7 +84,7 @@ def apply_text(
 
     With `if_version` the text is a change of that version: what others changed since
     is kept if it is something else. `guard` sees what would happen before it does.
-    `is_whole_file`: report the protection of all resources, not only of new ones.
+    `is_whole_file`: report the protection of all resources, not only where it changes.
     """
     proposal = _Proposal(session, {**args, "request_id": manner.request_id})
     asks = session.is_terminal and not manner.yes
@@ -166,11 +166,11 @@ def show_comparison(session: Session, answer: ComparisonDocument) -> None:
 def _show_protection(
     session: Session, answer: ApplyAnswer, *, is_whole_file: bool
 ) -> None:
-    added = {each.get("name") for each in answer["changes"] if each["kind"] == "added"}
+    changed = set(answer.get("protection_changed", ()))
     found = [
         each
         for each in answer.get("protection", ())
-        if is_whole_file or each["resource"] in added
+        if is_whole_file or each["resource"] in changed
     ]
     if found and not session.is_data:
         session.say(text_of(protection_summary(found, session.table_width or 120)))

@@ -97,6 +97,8 @@ class DaemonDoor:
             heard=facts.heard_ages,
             voters=frozenset(each.name for each in members if each.has_vote),
             lease_valid=facts.lease_valid,
+            is_releasing=facts.is_releasing,
+            unreleased=() if facts.lease_valid else engine.unreleased(),
             enforcement=_enforcement(facts, own),
             transition="" if facts.settled or not facts.in_charge else "recovering",
             version=__version__,

@@ -234,6 +234,10 @@ class Engine:
         """Return this node as the log has it; None before it is known."""
         return self.machine.state.member(self.identity.name)
 
+    def unreleased(self) -> tuple[str, ...]:
+        """Return the resources that the guard failed to end after the last lease."""
+        return self._guard.unreleased
+
     def outdated_helpers(self) -> tuple[str, ...]:
         """Return which of `guard` and `runner` an earlier version started."""
         clients = {"guard": self._guard.is_outdated, "runner": self._runner.is_outdated}

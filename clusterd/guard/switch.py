@@ -410,7 +410,8 @@ class Switch:
             self._released = self._forfeited
             question = {"asked": self._asked} if self._asked else {}
             released = {"event": "released", "at": self._clock(), **question}
-            self.events.append({**released, "session": self._released})
+            left = {"left": stuck[:_NAMES_MAX]} if stuck else {}
+            self.events.append({**released, "session": self._released, **left})
             self._try_to_note(self._note)
 
     def _note(self, *wanted: Hold) -> None:

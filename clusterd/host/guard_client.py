@@ -89,6 +89,8 @@ class GuardClient:
         """The last lease that was sent on this connection."""
         self._protocol = 0
         """Of the guard on this connection; 0 until it has said so."""
+        self.unreleased: tuple[str, ...] = ()
+        """What the guard last reported that it could not end."""
         self._process: int | None = None
         self._retry: asyncio.TimerHandle | None = None
         self._spawn_not_before = 0.0
@@ -275,6 +277,7 @@ class GuardClient:
                 pass
             case {"event": "released", "at": float() as at, "session": int() as over}:
                 asked = heard.get("asked")
+                self.unreleased = _names(heard.get("left"))
                 self._on_released(at, over, asked if isinstance(asked, float) else 0.0)
             case {"event": "attached", "enforcement": name, "forfeited": int() as over}:
                 has_filter = name == Enforcement.NFT.value
@@ -287,6 +290,7 @@ class GuardClient:
                     has_filter=has_filter, forfeited=over, watchdog=seconds
                 )
             case {"event": "stuck", "resources": resources}:
+                self.unreleased = _names(resources)
                 self._say(Level.ERROR, "guard-stuck", f"cannot end {resources}")
             case {"event": "lost", "resource": name, "address": ip}:
                 self._say(Level.WARNING, "address-lost", f"{ip} of `{name}` vanished")
@@ -306,6 +310,10 @@ class GuardClient:
 
     def _say(self, level: Level, name: str, text: str) -> None:
         self._on_note(Note(name=name, level=level, text=text))
+
+
+def _names(found: object) -> tuple[str, ...]:
+    return tuple(map(str, found)) if isinstance(found, list) else ()
 
 
 def _for_protocol_1(lease: Lease) -> Lease:

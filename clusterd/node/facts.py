@@ -22,6 +22,7 @@ class Facts:
     settled: bool
     lease_valid: bool
     lease_left: float
+    is_releasing: bool
     has_filter: bool
     heard_ages: dict[NodeName, float]
     term: int

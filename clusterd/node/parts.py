@@ -142,6 +142,7 @@ class NodeParts:
             in_charge=self._coordinator.is_in_charge,
             settled=self._coordinator.is_settled,
             lease_valid=self._tenure.is_valid(now),
+            is_releasing=self._tenure.is_releasing,
             lease_left=self._tenure.until - now,
             has_filter=self._membership.has_filter,
             heard_ages=self._membership.peers.ages(others, now),

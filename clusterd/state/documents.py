@@ -127,7 +127,7 @@ class ProtectionDocument(TypedDict):
     `node` is None if it runs nowhere. `basis` is where the class `release` comes from.
     `wait`: seconds from the node's last acknowledged heartbeat until the resource may
     start elsewhere without fencing; None: it may not. `waits_for`: the resource that
-    causes this wait through a group or order constraint; empty: the resource itself.
+    causes this wait, by an order or a longer stop timeout; empty: the resource itself.
     """
 
     resource: str

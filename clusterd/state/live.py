@@ -53,6 +53,10 @@ class Live:
     heard: Mapping[NodeName, float] = field(default_factory=dict)
     voters: frozenset[NodeName] = frozenset()
     lease_valid: bool = False
+    is_releasing: bool = False
+    """The lease has ended, and the exclusive resources are still being stopped."""
+    unreleased: tuple[str, ...] = ()
+    """Resources that the guard failed to end after the lease."""
     enforcement: str = ""
     transition: str = ""
     version: str = ""

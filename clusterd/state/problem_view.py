@@ -3,16 +3,18 @@
 from collections.abc import Iterator, Mapping, Sequence
 
 from clusterd.model.configuration import NoQuorumPolicy
+from clusterd.model.exclusive import release_in_force
 from clusterd.model.fencing import FencingState
 from clusterd.model.membership import Member, MemberState, Proof
 from clusterd.model.names import NodeName, ResourceName, history_name
-from clusterd.model.resource import Clone, Group, Resource, primitives_of
+from clusterd.model.resource import Clone, Group, Release, Resource, primitives_of
 from clusterd.state.documents import (
     ProblemDocument,
     ResourceDocument,
     Severity,
 )
 from clusterd.state.failure_view import Failure, latest_first, sentence_of
+from clusterd.state.holdings import leased, release_bound, unleased
 from clusterd.state.live import REMOVED_HINT, Live, removed_text
 from clusterd.state.places import is_banned
 from clusterd.state.presence import Presence
@@ -44,7 +46,8 @@ def problems(
     for failure in known:
         failed.setdefault(history_name(failure.count.instance), []).append(failure)
     found = [
-        *_voting(state.configuration.properties.no_quorum_policy, live),
+        *_voting(state, live),
+        *_unreleased(live),
         *(each for member in state.members for each in _member(member)),
         *(each for member in state.members for each in _fencing(member, state)),
         *(each for member in state.members for each in _links(member, live)),
@@ -72,7 +75,16 @@ def _problem(
     }
 
 
-def _voting(policy: NoQuorumPolicy, live: Live) -> Iterator[ProblemDocument]:
+def _unreleased(live: Live) -> Iterator[ProblemDocument]:
+    for name in live.unreleased:
+        text = f"{name} may still be running on {live.node}"
+        cause = "it could not be stopped after the lease ended"
+        hint = f"on {live.node}: journalctl -u clusterd"
+        yield _problem("error", name, text, cause, hint)
+
+
+def _voting(state: Replicated, live: Live) -> Iterator[ProblemDocument]:
+    policy = state.configuration.properties.no_quorum_policy
     if live.has_quorum:
         if live.freshness is None or live.freshness > STALE_AFTER:
             text = "this view is old: no leader was heard"
@@ -88,12 +100,21 @@ def _voting(policy: NoQuorumPolicy, live: Live) -> Iterator[ProblemDocument]:
         )
         yield _problem("warning", f"node {live.node}", text)
     else:
-        yield _problem(
-            "error",
-            f"node {live.node}",
-            f"the lease of {live.node} has ended: it gave up its addresses and all"
-            " that may run only once",
-        )
+        yield _problem("error", f"node {live.node}", _lease_ended(state, live))
+
+
+def _lease_ended(state: Replicated, live: Live) -> str:
+    if live.is_releasing:
+        done = "it is stopping its exclusive resources"
+    elif live.unreleased:
+        done = "it could not stop all of its exclusive resources"
+    else:
+        done = "it has stopped its exclusive resources"
+    kept = ", ".join(sorted(unleased(state, live.node)))
+    if kept and not leased(state, live.node):
+        return f"the lease of {live.node} has ended; still running without it: {kept}"
+    rest = f"; still running without it: {kept}" if kept else ""
+    return f"the lease of {live.node} has ended: {done}{rest}"
 
 
 def _no_coordinator(live: Live) -> ProblemDocument:
@@ -202,7 +223,7 @@ def _resources(
         document = by_name[resource.name]
         if document["state"] == "unmanaged":
             if document["running"] < document["expected"]:
-                yield _down_in_maintenance(document)
+                yield _down_in_maintenance(resource, document, state)
             continue
         yield from _doubled(resource, state)
         if document["running"] < document["expected"]:
@@ -219,9 +240,14 @@ def _resources(
         yield alike[0] if len(alike) == 1 else _short(alike, absent)
 
 
-def _down_in_maintenance(document: ResourceDocument) -> ProblemDocument:
+def _down_in_maintenance(
+    resource: Resource, document: ResourceDocument, state: Replicated
+) -> ProblemDocument:
     name = document["name"]
     how = "is only partly running" if document["nodes"] else "is not running"
+    seen = (each for part in primitives_of(resource) for each in sightings(part, state))
+    if lost := next((e.node for e in seen if e.presence is Presence.UNKNOWN), None):
+        how = f"last ran on {lost}, which is lost"
     text = f"{name} {how}, and the cluster does not start it"
     hint = f"clusterctl explain {name}"
     return _problem("warning", name, text, document["note"], hint)
@@ -287,6 +313,8 @@ def _cause(resource: Resource, state: Replicated, failed: Failed) -> str:
     for part in primitives_of(resource):
         for each in sightings(part, state):
             cause = _cause_at(part.name, each.node, each.presence, failed)
+            if cause and each.presence is Presence.UNKNOWN:
+                return cause + _way_to_proof(state, part.name, each.node)
             if cause:
                 return cause
     absent = _absent(resource, state) if isinstance(resource, Clone) else ""
@@ -296,6 +324,22 @@ def _cause(resource: Resource, state: Replicated, failed: Failed) -> str:
     if not any(m.state is MemberState.ONLINE for m in state.members):
         return "no node is online"
     return "a member is not running" if isinstance(resource, Group) else ""
+
+
+def _way_to_proof(state: Replicated, name: ResourceName, node: NodeName) -> str:
+    """Say what ends a wait that takes longer than a few seconds."""
+    member = state.member(node)
+    release = release_in_force(state.configuration, name, state.status.of(node, name))
+    if member is None or release is None:
+        return ""
+    if release in (Release.KERNEL, Release.PROCESS, *member.cleared):
+        return ""
+    if release_bound(state, member, release) is not None:
+        until = "its stop timeouts" if release is Release.STOP else "the watchdog reset"
+        return f"; it fails over by itself after {until}"
+    if state.configuration.has_fencing:
+        return f"; it fails over when {node} is fenced"
+    return f"; if {node} is off for certain: clusterctl node confirm-off {node}"
 
 
 def _remembered(resource: Resource, failed: Failed) -> str:

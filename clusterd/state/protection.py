@@ -86,9 +86,9 @@ def fail_unleased_address(
 ) -> OperationResult:
     """Turn a probe that ends a maintenance into a failure if its address is unleased.
 
-    `clusterd:VIP` succeeds even if the guard was down or refused the address. It has no
-    stop record either, so nothing would remove the address after the lease. The failure
-    keeps the resource suspended until it has been restarted.
+    `clusterd:VIP` succeeds even if the guard was down or refused the address, which
+    would then stay without a lifetime. The failure keeps the resource suspended until
+    it has been restarted.
     """
     if result.evidence in (None, Release.KERNEL):
         return result
@@ -192,6 +192,25 @@ def verifications(state: Replicated) -> Iterator[Operation]:
                 transition="",
                 verifies=True,
             )
+
+
+def with_verifications_done(state: Replicated) -> Replicated:
+    """Return the state to expect once the nodes have confirmed changed settings."""
+    histories = dict(state.status.history)
+    for probe in verifications(state):
+        key = history_key(probe.node, history_name(probe.instance))
+        history, old = histories[key], histories[key].protection
+        result = OperationResult(
+            operation_id=probe.operation_id,
+            node=probe.node,
+            instance=probe.instance,
+            operation=probe.operation,
+            evidence=None if old is None else old.evidence,
+            evidence_detail="" if old is None else old.detail,
+        )
+        history = replace(history, protection=after_order(state, old, probe))
+        histories[key] = replace(history, protection=after_result(history, result))
+    return replace(state, status=replace(state.status, history=histories))
 
 
 def _is_outdated(state: Replicated, history: NodeHistory) -> bool:

@@ -24,7 +24,7 @@ def summaries(documents: Iterable[ProtectionDocument]) -> Iterator[tuple[str, st
     for each in documents:
         text = f"class {each['release']}: {each['mechanism']}; {wait_text(each)}"
         if each["waits_for"]:
-            text += f", because it is ordered with {each['waits_for']}"
+            text += f", because of {each['waits_for']}"
         groups.setdefault((text, each["advice"]), {})[each["resource"]] = None
     for (text, advice), resources in groups.items():
         names = list(resources)

@@ -6,8 +6,9 @@ from functools import cache
 
 from clusterd.model.exclusive import Farewell, farewells, release_setting
 from clusterd.model.membership import Member
-from clusterd.model.names import ResourceName
+from clusterd.model.names import ResourceName, history_name
 from clusterd.model.protection import Protection, StopStep, Suspension
+from clusterd.model.release_class import most_cautious
 from clusterd.model.resource import Release
 from clusterd.model.stop_plan import slowest_related, stop_plan
 from clusterd.safety.lease import wait
@@ -16,6 +17,7 @@ from clusterd.state.activity import is_active
 from clusterd.state.documents import ProtectionBasis, ProtectionDocument
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.holdings import holdings, release_bound
+from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
 
 _MECHANISMS = {
@@ -62,13 +64,19 @@ class _View:
         self._timing = timing_named(timing or DEFAULT.name)
         self._has_fencing = state.configuration.has_fencing
         self._holdings = cache(lambda member: holdings(state, member.name))
+        self._longest_stop = cache(self._find_longest_stop)
         self._bound = cache(lambda member, each: release_bound(state, member, each))
 
     def documents(
         self, name: ResourceName, farewell: Farewell
     ) -> Iterator[ProtectionDocument]:
         state = self._state
-        hosts = [m for m in state.hosts if is_active(state.status.of(m.name, name))]
+        hosts = [
+            each
+            for each in state.hosts
+            if is_active(state.status.of(each.name, name))
+            and self._holdings(each).get(name) not in each.cleared
+        ]
         for member in hosts:
             yield self._running(name, farewell, member)
         if not hosts:
@@ -86,7 +94,33 @@ class _View:
         document = self._document(name, release, basis, bound, member)
         document["node"] = member.name
         document["evidence"] = protection.detail if protection and is_leased else ""
+        if protection is not None and is_leased:
+            self._explain(document, protection, member)
         return document
+
+    def _explain(
+        self, document: ProtectionDocument, protection: Protection, member: Member
+    ) -> None:
+        """Point out a longer stop on the same node, and an optimistic `release:`."""
+        release, found = protection.release, protection.evidence
+        if release is Release.STOP:
+            longest, name = self._longest_stop(member)
+            document["waits_for"] = name if longest > protection.stop_wait else ""
+        if found is not None and most_cautious(release, found) is not release:
+            document["advice"] = (
+                f"the node found class {found.value}, so this may run twice;"
+                " remove `release:` unless that is harmless"
+            )
+
+    def _find_longest_stop(self, member: Member) -> tuple[float, str]:
+        histories = (
+            self._state.status.of(member.name, n) for n in self._holdings(member)
+        )
+        return max(
+            (each.protection.stop_wait, str(history_name(each.instance)))
+            for each in histories
+            if each and each.protection and each.protection.release is Release.STOP
+        )
 
     def _not_running(
         self, name: ResourceName, farewell: Farewell
@@ -115,10 +149,15 @@ class _View:
         configured, is_explicit = release_setting(self._state.configuration, name)
         if protection is not None:
             if protection.suspension is not Suspension.NONE:
-                return "maintenance"
-            if not protection.is_explicit and protection.release is protection.evidence:
-                return "evidence"
+                return (
+                    "maintenance"
+                    if is_in_maintenance(self._state, name)
+                    else "unleased"
+                )
             configured, is_explicit = protection.configured, protection.is_explicit
+            is_raised = protection.release is not configured
+            if is_raised and not is_explicit and protection.evidence is not None:
+                return "evidence"
         if configured is not None:
             return "explicit" if is_explicit else "declared"
         return "pending" if self._state.format >= FORMAT_2 else "assumed"
@@ -152,7 +191,9 @@ class _View:
         if basis == "pending":
             return "set `release:`, or declare the class in the agent's metadata"
         if basis == "unleased":
-            return "" if self._has_fencing else "add a fence device"
+            if self._has_fencing:
+                return ""
+            return "add a fence device; after a loss: `clusterctl node confirm-off`"
         match release:
             case Release.KERNEL:
                 return "" if member.has_filter else "install nftables to wait less"

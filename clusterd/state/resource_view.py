@@ -332,7 +332,8 @@ def _release(primitive: Primitive, state: Replicated) -> ReleaseWord:
     """Return its class; `node` for `fence` where the watchdog of each host ends it."""
     configuration, name = state.configuration, primitive.name
     histories = (state.status.of(each.name, name) for each in state.hosts)
-    history = next((each for each in histories if is_active(each)), None)
+    active = (e for e in histories if e and (e.protection or is_active(e)))
+    history = next(active, None)
     release = release_of(configuration, name)
     if release is not None:
         release = release_in_force(configuration, name, history)

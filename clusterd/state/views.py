@@ -9,7 +9,8 @@ from dataclasses import replace
 
 from clusterd.model.history import HistoryEntry
 from clusterd.model.membership import Member, MemberState
-from clusterd.model.names import NodeName
+from clusterd.model.names import InstanceName, NodeName, history_name
+from clusterd.model.resource import Release
 from clusterd.model.status import Hold, HoldKind, history_key
 from clusterd.state.documents import (
     ConfigDocument,
@@ -71,7 +72,7 @@ def status_document(
         "problems": found,
         "failures": [failure_document(each) for each in failed],
         "operations": operation_documents(replicated),
-        "protection": protection_documents(replicated, live.timing),
+        "protection": protection_documents(present, live.timing),
     }
 
 
@@ -80,7 +81,13 @@ def _without_ended(replicated: Replicated, live: Live) -> Replicated:
     if live.has_quorum or live.lease_valid:
         return replicated
     status = replicated.status
-    ended = {history_key(live.node, name) for name in leased(replicated, live.node)}
+    unreleased = {history_name(InstanceName(each)) for each in live.unreleased}
+    forced = (Release.KERNEL, Release.PROCESS)
+    ended = {
+        history_key(live.node, name)
+        for name, release in leased(replicated, live.node).items()
+        if name not in unreleased and (release in forced or not live.is_releasing)
+    }
     left = {key: each for key, each in status.history.items() if key not in ended}
     return replace(replicated, status=replace(status, history=left))
 

@@ -33,8 +33,8 @@ case "$1" in
 <longdesc>A flag.</longdesc><shortdesc>A flag.</shortdesc>
 <parameters><parameter name="journal" required="1"><longdesc>A file.</longdesc>
 <shortdesc>A file.</shortdesc><content type="string"/></parameter></parameters>
-<actions><action name="start" timeout="20s"/><action name="stop" timeout="2s"/>
-<action name="monitor" timeout="20s" interval="10s"/></actions></resource-agent>
+<actions><action name="start" timeout="20s"/><action name="stop" timeout="3s"/>
+<action name="monitor" timeout="20s" interval="1s"/></actions></resource-agent>
 END
         ;;
 esac
@@ -131,6 +131,9 @@ def test_stops_go_on_when_the_guard_is_killed_in_the_middle(cluster):
     finally:
         node.end_black_hole()
 
+    await_whole(cluster)
+    assert cluster.status()["failures"] == [], "a lost lease is no resource failure"
+
 
 def test_resource_whose_stop_failed_is_not_started_beside_a_node_that_is_back(cluster):
     node = holder(cluster, "flags")
@@ -139,7 +142,11 @@ def test_resource_whose_stop_failed_is_not_started_beside_a_node_that_is_back(cl
 
     node.black_hole()
     try:
-        await_journal(cluster, "stop", 1)
+        cluster.wait(
+            "the node reports the failed stop",
+            lambda: "lower may still be running" in str(cluster.status_of(node)),
+            TIMEOUT,
+        )
     finally:
         node.end_black_hole()
     await_journal(cluster, "start", 1)

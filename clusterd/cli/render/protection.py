@@ -12,7 +12,7 @@ _BASES = {
     "pending": "not inspected yet",
     "assumed": "assumed",
     "maintenance": "in maintenance",
-    "unleased": "`on-doubt: freeze`",
+    "unleased": "runs without a lease",
 }
 
 
@@ -35,7 +35,9 @@ def protection_table(documents: Sequence[ProtectionDocument], width: int) -> Pic
             each["node"] or "",
             each["release"],
             _wait(each),
-            ": ".join(filter(None, (_BASES.get(each["basis"]), each["evidence"]))),
+            "; found: ".join(
+                filter(None, (_BASES.get(each["basis"]), each["evidence"]))
+            ),
         )
         for each in documents
     ]

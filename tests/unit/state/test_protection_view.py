@@ -4,14 +4,15 @@ import pytest
 
 from clusterd.model.resource import Release
 from clusterd.model.status import Hold, HoldKind
-from clusterd.state.command import Admit, SetHold
+from clusterd.state.command import Admit, Evict, SetHold
 from clusterd.state.health_view import health_document
 from clusterd.state.live import Live
+from clusterd.state.protection import with_verifications_done
 from clusterd.state.protection_view import protection_documents
 from clusterd.state.views import status_document
 from clusterd.state.vitals import Examined
 from tests.unit.state.log import DB, N1, N2, N3, admitted
-from tests.unit.state.protected import finalized, running
+from tests.unit.state.protected import configure, finalized, running
 
 
 def protection(log):
@@ -86,3 +87,58 @@ def test_resource_that_is_down_in_maintenance_is_not_ok():
     log.accepted(SetHold(hold=Hold(kind=HoldKind.MAINTENANCE)))
 
     assert status(log)["health"] != "OK"
+
+
+def problems(log, **live):
+    live = Live(**{"node": N2, "has_quorum": False, "freshness": 9.0, **live})
+    found = status_document(log.state, live, 0.0)
+    texts = [f"{each['text']}: {each['cause']}" for each in found["problems"]]
+    return found["resources"][0]["state"], "\n".join(texts)
+
+
+@pytest.mark.parametrize(
+    ("live", "state", "text"),
+    [
+        ({"is_releasing": True}, "started", "it is stopping its exclusive resources"),
+        ({"unreleased": ("db",)}, "started", "db may still be running on n2"),
+        ({}, "stopped", "it has stopped its exclusive resources"),
+    ],
+)
+def test_cut_off_node_reports_a_stop_only_when_it_succeeded(live, state, text):
+    found = problems(running(Release.STOP), **live)
+
+    assert found[0] == state
+    assert text in found[1]
+
+
+def test_cut_off_node_says_that_maintenance_keeps_resources_running():
+    log = running(Release.PROCESS)
+    log.accepted(SetHold(hold=Hold(kind=HoldKind.MAINTENANCE)))
+
+    assert "has ended; still running without it: db" in problems(log)[1]
+
+
+@pytest.mark.parametrize(
+    ("evidence", "text"),
+    [(Release.STOP, "fails over by itself"), (Release.FENCE, "confirm-off n2")],
+)
+def test_waiting_resource_says_whether_the_operator_must_act(evidence, text):
+    log = running(evidence)
+    log.accepted(Evict(node=N2, session=1, reason="silent"))
+
+    assert text in problems(log, node=N1, has_quorum=True, freshness=0.0)[1]
+
+
+def test_preview_shows_the_class_after_a_change():
+    log = running(Release.PROCESS)
+
+    configure(log, release=Release.FENCE)
+    (found,) = protection_documents(with_verifications_done(log.state), "fast")
+
+    assert (found["release"], found["wait"]) == ("fence", None)
+
+
+def test_optimistic_explicit_class_is_pointed_out():
+    found = protection(running(Release.STOP, release=Release.PROCESS))
+
+    assert "may run twice" in found["advice"]

@@ -36,6 +36,8 @@ class Descent:
         self._folder = folder
         self._slacks: dict[str, int] = {}
         """What was read so far, by instance."""
+        self._spawner = folder.with_suffix(".spawner")
+        self._is_registered = False
 
     def of(self, instance: str) -> int | None:
         """Return the slack of what belongs to an instance; None: it has none."""
@@ -59,11 +61,25 @@ class Descent:
     def handed_down(self, instance: str) -> Iterator[None]:
         """Let what this thread starts now belong to `instance`. Raises OSError."""
         slack = self.of(instance) or self._choose(instance)
+        self._register_spawner()
         _libc.prctl(_PR_SET_TIMERSLACK, slack, 0, 0, 0)
         try:
             yield
         finally:
             _libc.prctl(_PR_SET_TIMERSLACK, _USUAL, 0, 0, 0)
+
+    def is_spawner(self, pid: int) -> bool:
+        """Tell whether a process has a slack only to hand it down: it is the runner."""
+        try:
+            return self._spawner.read_bytes() == _identity(pid)
+        except OSError:
+            return False
+
+    def _register_spawner(self) -> None:
+        if not self._is_registered:
+            with contextlib.suppress(OSError):  # A full disk must not fail a stop.
+                self._spawner.write_bytes(_identity(os.getpid()))
+                self._is_registered = True
 
     def adopt(self, instance: str, pid: int) -> bool:
         """Give all threads of a running process the instance's slack.
@@ -94,6 +110,7 @@ class Owners:
 
     def __init__(self, instances: Collection[str], descent: Descent) -> None:
         self._instances = frozenset(instances)
+        self._descent = descent
         self._slacks = {
             slack: name for name in instances if (slack := descent.of(name)) is not None
         }
@@ -105,7 +122,14 @@ class Owners:
             return ""
         if (marked := _marker_in(environment)) in self._instances:
             return marked
-        return self._slacks.get(slack_of(pid) or 0, "") if self._slacks else ""
+        owner = self._slacks.get(slack_of(pid) or 0, "") if self._slacks else ""
+        return "" if owner and self._descent.is_spawner(pid) else owner
+
+
+def _identity(pid: int) -> bytes:
+    """Return the pid and start time of a process; a reused pid has another one."""
+    fields = procfs.read(pid, "stat").rpartition(b")")[2].split()  # From field 3.
+    return b" ".join([b"%d" % pid, *fields[19:20]])
 
 
 def marker_of(pid: int) -> str:

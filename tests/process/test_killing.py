@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -62,6 +63,21 @@ def test_descent_tells_whose_a_process_is(tmp_path: Path) -> None:
         finally:
             sibling.kill()
             foreign.kill()
+
+
+def test_pass_spares_the_runner_while_it_spawns_an_agent(tmp_path):
+    notes, name = tmp_path / "notes", f"db-{os.getpid()}"
+    runner = (
+        "import pathlib, sys; from clusterd.host.belongings import Belongings\n"
+        "with Belongings(pathlib.Path(sys.argv[1])).descent.handed_down(sys.argv[2]):\n"
+        "    print(flush=True); sys.stdin.read()"
+    )
+    command = [sys.executable, "-c", runner, notes, name]
+    with subprocess.Popen(command, stdin=-1, stdout=-1) as spawning:
+        spawning.stdout.readline()
+
+        assert kill_pass([name], None, Belongings(notes)) == ()
+    assert spawning.returncode == 0
 
 
 def test_one_pass_kills_all_instances_and_returns_those_it_found(tmp_path):

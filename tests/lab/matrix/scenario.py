@@ -19,7 +19,7 @@ from tests.lab.matrix.kinds import CLEAN_DATABASE, COMMON_FILES, UNITS
 from tests.lab.matrix.rack import Rack, wait_until
 
 TREE = Path(__file__).resolve().parents[3]
-STOP_TIMEOUT = "8s"
+STOP_TIMEOUT = "12s"
 """All stops run at once after a lost lease, and some take 3 s on purpose."""
 WATCHDOG_TIMEOUT = 2.0
 """What the daemon asks for with the `fast` profile; a pipe cannot be told."""
@@ -219,7 +219,8 @@ class Scenario:
     def _configure(self, kinds):
         timeouts = {"start": {"timeout": "30s"}, "stop": {"timeout": STOP_TIMEOUT}}
         configuration = {
-            "cluster": {"name": "matrix"},
+            # The three nodes share this machine's cores.
+            "cluster": {"name": "matrix", "properties": {"node-action-limit": 3}},
             "nodes": {host.name: {} for host in self.rack.hosts},
             "defaults": {"stickiness": 1000},
             "resources": {

@@ -44,29 +44,15 @@ class Bus:
         self._signals: deque[Message] = deque()
         self._filters = contextlib.ExitStack()
         self._job: str | None = None
+        self._watched: set[str] = set()
 
     def __enter__(self) -> "Bus":
-        """Connect, and hear of jobs and units from now on."""
+        """Connect, and hear of jobs from now on."""
         try:
             self._connection = open_dbus_connection(bus="SYSTEM")
         except (OSError, ValueError) as fault:
             raise Gone(f"no system bus: {fault}") from fault
-        for rule in (
-            MatchRule(
-                type="signal",
-                interface=f"{_SYSTEMD}.Manager",
-                member="JobRemoved",
-            ),
-            MatchRule(
-                type="signal",
-                interface="org.freedesktop.DBus.Properties",
-                member="PropertiesChanged",
-                path_namespace="/org/freedesktop/systemd1/unit",
-            ),
-        ):
-            self._ask(message_bus.AddMatch(rule))
-            kept = self._connected.filter(rule, queue=self._signals)
-            self._filters.enter_context(kept)
+        self._listen(interface=f"{_SYSTEMD}.Manager", member="JobRemoved")
         self._ask(new_method_call(_MANAGER, "Subscribe"))
         return self
 
@@ -128,9 +114,21 @@ class Bus:
                     self._job = None
                     return str(message.body[3])
 
-    def wait(self) -> None:
-        """Wait until a unit changes or a job ends."""
-        self._heard()
+    def wait(self, path: str) -> None:
+        """Wait until this unit changes or a job ends; callers check again in a loop.
+
+        The first call only subscribes. Listening to all units would make each of many
+        concurrent actions parse the signals that all the others cause.
+        """
+        if path in self._watched:
+            self._heard()
+            return
+        self._watched.add(path)
+        self._listen(
+            interface="org.freedesktop.DBus.Properties",
+            member="PropertiesChanged",
+            path=path,
+        )
 
     def seconds_left(self) -> float:
         """Return the time until the deadline. Raises TimeoutError after it."""
@@ -152,6 +150,11 @@ class Bus:
     def _connected(self) -> DBusConnection:
         assert self._connection is not None, "used inside `with`"
         return self._connection
+
+    def _listen(self, **match: str) -> None:
+        rule = MatchRule(type="signal", **match)
+        self._filters.enter_context(self._connected.filter(rule, queue=self._signals))
+        self._ask(message_bus.AddMatch(rule))
 
     def _heard(self) -> list[Message]:
         """Wait for signals; return those that came, oldest first."""

@@ -71,13 +71,13 @@ class Unit:
     def settled(self) -> str:
         """Wait until it is neither activating nor deactivating; return its state."""
         while (state := self.state) not in (*UP, *DOWN):
-            self._bus.wait()
+            self._bus.wait(self.path)
         return state
 
     def await_job(self) -> None:
         """Wait until it has no job."""
         while self.has_job:
-            self._bus.wait()
+            self._bus.wait(self.path)
 
     def describe(self) -> str:
         """Return its name and state, with the exit status if it failed."""

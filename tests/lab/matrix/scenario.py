@@ -157,6 +157,10 @@ class Scenario:
         repair = self._inject(fault)
         if fault in LASTING_FAULTS:
             others = [host for host in self.rack.hosts if host is not self.victim]
+            if self.watchdog and fault.startswith("daemon-"):
+                # The reset repairs the fault, so the victim may get resources again.
+                wait_until("the watchdog fires", lambda: self.victim.resets, PATIENCE)
+                others = self.rack.hosts
             movable = [
                 kind
                 for kind in self.kinds

@@ -11,7 +11,11 @@ pytestmark = [pytest.mark.lab, pytest.mark.usefixtures("prerequisites")]
 
 ORIGINS = ("started", "found")
 WATCHDOGS = ("bare", "watchdog")
-CI_SLICE = set()
+CI_SLICE = {
+    ("cut-off", "started", "bare"),
+    ("daemon-frozen", "found", "watchdog"),
+    ("reboot", "found", "bare"),
+}
 
 
 @pytest.mark.parametrize(

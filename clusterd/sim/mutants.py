@@ -11,7 +11,7 @@ from clusterd.sim.agents import Kind
 from clusterd.sim.disk import DiskHabits
 from clusterd.sim.guard import GuardBuild
 from clusterd.sim.run import Product
-from clusterd.sim.scenario import Scenario, Theme
+from clusterd.sim.scenario import Focus, Scenario, Theme
 from clusterd.sim.universe import Build
 
 
@@ -29,14 +29,16 @@ def _relies_on_lease(scenario: Scenario) -> bool:
     return scenario.policy is NoQuorumPolicy.STOP and not scenario.has_switch
 
 
-def _in_guard(build: GuardBuild, kind: Kind | None = None) -> Product:
+def _in_guard(
+    build: GuardBuild, kind: Kind | None = None, focus: Focus | None = None
+) -> Product:
     """Return a bug of the guard, which may show only for apps of one kind."""
 
     def needs(scenario: Scenario) -> bool:
         kinds = {scenario.kinds[name] for name in scenario.apps}
         return _relies_on_lease(scenario) and (kind is None or kinds == {kind})
 
-    return Product(guard=build, theme=Theme.LEASES, needs=needs)
+    return Product(guard=build, theme=Theme.LEASES, focus=focus, needs=needs)
 
 
 def _with_watchdog(switch: type[Switch], kind: Kind) -> Product:
@@ -50,7 +52,12 @@ def _with_watchdog(switch: type[Switch], kind: Kind) -> Product:
             and kinds - {Kind.PROCESS} == {kind}
         )
 
-    return Product(guard=GuardBuild(switch=switch), theme=Theme.LEASES, needs=needs)
+    return Product(
+        guard=GuardBuild(switch=switch),
+        theme=Theme.LEASES,
+        focus=Focus.BAD_TEARDOWN,
+        needs=needs,
+    )
 
 
 def _of_two(build: Build) -> Product:
@@ -64,16 +71,23 @@ MUTANTS: Final = {
     "starts-before-proof": _in_leases(node.StartsBeforeProof),
     "prolongs-itself": _in_leases(node.ProlongsItself),
     "counts-from-receipt": _in_leases(node.CountsFromReceipt),
-    "acknowledges-the-evicted": _in_leases(node.AcknowledgesTheEvicted),
+    "acknowledges-the-evicted": Product(
+        build=node.AcknowledgesTheEvicted,
+        theme=Theme.LEASES,
+        focus=Focus.STUCK_DISK,
+        needs=_relies_on_lease,
+    ),
     "trusts-itself": _in_leases(node.TrustsItself),
     "forgets-what-it-granted": _in_leases(node.ForgetsWhatItGranted),
     "starts-without-lease": _in_leases(node.StartsWithoutLease),
     "tells-no-guard": _in_leases(node.TellsNoGuard),
-    "guard-never-kills": _in_guard(GuardBuild(host=guard.NeverKills), Kind.PROCESS),
+    "guard-never-kills": _in_guard(
+        GuardBuild(host=guard.NeverKills), Kind.PROCESS, Focus.BAD_TEARDOWN
+    ),
     "guard-leaves-addresses": _in_guard(GuardBuild(grip=guard.LeavesAddresses)),
     "guard-oversleeps": _in_guard(GuardBuild(switch=guard.Oversleeps), Kind.PROCESS),
     "guard-feeds-on": _with_watchdog(guard.FeedsOn, Kind.MOUNT),
-    "guard-speaks-too-soon": _in_guard(GuardBuild(switch=guard.SpeaksTooSoon)),
+    "guard-speaks-too-soon": _with_watchdog(guard.SpeaksTooSoon, Kind.ROUTE),
     # Evidence, class `stop` and maintenance.
     "ignores-evidence": _in_leases(node.IgnoresEvidence),
     "ignores-stop-timeouts": _in_leases(node.IgnoresStopTimeouts),

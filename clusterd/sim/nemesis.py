@@ -14,7 +14,7 @@ from clusterd.sim.fault import Fault
 from clusterd.sim.freezes import freeze_guard, freeze_machine, freeze_runner
 from clusterd.sim.lease_faults import LeaseFaults
 from clusterd.sim.network import Network, Weather, between
-from clusterd.sim.scenario import Scenario, Theme
+from clusterd.sim.scenario import Focus, Scenario, Theme
 from clusterd.sim.series import Series
 from clusterd.sim.silences import Silences
 from clusterd.sim.story import Story
@@ -84,6 +84,8 @@ class Nemesis:
         self._targets.world.after(self._beat.between(*self._pause), self._strike)
 
     def _begin_one(self) -> None:
+        if self._scenario.focus is not None and self._open:
+            return
         self._count += 1
         number = self._count
         if number in self._scenario.left_out.faults:
@@ -107,7 +109,23 @@ class Nemesis:
     def _tell(self, text: str) -> None:
         self._targets.story.tell(self._targets.world.now, "", f"*** {text}")
 
+    def _focused(self, focus: Focus) -> Fault:
+        targets, scenario = self._targets, self._scenario
+        if focus is Focus.STUCK_DISK:
+            series = Series(
+                targets.world, targets.network, targets.computers, scenario.timing
+            )
+            return series.stuck_disk(*self._holder_and_others(), self._dice)
+        computers = list(targets.computers.values())
+        where = computers[0].reality.where(self._dice.pick(scenario.apps))
+        victim = targets.computers[where[0]] if where else self._victim()
+        others = [each.name for each in computers if each is not victim]
+        faults = LeaseFaults(scenario, targets.network, victim, others, self._dice)
+        return faults.bad_teardown(targets.agents)
+
     def _draw(self) -> Fault:
+        if self._scenario.focus is not None:
+            return self._focused(self._scenario.focus)
         if self._scenario.theme is Theme.LEASES and self._dice.chance(0.5):
             aimed = (
                 self._silence,

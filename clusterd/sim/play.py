@@ -1,5 +1,7 @@
 """One seed by its number and the name of a bug: what worker processes are asked for."""
 
+from dataclasses import replace
+
 from clusterd.sim.mutants import MUTANTS
 from clusterd.sim.run import Product, Verdict, try_seed
 from clusterd.sim.scenario import Scenario, draw
@@ -18,4 +20,5 @@ def product_of(mutant: str | None) -> Product:
 
 def scenario_of(nodes: int, product: Product, seed: int) -> Scenario:
     """Return the scenario of a seed; some bugs have a theme and a size of their own."""
-    return draw(seed, product.nodes or nodes, product.theme)
+    scenario = draw(seed, product.nodes or nodes, product.theme)
+    return replace(scenario, focus=product.focus)

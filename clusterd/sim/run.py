@@ -32,7 +32,7 @@ from clusterd.sim.network import Network
 from clusterd.sim.power import Power
 from clusterd.sim.reality import Reality
 from clusterd.sim.rest import check_end, unrest
-from clusterd.sim.scenario import STOP_TIMEOUTS, Scenario, Theme
+from clusterd.sim.scenario import STOP_TIMEOUTS, Focus, Scenario, Theme
 from clusterd.sim.story import Story
 from clusterd.sim.swaps import Swaps
 from clusterd.sim.universe import Build, Universe
@@ -87,6 +87,7 @@ class Product:
     """In how large a cluster its bug can show; 0: in any."""
     theme: Theme | None = None
     """What a seed must be about for its bug to show; None: anything."""
+    focus: Focus | None = None
     needs: Callable[[Scenario], bool] | None = None
     """Whether its bug can show in a scenario; other seeds are skipped."""
 

@@ -42,6 +42,13 @@ class Theme(Enum):
     LOG = "log"
 
 
+class Focus(Enum):
+    """A single kind of fault, repeated without overlaps, for a mutant that needs it."""
+
+    BAD_TEARDOWN = "bad teardown"
+    STUCK_DISK = "stuck disk"
+
+
 STOP_TIMEOUTS = (1.0, 4.0, 8.0)
 _NEEDED_CLASS = {
     Kind.ADDRESS: Release.KERNEL,
@@ -121,6 +128,7 @@ class Scenario:
     until an operator finalizes the upgrade."""
     witness: NodeName | None = None
     """The node that only votes."""
+    focus: Focus | None = None
     left_out: Cuts = NOTHING_LEFT_OUT
 
     @property

@@ -6,8 +6,8 @@ A handful that fall quickly; `python -m clusterd.sim --mutants` tries the whole 
 import pytest
 
 from clusterd.sim.mutants import MUTANTS
+from clusterd.sim.play import scenario_of
 from clusterd.sim.run import Verdict, try_seed
-from clusterd.sim.scenario import draw
 
 SEEDS_MAX = 24
 
@@ -15,7 +15,10 @@ SEEDS_MAX = 24
 def _first_conviction(name: str) -> Verdict | None:
     product = MUTANTS[name]
     for seed in range(SEEDS_MAX):
-        verdict = try_seed(draw(seed, 3, product.theme), product)
+        scenario = scenario_of(3, product, seed)
+        if product.needs is not None and not product.needs(scenario):
+            continue
+        verdict = try_seed(scenario, product)
         if verdict.broken is not None:
             return verdict
     return None
@@ -29,6 +32,7 @@ def _first_conviction(name: str) -> Verdict | None:
         ("commits-alone", {"committed-stays", "same-state", "no-exception"}),
         ("answers-too-soon", {"acknowledged", "linearizable"}),
         ("guard-leaves-addresses", {"at-most-one"}),
+        ("guard-forgets-starving", {"at-most-one"}),
     ],
 )
 def test_a_deliberate_bug_is_convicted(mutant: str, laws: set[str]) -> None:

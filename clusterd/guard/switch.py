@@ -290,6 +290,8 @@ class Switch:
             lease, before
         )
         was_late = was_in_force and now >= before.until
+        if lease.until <= now and was_in_force:
+            lease = _including(lease, self._leased, before)
         self._lease = lease
         self._in_force = True
         if lease.until <= now:
@@ -475,6 +477,19 @@ class Switch:
             "worst_delay_s": statistics.worst_delay,
             "worst_renewal_s": statistics.worst_renewal,
         }
+
+
+def _including(lease: Lease, leased: Mapping[str, str], before: Lease) -> Lease:
+    """Return an expired lease that also names what ran under the last valid one.
+
+    If we were frozen, the log may by now have forgotten what runs here.
+    """
+    ran = {n: r for n, r in leased.items() if r != GuardRule.SUSPENDED}
+    return replace(
+        lease,
+        exclusive={**lease.exclusive, **ran},
+        stops={**lease.stops, **before.stops},
+    )
 
 
 def _left_by(lease: Lease, ended: float) -> Unreleased:

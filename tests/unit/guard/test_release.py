@@ -201,3 +201,15 @@ def test_teardown_that_never_exits_counts_as_failed():
     after(2 * 5.0 + TEARDOWN_MARGIN, kernel, switch)
 
     assert events(switch) == ["stuck", "released"]
+
+
+@pytest.mark.parametrize("later", [{}, {"db": "suspended"}, {"db": "fence"}])
+def test_guard_that_was_frozen_kills_what_the_log_has_forgotten(later):
+    kernel = Kernel()
+    switch = switch_on(kernel)
+    lease(switch, 101.0, db="process")
+    kernel.now = 110.0
+
+    lease(switch, 109.0, **later)
+
+    assert "kill db" in kernel.log

@@ -1,6 +1,6 @@
 """The client: a new HTTP request every 10 ms, whatever happened to the last one.
 
-Runs inside the client host: `python probe.py ADDRESS PORT`. Prints one
+Runs inside the client host: `python probe.py ADDRESS PORT [TIMEOUT]`. Prints one
 line a request: start and end (boot-time seconds) and `ok`, or why not. Also how
 late it was itself: a probe that starves proves nothing.
 """
@@ -30,7 +30,8 @@ class _Try:
 
 
 class _Probe:
-    def __init__(self, address: str, port: int) -> None:
+    def __init__(self, address: str, port: int, timeout: float = LIMIT) -> None:
+        self._timeout = timeout
         self._target = (address, port)
         self._selector = selectors.DefaultSelector()
         self._open: list[_Try] = []
@@ -46,7 +47,7 @@ class _Probe:
                 self._begin(now)
             for key, _ in self._selector.select(max(0.0, due - _now())):
                 self._go_on(key.data)
-            self._give_up(_now() - LIMIT)
+            self._give_up(_now() - self._timeout)
 
     def _begin(self, now: float) -> None:
         channel = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
@@ -94,4 +95,4 @@ def _say(line: str) -> None:
 
 
 if __name__ == "__main__":
-    _Probe(sys.argv[1], int(sys.argv[2])).run()
+    _Probe(sys.argv[1], int(sys.argv[2]), *map(float, sys.argv[3:])).run()

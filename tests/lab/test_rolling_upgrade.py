@@ -29,13 +29,15 @@ pytestmark = pytest.mark.lab
 
 TIMEOUT = 60.0
 PORT = 8080
+REQUEST_TIMEOUT = 0.9
+"""Below the first SYN retransmission: a lost packet fails, a busy CPU does not."""
 GUARD_AND_RUNNER = r"clusterd\.(guard|runner) "
 SERVER = f"""\
 import contextlib, socket
 listener = socket.create_server(("", {PORT}), backlog=128)
 while True:
     with contextlib.suppress(OSError), listener.accept()[0] as client:
-        client.settimeout(0.2)
+        client.settimeout({REQUEST_TIMEOUT})
         client.recv(1024)
         client.sendall(b"HTTP/1.0 200 OK\\r\\nContent-Length: 0\\r\\n\\r\\n")
 """
@@ -206,7 +208,7 @@ def operator():
         cluster.start_all()
         cluster.form(timing="default")
         _apply(cluster, built.nodes[0], "applied by the release")
-        traffic = Traffic(built.client, VIP, PORT)
+        traffic = Traffic(built.client, VIP, PORT, REQUEST_TIMEOUT)
         cleanup.callback(traffic.stop)
         yield Operator(cluster, traffic)
         assert holders.double_seconds(0.0) == 0

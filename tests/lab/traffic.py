@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from tests.lab.host import Host
+from tests.lab.probe import LIMIT
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,7 +34,9 @@ class Outage:
 class Traffic:
     """Runs the probe inside the client and collects its lines."""
 
-    def __init__(self, client: Host, address: str, port: int) -> None:
+    def __init__(
+        self, client: Host, address: str, port: int, timeout: float = LIMIT
+    ) -> None:
         """Start probing at once."""
         self._client = client
         self._seen: list[Seen] = []
@@ -42,7 +45,7 @@ class Traffic:
         program = str(Path(__file__).with_name("probe.py"))
         command = [*client.entrance(), sys.executable, program]
         self._process = subprocess.Popen(
-            [*command, address, str(port)],
+            [*command, address, str(port), str(timeout)],
             stdout=subprocess.PIPE,
             stdin=subprocess.DEVNULL,
             text=True,

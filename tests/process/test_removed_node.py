@@ -5,7 +5,7 @@ import signal
 
 import pytest
 
-from clusterd.api.client import LocalClient
+from clusterd.api.client import AnswerFault, LocalClient
 from clusterd.api.protocol import Exit
 from clusterd.daemon.codec import WireCodec
 from clusterd.daemon.disk import begin_log
@@ -28,7 +28,10 @@ def _ask(machine, verb, **args):
 
 def _wait_online(machine, count):
     def is_so():
-        status = _ask(machine, "status")
+        try:
+            status = _ask(machine, "status")
+        except AnswerFault:  # It has joined, and has not received the log yet.
+            return False
         states = [each["state"] for each in status["nodes"]]
         return states == ["online"] * count and status["quorum"]["votes"] == count
 

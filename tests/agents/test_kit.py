@@ -57,7 +57,9 @@ def written(folder: Path, text: str, name: str = "Shop") -> Path:
     return file
 
 
-@pytest.mark.parametrize("language", ["python", "shell"])
+@pytest.mark.parametrize(
+    "language", [pytest.param("python", marks=pytest.mark.long), "shell"]
+)
 def test_what_we_write_for_beginners_passes(language: str, tmp_path: Path) -> None:
     """All of it."""
     code, told = judged(written(tmp_path, skeleton(language, "Shop")))

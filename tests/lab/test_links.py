@@ -73,6 +73,7 @@ def _cut(cluster: Cluster, holder: Host, *, second: bool) -> None:
     cluster.wait("healed", lambda: _are_all_up(cluster), 30.0)
 
 
+@pytest.mark.long
 def test_a_dead_link_costs_nothing() -> None:
     """Neither the first nor the second; status names it, and it heals."""
     with lab(has_two_links=True) as built:

@@ -14,7 +14,6 @@ WATCHDOGS = ("bare", "watchdog")
 CI_SLICE = {
     ("cut-off", "started", "bare"),
     ("daemon-frozen", "found", "watchdog"),
-    ("reboot", "found", "bare"),
 }
 
 

@@ -187,7 +187,8 @@ def test_a_guard_that_stands_still_is_noticed(tmp_path: Path) -> None:
                 await asyncio.sleep(0.05)  # As heartbeats come.
             client.hold_lease(boot_time() + 5.0, 3, {})
             os.kill(daemon.guard(), signal.SIGCONT)
-            client.hold_lease(boot_time() - 1.0, 3, {}, asked=7.0)
+            client.hold_lease(boot_time() - 1.0, 3, {})
+            await daemon.until(lambda: daemon.released == [3])
             return daemon
 
     with TwoHosts() as hosts, inside(hosts.server):

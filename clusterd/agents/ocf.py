@@ -4,8 +4,7 @@ Source: OCF resource agent API 1.1, and what Pacemaker's executor adds to it.
 """
 
 import errno
-import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from clusterd.model.agent import AgentName
@@ -14,9 +13,6 @@ from clusterd.model.result import ExitCode, Outcome, exit_code
 from clusterd.model.status import Operation
 
 OCF_ROOT = "/usr/lib/ocf"
-
-AGENT_ROOTS: tuple[str, ...] = ("/usr/lib/ocf/resource.d",)
-"""Where providers have their directories, first hit wins."""
 
 AGENT_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 
@@ -33,8 +29,6 @@ REASON_MAX = 1000
 UNIQUE = "globally_unique"
 """The meta attribute of clones whose copies are told apart by number."""
 
-_SAFE_NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.@-]*")
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Verdict:
@@ -43,18 +37,6 @@ class Verdict:
     outcome: Outcome
     code: ExitCode
     reason: str = ""
-
-
-def candidates(agent: AgentName, roots: Sequence[str] = AGENT_ROOTS) -> tuple[str, ...]:
-    """Return the paths where `agent` may be, best first; none for an unsafe name."""
-    if not all(_SAFE_NAME.fullmatch(part) for part in (agent.provider, agent.type)):
-        return ()
-    return tuple(f"{root}/{agent.provider}/{agent.type}" for root in roots)
-
-
-def argv(path: str, action: str) -> tuple[str, str]:
-    """Return the command: exactly one argument, several agents reject more."""
-    return path, action
 
 
 def environment(
@@ -174,15 +156,6 @@ def timed_out(timeout: float) -> Verdict:
         outcome=Outcome.TIMEOUT,
         code=ExitCode.GENERIC_ERROR,
         reason=f"Resource agent did not complete within {timeout:g}s",
-    )
-
-
-def not_found(agent: AgentName, roots: Sequence[str] = AGENT_ROOTS) -> Verdict:
-    """Say that no candidate exists."""
-    return Verdict(
-        outcome=Outcome.ERROR,
-        code=ExitCode.NOT_INSTALLED,
-        reason=f"no agent `{agent}` below {', '.join(roots)}",
     )
 
 

@@ -37,16 +37,6 @@ def mistakes(metadata: AgentMetadata, params: Mapping[str, str]) -> list[Mistake
     return found
 
 
-def with_defaults(metadata: AgentMetadata, params: Mapping[str, str]) -> dict[str, str]:
-    """Return `params`, completed by the defaults of the metadata."""
-    defaults = {
-        each.name: each.default
-        for each in metadata.parameters
-        if each.default is not None
-    }
-    return defaults | dict(params)
-
-
 def _about(parameter: Parameter, value: str) -> Iterator[Mistake]:
     """Judge a value by its kind; kinds nobody defined accept everything."""
     shown = "that value" if parameter.private else f'"{value[:80]}"'

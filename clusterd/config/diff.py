@@ -111,11 +111,6 @@ _RANK = {
 }
 
 
-def render_diff(changes: Sequence[Change]) -> str:
-    """Return one line per change; an empty text for none."""
-    return "".join(f"{each.render()}\n" for each in changes)
-
-
 def _compare(old: _Thing | None, new: _Thing | None) -> Iterator[Change]:
     if old is None:
         assert new is not None

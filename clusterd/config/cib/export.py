@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from clusterd.config.cib.export_blocks import split
 from clusterd.config.cib.export_constraints import ConstraintExport
 from clusterd.config.cib.export_names import references_of
-from clusterd.config.cib.export_report import Fate, Remark, Remarks
+from clusterd.config.cib.export_report import Remark, Remarks
 from clusterd.config.cib.export_resources import resources_of
 from clusterd.config.cib.export_settings import (
     defaults_of,
@@ -28,10 +28,6 @@ class Imported:
     report: tuple[Remark, ...] = ()
     troubles: tuple[Diagnostic, ...] = ()
     """What our reader does not accept of it; none for what Pacemaker accepts."""
-
-    def count(self, fate: Fate) -> int:
-        """Return how many remarks there are of one kind."""
-        return sum(1 for each in self.report if each.fate is fate)
 
 
 def to_configuration(cib: Cib) -> Imported:
@@ -59,14 +55,14 @@ def to_configuration(cib: Cib) -> Imported:
         constraints=constraints,
         tags=references.all_tags(),
     )
-    report = tuple(sorted(remarks.found, key=lambda each: each.line))
+    notes = tuple(sorted(remarks.found, key=lambda each: each.line))
     if not _troubles(configuration):
-        return Imported(configuration=configuration, report=report)
+        return Imported(configuration=configuration, report=notes)
     properties = replace(configuration.properties, tolerant=True)
     configuration = replace(configuration, properties=properties)
     return Imported(
         configuration=configuration,
-        report=report,
+        report=notes,
         troubles=_troubles(configuration),
     )
 

@@ -38,10 +38,10 @@ def import_cib(text: bytes, *, file: str = "cib.xml") -> Imported:
         remarks,
     )
     configuration = replace(configuration, fencing_levels=tuple(levels))
-    report = sorted(remarks.found, key=lambda each: each.line)
+    notes = sorted(remarks.found, key=lambda each: each.line)
     return Imported(
         configuration=configuration,
-        report=(*_carried(configuration), *report),
+        report=(*_carried(configuration), *notes),
         troubles=imported.troubles,
     )
 

@@ -3,6 +3,8 @@
 import pytest
 
 from clusterd.agents.calling import call, verdict
+from clusterd.agents.standard import standard_of
+from clusterd.model.agent import AgentName
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import Operation
@@ -82,3 +84,7 @@ def test_death_by_signal_is_an_error_for_all(agent: str) -> None:
 def test_success_has_no_reason() -> None:
     """Words on stderr are not one."""
     assert verdict(operation("lsb:web", "start"), 0, "starting web\n").reason == ""
+
+
+def test_unknown_standard_is_none() -> None:
+    assert standard_of(AgentName("upstart", "", "x")) is None

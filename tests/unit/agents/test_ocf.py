@@ -5,23 +5,18 @@ import errno
 import pytest
 
 from clusterd.agents.ocf import (
-    argv,
-    candidates,
     environment,
     exit_reason,
     interpret,
     log_lines,
-    not_found,
     not_started,
     timed_out,
 )
-from clusterd.model.agent import AgentName
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import Operation
 
 NODE = NodeName("n1")
-VIP = AgentName("ocf", "clusterd", "VIP")
 
 
 def operation(
@@ -122,21 +117,6 @@ def test_metadata_depends_on_no_parameter() -> None:
     assert "OCF_RESKEY_CRM_meta_timeout" not in told
 
 
-def test_paths_are_tried_in_order() -> None:
-    """First hit wins; the argument is exactly one."""
-    paths = candidates(VIP, ("/opt/x", "/usr/lib/ocf/resource.d"))
-
-    assert paths == ("/opt/x/clusterd/VIP", "/usr/lib/ocf/resource.d/clusterd/VIP")
-    assert argv(paths[0], "start") == ("/opt/x/clusterd/VIP", "start")
-
-
-@pytest.mark.parametrize("part", ["..", "a/b", "", ".hidden", "a b", "-x"])
-def test_no_name_leads_out_of_the_agent_directory(part: str) -> None:
-    """A configuration must not be able to run /bin/sh as root."""
-    assert candidates(AgentName("ocf", part, "VIP")) == ()
-    assert candidates(AgentName("ocf", "clusterd", part)) == ()
-
-
 @pytest.mark.parametrize(
     ("status", "code"),
     [
@@ -212,11 +192,3 @@ def test_what_cannot_be_executed_has_a_code(number: int, code: ExitCode) -> None
 
     assert (verdict.outcome, verdict.code) == (Outcome.ERROR, code)
     assert errno.errorcode[number] in verdict.reason
-
-
-def test_a_missing_agent_says_where_it_was_sought() -> None:
-    """The usual cause is a package that is missing on one node."""
-    verdict = not_found(VIP, ("/a", "/b"))
-
-    assert verdict.code is ExitCode.NOT_INSTALLED
-    assert verdict.reason == "no agent `ocf:clusterd:VIP` below /a, /b"

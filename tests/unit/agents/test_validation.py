@@ -2,7 +2,7 @@
 
 import pytest
 
-from clusterd.agents.validation import mistakes, with_defaults
+from clusterd.agents.validation import mistakes
 from clusterd.model.agent import AgentMetadata, AgentName, Parameter
 
 VIP = AgentMetadata(
@@ -51,12 +51,3 @@ def test_a_secret_is_not_repeated() -> None:
     assert texts(ip="1", pin="hunter2") == [
         'parameter "pin" is an integer, not that value'
     ]
-
-
-def test_defaults_fill_only_what_is_unset() -> None:
-    """What the user says wins."""
-    assert with_defaults(VIP, {"ip": "1", "arp_count": "9"}) == {
-        "ip": "1",
-        "arp_count": "9",
-        "announce": "true",
-    }

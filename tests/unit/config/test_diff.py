@@ -1,6 +1,6 @@
 """Changes between two configurations, as `config diff` shows them."""
 
-from clusterd.config.diff import ChangeKind, diff, render_diff
+from clusterd.config.diff import Change, ChangeKind, diff
 from clusterd.config.loader import load
 from clusterd.model.configuration import Configuration
 
@@ -35,6 +35,10 @@ groups: {all: {members: [web, api]}}
 constraints:
   colocation: [{resource: vip, with: all, score: 50}]
 """
+
+
+def render_diff(changes: tuple[Change, ...]) -> str:
+    return "".join(f"{each.render()}\n" for each in changes)
 
 
 def read(text: str) -> Configuration:

@@ -7,6 +7,7 @@ import sys
 from pathlib import Path
 
 from clusterd.agents.metadata import parse_metadata
+from clusterd.api.reference import reference_page as api_page
 from clusterd.cli.documents_schema import documents_schema_text
 from clusterd.cli.manual import manual
 from clusterd.cli.reference import reference as cli_page
@@ -57,6 +58,7 @@ def pages() -> dict[str, str]:
     """Return every generated page by its place below `docs`."""
     return {
         "reference/agents.md": agents_page(),
+        "reference/api.md": api_page(),
         "reference/cli.md": cli_page(),
         "reference/cluster.schema.json": json_schema_text(),
         "reference/configuration.md": configuration_page(),

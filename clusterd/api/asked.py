@@ -1,7 +1,7 @@
 """One request on its way through the service."""
 
 import asyncio
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import TypeVar
 
@@ -23,6 +23,8 @@ from clusterd.state.reply import Accepted, Refused
 from clusterd.state.requests import named, told
 
 T = TypeVar("T")
+
+RETRY_INTERVAL = 1.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -98,3 +100,25 @@ class Asked:
                 return await work
         except TimeoutError:
             raise timed_out(failed, self.request.timeout) from None
+
+    async def retry_until(
+        self,
+        attempt: Callable[[], Awaitable[None]],
+        is_done: Callable[[Replicated], bool],
+        failed: str,
+    ) -> None:
+        """Repeat a best-effort peer request until the replicated state reflects it.
+
+        Raises RequestRefused with the text `failed` at the deadline.
+        """
+        while not is_done(self.state()):
+            left = self.deadline - asyncio.get_running_loop().time()
+            if left <= 0:
+                raise timed_out(failed, self.request.timeout)
+            await attempt()
+            try:
+                async with asyncio.timeout(min(left, RETRY_INTERVAL)):
+                    while not is_done(state := self.state()):
+                        await self.door.changed(state.index)
+            except TimeoutError:
+                continue

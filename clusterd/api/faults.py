@@ -30,6 +30,13 @@ def forbidden(text: str, hint: str = "") -> RequestRefused:
     )
 
 
+def not_safe(text: str, hint: str = "") -> RequestRefused:
+    """Return the error for a request that could endanger resources or the log."""
+    return RequestRefused(
+        Fault(code="E-NOT-SAFE", text=text, hint=hint, exit=Exit.NOT_SAFE)
+    )
+
+
 def unknown_verb(verb: str, known: Collection[str]) -> RequestRefused:
     """Return the refusal of a verb this daemon does not have."""
     near = nearest(verb, known)

@@ -7,52 +7,8 @@ from clusterd.api.protocol import Done, Fault, Request
 from clusterd.model.note import Level, Note
 from clusterd.model.user import Role
 
-NEEDS = {
-    **dict.fromkeys(
-        (
-            "agents",
-            "attributes",
-            "balancers",
-            "config-diff",
-            "config-log",
-            "config-validate",
-            "events",
-            "fencing",
-            "health",
-            "history",
-            "members",
-            "metrics",
-            "names",
-            "plan",
-            "status",
-            "upgrade",
-            "usage",
-            "version",
-            "wait",
-            "whoami",
-        ),
-        Role.READ,
-    ),
-    # These hold the parameters of agents, and so may hold passwords.
-    **dict.fromkeys(("config-show", "settings", "state"), Role.OPERATE),
-    **dict.fromkeys(
-        (
-            *("standby", "online", "maintenance", "move", "cleanup", "restart"),
-            "reload",
-            *(
-                "ban",
-                "unban",
-                "pin",
-                "unpin",
-                "hand-over",
-                "server-state",
-                "operation-cancel",
-            ),
-        ),
-        Role.OPERATE,
-    ),
-}
-"""The least role for a verb. What is not named here needs an administrator."""
+PARAMETER_ROLE = Role.OPERATE
+"""The lowest role that may see agent parameters, which can contain passwords."""
 
 _TOLD = (
     *("node", "nodes", "resource", "name", "server", "state"),
@@ -70,19 +26,13 @@ class Caller:
     origin: str
 
 
-def needed_role(verb: str) -> Role:
-    """Return the least role that may ask for this verb."""
-    return NEEDS.get(verb, Role.ADMIN)
-
-
 def may_see_parameters(caller: Caller) -> bool:
     """Return whether the caller may see the values of agent parameters."""
-    return caller.role.includes(needed_role("config-show"))
+    return caller.role.includes(PARAMETER_ROLE)
 
 
-def refuse_unless_allowed(caller: Caller, verb: str) -> None:
+def refuse_unless_allowed(caller: Caller, verb: str, needed: Role) -> None:
     """Raise RequestRefused if the caller may not ask for this."""
-    needed = needed_role(verb)
     if caller.role.includes(needed):
         return
     raise forbidden(

@@ -19,9 +19,15 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 from clusterd.api.asked import Asked
-from clusterd.api.dispatch import dispatch, is_endless, is_streaming
 from clusterd.api.door import Door
-from clusterd.api.faults import RequestRefused, forbidden, timed_out, usage
+from clusterd.api.faults import (
+    RequestRefused,
+    forbidden,
+    timed_out,
+    unknown_verb,
+    usage,
+)
+from clusterd.api.handlers import METHODS
 from clusterd.api.protocol import (
     REQUEST_BYTES,
     Answer,
@@ -35,7 +41,7 @@ from clusterd.api.protocol import (
     decode_request,
     encode_answer,
 )
-from clusterd.api.rights import Caller, audit_note, needed_role, refuse_unless_allowed
+from clusterd.api.rights import Caller, audit_note, refuse_unless_allowed
 from clusterd.model.note import Note
 from clusterd.model.user import Role
 
@@ -120,7 +126,7 @@ class Service(ABC):
         if caller.name:
             request = replace(request, author=caller.name)
         answer = await self._answer_to(caller, request, reader, writer)
-        if self._tell is not None and needed_role(request.verb) is not Role.READ:
+        if self._tell is not None and _required_role(request) is not Role.READ:
             self._tell(audit_note(caller, request, answer))
         return answer
 
@@ -132,7 +138,7 @@ class Service(ABC):
         writer: asyncio.StreamWriter,
     ) -> Done | Fault:
         try:
-            refuse_unless_allowed(caller, request.verb)
+            refuse_unless_allowed(caller, request.verb, _required_role(request))
             return Done(data=await self._serve(caller, request, reader, writer))
         except RequestRefused as refusal:
             return refusal.fault
@@ -167,6 +173,9 @@ class Service(ABC):
         reader: asyncio.StreamReader,
         writer: asyncio.StreamWriter,
     ) -> Json:
+        method = METHODS.get(request.verb)
+        if method is None:
+            raise unknown_verb(request.verb, METHODS)
         now = asyncio.get_running_loop().time()
         deadline = now + request.timeout
         asked = Asked(
@@ -177,16 +186,16 @@ class Service(ABC):
             self._reauthorize(caller, writer)
             await _send(writer, Event(data=data))
 
-        limit = None if is_endless(asked) else deadline + LATE
+        limit = None if method.is_endless(asked) else deadline + LATE
         try:
             async with asyncio.timeout_at(limit):
-                if is_streaming(request.verb):
+                if method.is_streaming:
                     return await _first_of(
                         self._watch_rights(caller, writer),
-                        dispatch(asked, emit),
+                        method.run(asked, emit),
                         _raise_on_hangup(reader),
                     )
-                return await dispatch(asked, emit)
+                return await method.run(asked, emit)
         except TimeoutError:
             raise timed_out("no answer", request.timeout) from None
 
@@ -257,6 +266,12 @@ class LocalService(Service):
         if uid not in self._uids:
             raise forbidden(f"user id {uid} may not ask this daemon", "run it as root")
         return Caller(role=Role.ADMIN, origin=f"user id {uid}")
+
+
+def _required_role(request: Request) -> Role:
+    """Return the role of the request's method; `admin` if there is no such method."""
+    method = METHODS.get(request.verb)
+    return Role.ADMIN if method is None else method.role
 
 
 async def _first_of(*coroutines: Coroutine[None, None, Json]) -> Json:

@@ -8,7 +8,7 @@ import socket
 from dataclasses import replace
 
 from clusterd import __version__
-from clusterd.api.fencing_check import pointed_at
+from clusterd.api.config_checks import pointed_at
 from clusterd.config.diagnostic import Code, Diagnostic, Severity
 from clusterd.daemon.engine import Engine
 from clusterd.daemon.paths import Paths

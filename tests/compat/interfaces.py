@@ -139,9 +139,8 @@ def json_output():
 
 def api_names():
     """List API methods, error codes and exit codes."""
-    for table in ("ANSWERING", "STREAMING"):
-        for method in resolve_name(f"clusterd.api.dispatch:{table}"):
-            yield f"method {method}"
+    for method in resolve_name("clusterd.api.handlers:METHODS"):
+        yield f"method {method}"
     for code in resolve_name("clusterd.api.error_codes:ERROR_CODES"):
         yield f"error {code}"
     for status in resolve_name("clusterd.api.protocol:Exit"):

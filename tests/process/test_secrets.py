@@ -7,9 +7,8 @@ import pytest
 
 from clusterd.api.access import parse_access
 from clusterd.api.client import AnswerFault
-from clusterd.api.dispatch import ANSWERING, STREAMING
+from clusterd.api.handlers import METHODS
 from clusterd.api.remote_client import RemoteClient
-from clusterd.api.rights import needed_role
 from clusterd.model.user import Role
 from tests.process.lone_daemon import ROOT, machines
 
@@ -109,7 +108,7 @@ def ask(client, method, arguments):
     """Return the events and the answer or error of one request, as text."""
     events = []
     try:
-        if method in STREAMING:
+        if METHODS[method].is_streaming:
             with client.stream(method, arguments, 5.0) as stream:
                 events.extend(stream)
                 events.append(stream.result)
@@ -129,7 +128,7 @@ def test_no_method_shows_a_secret_to_role_read(reader):
         {"text": guess, "with_configuration": True},
         {"text": "cluster: {name: demo}"},
     ]
-    methods = [m for m in (*ANSWERING, *STREAMING) if needed_role(m) is Role.READ]
+    methods = [m.name for m in METHODS.values() if m.role is Role.READ]
 
     answers = {m: "".join(ask(reader, m, each) for each in variants) for m in methods}
 

@@ -7,8 +7,8 @@ from pathlib import Path
 from typing import cast
 
 from clusterd.api.asked import Asked
-from clusterd.api.dispatch import ANSWERING
-from clusterd.api.fencing_check import with_fencing_checked
+from clusterd.api.config_checks import with_fencing_checked
+from clusterd.api.handlers import METHODS
 from clusterd.api.protocol import Request
 from clusterd.api.rights import Caller
 from clusterd.cli.picture import text_of
@@ -51,7 +51,7 @@ def _drawn(door: FakeDoor) -> str:
             door=door,
             deadline=asyncio.get_running_loop().time() + 5.0,
         )
-        return cast("FencingDocument", await ANSWERING["fencing"](asked))
+        return cast("FencingDocument", await METHODS["fencing"].run(asked, None))
 
     return text_of(fencing_picture(asyncio.run(ask()), 100))
 

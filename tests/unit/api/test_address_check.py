@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from clusterd.api.address_check import with_addresses_checked
+from clusterd.api.config_checks import with_addresses_checked
 from clusterd.config.diagnostic import Code
 from clusterd.config.loader import load
 from clusterd.daemon.member_addresses import MemberAddresses

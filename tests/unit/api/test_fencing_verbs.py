@@ -7,12 +7,11 @@ from typing import cast
 import pytest
 
 from clusterd.api.asked import Asked
-from clusterd.api.dispatch import ANSWERING
+from clusterd.api.config_checks import with_fencing_checked
 from clusterd.api.faults import RequestRefused
-from clusterd.api.fencing_check import with_fencing_checked
+from clusterd.api.handlers import METHODS
 from clusterd.api.protocol import Json, Request
 from clusterd.api.rights import Caller
-from clusterd.api.verbs import CHANGES
 from clusterd.config.loader import load
 from clusterd.model.fencing import FenceAction, Fencing, FencingState
 from clusterd.model.names import NodeName
@@ -46,7 +45,7 @@ async def _ask(door: FakeDoor, verb: str, **args: Json) -> Json:
         door=door,
         deadline=asyncio.get_running_loop().time() + 5.0,
     )
-    return await ANSWERING[verb](asked)
+    return await METHODS[verb].run(asked, None)
 
 
 def _refused(text: str) -> list[tuple[int, str]]:
@@ -98,7 +97,7 @@ def test_an_operator_may_leave_a_node_off() -> None:
     args: dict[str, Json] = {"node": "n1", "off": True, "message": "smoke"}
     request = Request(verb="fence", args=args, author="ann")
 
-    (command,) = CHANGES["fence"](request, door.state(), 1.0).commands
+    (command,) = METHODS["fence"].build(request, door.state(), 1.0).commands
 
     assert isinstance(command, StartFencing)
     assert (command.action, command.reason) == (FenceAction.OFF, "smoke")
@@ -114,7 +113,7 @@ def test_nobody_is_evicted_for_a_fencing_that_cannot_be(text: str, why: str) -> 
     request = Request(verb="fence", args={"node": "n3"}, author="ann")
 
     with pytest.raises(RequestRefused, match=why):
-        CHANGES["fence"](request, _door(text).state(), 1.0)
+        METHODS["fence"].build(request, _door(text).state(), 1.0)
 
 
 def test_a_chain_that_does_not_fit_is_refused() -> None:

@@ -6,9 +6,10 @@ import pytest
 
 from clusterd.api.change import Change
 from clusterd.api.faults import RequestRefused
+from clusterd.api.handlers import METHODS
+from clusterd.api.handlers.fencing import build_confirm_off
 from clusterd.api.homes import refuse_lost_quorum
 from clusterd.api.protocol import Exit, Json, Request
-from clusterd.api.verbs import CHANGES
 from clusterd.model.membership import Proof
 from clusterd.model.names import NodeName
 from clusterd.model.status import Hold, HoldKind
@@ -33,7 +34,8 @@ def _door(*names: str, text: str = CONFIGURATION) -> FakeDoor:
 
 def _ask(door: FakeDoor, verb: str, **args: Json) -> Change:
     request = Request(verb=verb, args=args, author="alice")
-    return CHANGES[verb](request, door.state(), door.now_wall())
+    build = build_confirm_off if verb == "confirm-off" else METHODS[verb].build
+    return build(request, door.state(), door.now_wall())
 
 
 def _refusal(door: FakeDoor, verb: str, **args: Json) -> tuple[str, Exit]:
@@ -210,7 +212,7 @@ def test_a_vote_stays_while_an_older_version_may_come_back() -> None:
     request = Request(verb="vote", args={"node": "n2", "on": False})
 
     with pytest.raises(RequestRefused, match="older version"):
-        CHANGES["vote"](request, state, 0.0)
+        METHODS["vote"].build(request, state, 0.0)
 
 
 def test_cleanup_without_names_means_everything() -> None:

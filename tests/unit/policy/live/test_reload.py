@@ -2,9 +2,9 @@
 
 import pytest
 
+from clusterd.api.handlers import METHODS
 from clusterd.api.plan_view import plan_lines
 from clusterd.api.protocol import Request
-from clusterd.api.verbs import CHANGES
 from clusterd.config.loader import load
 from clusterd.model.agent import (
     AgentMetadata,
@@ -97,7 +97,7 @@ def test_a_reload_that_is_asked_for_is_done_once(door: FakeDoor) -> None:
     """Another file than yesterday, the same parameters: only a person knows."""
     before = door.replicated.index
     request = Request(verb="reload", args={"resource": "proxy"}, author="alice")
-    for command in CHANGES["reload"](request, door.state(), door.wall).commands:
+    for command in METHODS["reload"].build(request, door.state(), door.wall).commands:
         door.commit(command)
     door.settle()
 

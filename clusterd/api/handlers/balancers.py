@@ -1,33 +1,47 @@
-"""Load balancers: what they say of their servers, and what they are told."""
+"""API methods that query HAProxy resources and set the state of their servers."""
 
 from dataclasses import asdict
 
 from clusterd.api.asked import Asked
 from clusterd.api.faults import RequestRefused, usage
 from clusterd.api.protocol import Exit, Fault, Json
+from clusterd.api.registry import MethodGroup
 from clusterd.model.names import ResourceName
+from clusterd.model.user import Role
 from clusterd.state.balancers import Balancer
 from clusterd.state.presence import parts_of
 
-STATES = ("ready", "drain", "maint")
+methods = MethodGroup("Load balancers")
+
+SERVER_STATES = ("ready", "drain", "maint")
 
 
-async def listing(asked: Asked) -> Json:
-    """Return what each load balancer says, on each node."""
-    found = await _ask(asked)
+@methods.request("balancers", Role.READ, args="resource?", result="balancers")
+async def list_balancers(asked: Asked) -> Json:
+    """Return the server states reported by each running load balancer."""
+    found = await _query_balancers(asked)
     return {"balancers": [asdict(each) for each in found]}
 
 
-async def set_state(asked: Asked) -> Json:
-    """Tell every copy of a load balancer what state a server has from now on."""
+@methods.request(
+    "server-state",
+    Role.OPERATE,
+    args="resource server state",
+    result="server state nodes",
+)
+async def set_server_state(asked: Asked) -> Json:
+    """Set a server's state on every instance of a load balancer.
+
+    `server` is `BACKEND/SERVER`; `state` is `ready`, `drain` or `maint`.
+    """
     server, state = asked.arguments.text("server"), asked.arguments.text("state")
     asked.arguments.text("resource")
     backend, _, name = server.partition("/")
     if not (backend and name):
         raise usage(f'"{server}" is no server', "write BACKEND/SERVER")
-    if state not in STATES:
-        raise usage(f'"{state}" is no state', ", ".join(STATES))
-    found = await _ask(asked, server, state)
+    if state not in SERVER_STATES:
+        raise usage(f'"{state}" is no state', ", ".join(SERVER_STATES))
+    found = await _query_balancers(asked, server, state)
     troubles = [f"{each.node}: {each.trouble}" for each in found if each.trouble]
     if troubles or not found:
         text = "; ".join(troubles) or "no load balancer of that name runs"
@@ -38,7 +52,9 @@ async def set_state(asked: Asked) -> Json:
     return {"server": server, "state": state, "nodes": [each.node for each in found]}
 
 
-async def _ask(asked: Asked, server: str = "", state: str = "") -> tuple[Balancer, ...]:
+async def _query_balancers(
+    asked: Asked, server: str = "", state: str = ""
+) -> tuple[Balancer, ...]:
     known = asked.state()
     resource = asked.arguments.resource("resource", known)
     tops = known.configuration.resources if resource is None else ()

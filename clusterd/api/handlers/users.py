@@ -1,30 +1,43 @@
-"""Users who ask from elsewhere: made, given another role, removed, listed."""
+"""API methods that manage the users of the remote API."""
 
 from clusterd.api.access import Access, access_text
 from clusterd.api.arguments import Arguments
 from clusterd.api.asked import Asked
 from clusterd.api.faults import usage
 from clusterd.api.protocol import Json
+from clusterd.api.registry import MethodGroup
 from clusterd.model.user import Role, User
 from clusterd.state.command import RemoveUser, SetUser
 
-LIFE = 365 * 86_400.0
-LIFE_MAX = 10 * LIFE
+methods = MethodGroup("Users")
+
+VALIDITY = 365 * 86_400.0
+VALIDITY_MAX = 10 * VALIDITY
 
 
-async def create(asked: Asked) -> Json:
-    """Make a user, with a new certificate; one that the name had is worth no more."""
+@methods.request(
+    "user-create",
+    Role.ADMIN,
+    args="name role? valid_for?",
+    result="name role expires_wall author since_wall access",
+)
+async def create_user(asked: Asked) -> Json:
+    """Create a user with a new certificate, revoking any earlier one of that name.
+
+    `role` is `read` (the default), `operate` or `admin`. `access` is the content of the
+    user's access file.
+    """
     state, arguments = asked.state(), asked.arguments
-    name, life = arguments.name("name"), arguments.number("valid_for") or LIFE
+    name, life = arguments.name("name"), arguments.number("valid_for") or VALIDITY
     if name is None:
         raise usage("`name` is missing")
-    if not 0 < life <= LIFE_MAX:
+    if not 0 < life <= VALIDITY_MAX:
         raise usage("a user is valid for at most ten years")
     wall = asked.door.now_wall()
     issued = asked.door.credentials(name, life)
     user = User(
         name=name,
-        role=_role(arguments),
+        role=_parse_role(arguments),
         fingerprint=issued.fingerprint,
         expires_wall=wall + life,
         author=asked.request.author,
@@ -34,24 +47,27 @@ async def create(asked: Asked) -> Json:
     access = Access(
         cluster=state.cluster, user=name, doors=issued.doors, pem=issued.pem
     )
-    return {**_document(user), "access": access_text(access)}
+    return {**_user_document(user), "access": access_text(access)}
 
 
-async def remove(asked: Asked) -> Json:
-    """Let a user in no more."""
+@methods.request("user-remove", Role.ADMIN, args="name", result="index")
+async def remove_user(asked: Asked) -> Json:
+    """Remove a user, which revokes their certificate immediately."""
     name = asked.arguments.text("name")
     wall = asked.door.now_wall()
     command = RemoveUser(name=name, author=asked.request.author, wall=wall)
     return {"index": (await asked.commit(command)).index}
 
 
-async def listing(asked: Asked) -> Json:
-    """Return all users; what they show is not among it."""
-    return {"users": [_document(each) for each in asked.state().users]}
+@methods.request("users", Role.ADMIN, result="users")
+async def list_users(asked: Asked) -> Json:
+    """List the users, without their certificates."""
+    return {"users": [_user_document(each) for each in asked.state().users]}
 
 
+@methods.request("whoami", Role.READ, result="name role origin")
 async def whoami(asked: Asked) -> Json:
-    """Return who asks, and what they may do."""
+    """Return the caller's name, role and origin."""
     caller = asked.caller
     return {
         "name": asked.request.author,
@@ -60,7 +76,7 @@ async def whoami(asked: Asked) -> Json:
     }
 
 
-def _role(arguments: Arguments) -> Role:
+def _parse_role(arguments: Arguments) -> Role:
     text = arguments.optional_text("role") or Role.READ.value
     try:
         return Role(text)
@@ -69,7 +85,7 @@ def _role(arguments: Arguments) -> Role:
         raise usage(f'no role "{text}"', f"there are: {roles}") from None
 
 
-def _document(user: User) -> dict[str, Json]:
+def _user_document(user: User) -> dict[str, Json]:
     return {
         "name": user.name,
         "role": user.role.value,

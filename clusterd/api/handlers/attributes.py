@@ -1,7 +1,7 @@
-"""Attributes of nodes: what is set, and setting them; for people and for agents.
+"""API methods for node attributes, cluster attributes and tickets.
 
-The helper commands of the field's agents ask here, ten times in one action: so
-everything they need comes in one answer.
+Agents call them through the `crm_*` tools, up to ten times per action, so one
+response contains everything a tool needs.
 """
 
 from dataclasses import replace
@@ -9,46 +9,49 @@ from typing import cast
 
 from clusterd.api.arguments import Arguments, known_node, known_resource
 from clusterd.api.asked import Asked
-from clusterd.api.change import Change
-from clusterd.api.changing import carry_out
-from clusterd.api.faults import RequestRefused, usage
-from clusterd.api.protocol import Exit, Fault, Json, Request
-from clusterd.api.verbs import standby
-from clusterd.model.attribute import (
-    NAME_MAX,
-    VALUE_MAX,
-    AttributeChange,
-    AttributeKind,
-)
+from clusterd.api.change import Change, commit_change
+from clusterd.api.faults import not_safe, usage
+from clusterd.api.handlers.nodes import standby
+from clusterd.api.protocol import Json, Request
+from clusterd.api.registry import CHANGE_RESULT, MethodGroup
+from clusterd.model.attribute import NAME_MAX, VALUE_MAX, AttributeChange, AttributeKind
 from clusterd.model.names import NodeName
 from clusterd.model.status import HoldKind
+from clusterd.model.user import Role
 from clusterd.policy.live.configured import options
-from clusterd.state.attribute_view import (
-    STANDBY,
-    attribute_documents,
-    option_document,
-)
+from clusterd.state.attribute_view import STANDBY, attribute_documents, option_document
 from clusterd.state.command import ClearHold, SetAttributes
 from clusterd.state.documents import AttributeDocument
 from clusterd.state.formats import FORMAT_1
 from clusterd.state.live import Live
 from clusterd.state.replicated import Replicated
 
+methods = MethodGroup("Attributes")
+
 DAMPEN_MAX = 86_400.0
-_LASTING = (AttributeKind.PERMANENT, AttributeKind.TRANSIENT)
+_STANDBY_KINDS = (AttributeKind.PERMANENT, AttributeKind.TRANSIENT)
 _TRUE = frozenset({"true", "on", "yes", "y", "1"})
 
 
-async def listing(asked: Asked) -> Json:
-    """Return the attributes, also those that this node holds back until they rest."""
+@methods.request(
+    "attributes",
+    Role.READ,
+    args="node? name? kind? deleted?",
+    result="node index attributes",
+)
+async def list_attributes(asked: Asked) -> Json:
+    """List attributes, including dampened values that this node has not committed.
+
+    With `deleted`, deleted attributes are listed too.
+    """
     state = asked.state()
     arguments = asked.arguments
     name = arguments.optional_text("name")
     node = arguments.optional_text("node")
-    kinds = _kinds(arguments)
+    kinds = _parse_kind_filter(arguments)
     found = [
         each
-        for each in _documents(asked, state)
+        for each in _attribute_documents(asked, state)
         if name in (None, each["name"])
         and node in (None, each["node"])
         and each["kind"] in kinds
@@ -62,7 +65,7 @@ async def listing(asked: Asked) -> Json:
     }
 
 
-def _documents(asked: Asked, state: Replicated) -> list[AttributeDocument]:
+def _attribute_documents(asked: Asked, state: Replicated) -> list[AttributeDocument]:
     """Return what is set, and the options of the cluster as attributes of its own."""
     live = asked.door.live()
     view = state.view(has_quorum=live.may_decide, now_wall=asked.door.now_wall())
@@ -71,25 +74,37 @@ def _documents(asked: Asked, state: Replicated) -> list[AttributeDocument]:
     return [*(option_document(*pair) for pair in configured.items()), *found]
 
 
-async def change(asked: Asked) -> Json:
-    """Set or delete one attribute."""
-    return await carry_out(asked, asked.state(), wanted_change(asked))
+@methods.request(
+    "attribute-set",
+    Role.ADMIN,
+    args="name value? kind? node? dampen? agent? dry_run?",
+    result=CHANGE_RESULT,
+)
+async def set_attribute(asked: Asked) -> Json:
+    """Set an attribute; a null value deletes it.
+
+    `kind` is `permanent` (the default), `transient`, `private`, `utilization`,
+    `cluster`, `ticket` or `need`. `node` defaults to this node; `dampen` is in seconds.
+    """
+    return await commit_change(asked, asked.state(), _build_change(asked))
 
 
-def wanted_change(asked: Asked) -> Change:
+def _build_change(asked: Asked) -> Change:
     """Return what a request to change an attribute comes to. Raises RequestRefused."""
     state, arguments, live = asked.state(), asked.arguments, asked.door.live()
-    _refuse_option(asked, state)
-    _refuse_stranger(arguments, state)
+    _reject_cluster_property(asked, state)
+    _check_need(arguments, state)
     change = AttributeChange(
-        node=_node(arguments, state, live),
-        name=_name(arguments),
-        kind=_kind(arguments),
-        value=_value(arguments),
+        node=_parse_node(arguments, state, live),
+        name=_parse_name(arguments),
+        kind=_parse_kind(arguments),
+        value=_parse_value(arguments),
     )
-    before = _present(change, state, live)
-    if change.name == STANDBY and change.kind in _LASTING and not before:
-        return _switch(change, asked.request, state, asked.door.now_wall())
+    before = _current_values(change, state, live)
+    if change.name == STANDBY and change.kind in _STANDBY_KINDS and not before:
+        return _build_standby_change(
+            change, asked.request, state, asked.door.now_wall()
+        )
     where = f" of {change.node}" if change.node else ""
     what = f"{change.kind.value} attribute {change.name}{where}"
     verb = "deleted" if change.value is None else f"set to {change.value}"
@@ -99,7 +114,7 @@ def wanted_change(asked: Asked) -> Change:
         return Change(summary=(f"{what} is {verb} already",))
     command = SetAttributes(
         changes=(change,),
-        dampen=_dampen(arguments),
+        dampen=_parse_dampen(arguments),
         agent=arguments.optional_text("agent") or "",
         author=asked.request.author,
         wall=asked.door.now_wall(),
@@ -107,7 +122,7 @@ def wanted_change(asked: Asked) -> Change:
     return Change(commands=(command,), summary=(f"{what} {verb}",))
 
 
-def _switch(
+def _build_standby_change(
     change: AttributeChange, request: Request, state: Replicated, now_wall: float
 ) -> Change:
     """Put a node in standby, or end that.
@@ -127,30 +142,28 @@ def _switch(
     return Change(commands=(clear,), summary=(f"standby of {change.node} ends",))
 
 
-def _refuse_option(asked: Asked, state: Replicated) -> None:
+def _reject_cluster_property(asked: Asked, state: Replicated) -> None:
     """Refuse what only the configuration says. Raises RequestRefused."""
-    if _kind(asked.arguments) is not AttributeKind.CLUSTER:
+    if _parse_kind(asked.arguments) is not AttributeKind.CLUSTER:
         return
-    name = _name(asked.arguments)
+    name = _parse_name(asked.arguments)
     view = state.view(has_quorum=True, now_wall=asked.door.now_wall())
     if any(name == known for each in options(view) for known, _ in each.pairs):
         raise usage(f"{name} is an option of the cluster: clusterctl config apply")
 
 
-def _refuse_stranger(arguments: Arguments, state: Replicated) -> None:
+def _check_need(arguments: Arguments, state: Replicated) -> None:
     """Refuse needs of what is no resource, or unknown to members. Raises the same."""
-    if _kind(arguments) is not AttributeKind.NEED:
+    if _parse_kind(arguments) is not AttributeKind.NEED:
         return
-    known_resource(_name(arguments).partition("/")[0], state)
+    known_resource(_parse_name(arguments).partition("/")[0], state)
     if state.format < FORMAT_1:
         text = "members of an older version may come back, and do not know of this"
         hint = "clusterctl cluster upgrade finalize"
-        raise RequestRefused(
-            Fault(code="E-NOT-SAFE", text=text, hint=hint, exit=Exit.NOT_SAFE)
-        )
+        raise not_safe(text, hint)
 
 
-def _present(
+def _current_values(
     change: AttributeChange, state: Replicated, live: Live
 ) -> tuple[str | None, ...]:
     """Return the value in a row of its own; an empty row if there is none or more."""
@@ -161,8 +174,8 @@ def _present(
     return tuple(e.value for e in known if (e.node, e.name, e.kind) == key)
 
 
-def _node(arguments: Arguments, state: Replicated, live: Live) -> NodeName:
-    if not _kind(arguments).is_of_a_node:
+def _parse_node(arguments: Arguments, state: Replicated, live: Live) -> NodeName:
+    if not _parse_kind(arguments).is_of_a_node:
         return NodeName("")
     name = arguments.optional_text("node") or live.node
     if any(each.name == name for each in state.configuration.nodes):
@@ -170,21 +183,21 @@ def _node(arguments: Arguments, state: Replicated, live: Live) -> NodeName:
     return known_node(name, state)
 
 
-def _name(arguments: Arguments) -> str:
+def _parse_name(arguments: Arguments) -> str:
     name = arguments.text("name")
     if not name or len(name) > NAME_MAX or not name.isprintable():
         raise usage(f"the name of an attribute has 1 to {NAME_MAX} printable signs")
     return name
 
 
-def _value(arguments: Arguments) -> str | None:
+def _parse_value(arguments: Arguments) -> str | None:
     value = arguments.optional_text("value")
     if value is not None and (len(value) > VALUE_MAX or "\0" in value):
         raise usage(f"a value has at most {VALUE_MAX} characters and no NUL")
     return value
 
 
-def _kind(arguments: Arguments) -> AttributeKind:
+def _parse_kind(arguments: Arguments) -> AttributeKind:
     word = arguments.optional_text("kind") or AttributeKind.PERMANENT.value
     try:
         return AttributeKind(word)
@@ -193,13 +206,13 @@ def _kind(arguments: Arguments) -> AttributeKind:
         raise usage(f'"{word}" is no kind of attribute; there are {known}') from None
 
 
-def _kinds(arguments: Arguments) -> frozenset[str]:
+def _parse_kind_filter(arguments: Arguments) -> frozenset[str]:
     if arguments.optional_text("kind") is not None:
-        return frozenset({_kind(arguments).value})
+        return frozenset({_parse_kind(arguments).value})
     return frozenset(each.value for each in AttributeKind)
 
 
-def _dampen(arguments: Arguments) -> float | None:
+def _parse_dampen(arguments: Arguments) -> float | None:
     dampen = arguments.number("dampen")
     if dampen is not None and not 0 <= dampen <= DAMPEN_MAX:
         raise usage(f"`dampen` lies between 0 and {DAMPEN_MAX:.0f} seconds")

@@ -1,23 +1,27 @@
-"""The configuration through the door: show, check, compare, replace."""
+"""API methods to show, validate, compare and apply the configuration."""
 
-from dataclasses import replace as with_fields
+from dataclasses import replace
 from typing import cast
 
-from clusterd.api.address_check import with_addresses_checked
 from clusterd.api.asked import Asked
+from clusterd.api.config_checks import (
+    with_addresses_checked,
+    with_fencing_checked,
+    with_undone_told,
+)
 from clusterd.api.faults import RequestRefused, usage
-from clusterd.api.fencing_check import with_fencing_checked
 from clusterd.api.plan_view import plan_lines
 from clusterd.api.preview import imagine
 from clusterd.api.protocol import Exit, Fault, Json
-from clusterd.api.rights import may_see_parameters
-from clusterd.api.undone import with_undone_told
+from clusterd.api.registry import MethodGroup
+from clusterd.api.rights import PARAMETER_ROLE, may_see_parameters
 from clusterd.config.diagnostic import Diagnostic
 from clusterd.config.diff import Change, diff
 from clusterd.config.loader import Loaded
 from clusterd.config.redaction import Location, hide_values, map_parameters, parameters
 from clusterd.model.configuration import Configuration
 from clusterd.model.secrets import HIDDEN, is_secret
+from clusterd.model.user import Role
 from clusterd.state.command import Configure
 from clusterd.state.formats import readable
 from clusterd.state.protection import with_verifications_done
@@ -25,24 +29,33 @@ from clusterd.state.protection_view import protection_documents
 from clusterd.state.replicated import ConfigVersion, Replicated
 from clusterd.wire.codec import to_data
 
+methods = MethodGroup("Configuration")
 
-async def show(asked: Asked) -> Json:
-    """Return the text of a version as its author wrote it."""
+
+@methods.request(
+    "config-show",
+    PARAMETER_ROLE,
+    args="version?",
+    result="version text author message wall",
+)
+async def show_config(asked: Asked) -> Json:
+    """Return the original text of a configuration version, by default the latest."""
     state = asked.state()
     number = asked.arguments.integer("version")
     if not state.versions and number is None:
         return {"version": 0, "text": "", "author": "", "message": "", "wall": None}
-    version = state.versions[-1] if number is None else _version(number, state)
-    return {**_line(version), "text": version.text}
+    version = state.versions[-1] if number is None else _find_version(number, state)
+    return {**_version_document(version), "text": version.text}
 
 
-async def log(asked: Asked) -> Json:
-    """Return who changed the configuration, the newest first."""
+@methods.request("config-log", Role.READ, result="versions")
+async def list_versions(asked: Asked) -> Json:
+    """List the stored configuration versions, newest first."""
     versions = reversed(asked.state().versions)
-    return {"versions": [_line(each) for each in versions]}
+    return {"versions": [_version_document(each) for each in versions]}
 
 
-def _line(version: ConfigVersion) -> dict[str, Json]:
+def _version_document(version: ConfigVersion) -> dict[str, Json]:
     return {
         "version": version.version,
         "author": version.author,
@@ -51,7 +64,7 @@ def _line(version: ConfigVersion) -> dict[str, Json]:
     }
 
 
-def _version(number: int, state: Replicated) -> ConfigVersion:
+def _find_version(number: int, state: Replicated) -> ConfigVersion:
     found = next((v for v in state.versions if v.version == number), None)
     if found is not None:
         return found
@@ -66,54 +79,81 @@ def _version(number: int, state: Replicated) -> ConfigVersion:
     )
 
 
-async def validate(asked: Asked) -> Json:
-    """Return every diagnostic of a text, with the agents of this node."""
-    loaded = await _load(asked)
+@methods.request(
+    "config-validate", Role.READ, args="text file?", result="ok diagnostics"
+)
+async def validate_config(asked: Asked) -> Json:
+    """Validate a configuration against the agents installed on this node."""
+    loaded = await _load_request(asked)
     return {"ok": loaded.configuration is not None, **_diagnostics(loaded)}
 
 
-async def compare(asked: Asked) -> Json:
-    """Return what a text (or an old version) changes against what is in force."""
+@methods.request(
+    "config-diff",
+    Role.READ,
+    args="text? file? version? with_configuration?",
+    result="ok base changes diagnostics summary protection?"
+    " protection_changed? not_compared? configuration?",
+)
+async def diff_config(asked: Asked) -> Json:
+    """Compare `text`, or a stored `version`, with the active configuration.
+
+    `summary` lists the actions that applying `text` would cause; it is null if the
+    planner did not respond. `with_configuration` also returns the parsed configuration,
+    with the defaults from agent metadata. Role `read` gets masked parameter values.
+    """
     state = asked.state()
     number = asked.arguments.integer("version")
     if number is None:
-        loaded = await _load(asked)
+        loaded = await _load_request(asked)
         if loaded.configuration is None:
-            return _compared(state, loaded, ok=False)
+            return _comparison(state, loaded, ok=False)
         return await _preview(asked, state, loaded, loaded.configuration)
-    old = await _load_text(asked, _version(number, state).text, f"version {number}")
+    old = await _load_text(
+        asked, _find_version(number, state).text, f"version {number}"
+    )
     is_trusted = may_see_parameters(asked.caller)
     if not is_trusted:
         old = _without_source(old)
     if old.configuration is None:
-        return _compared(state, old, ok=False)
+        return _comparison(state, old, ok=False)
     pair = (old.configuration, state.configuration)
     changes = diff(*pair) if is_trusted else diff(*hide_values(*pair))
-    return _compared(state, old, ok=True, changes=changes)
+    return _comparison(state, old, ok=True, changes=changes)
 
 
 def _without_source(loaded: Loaded) -> Loaded:
     """Remove everything that diagnostics quote from a stored configuration."""
     diagnostics = tuple(
-        with_fields(each, message=each.code.meaning, excerpt="", hint=None)
+        replace(each, message=each.code.meaning, excerpt="", hint=None)
         for each in loaded.diagnostics
     )
-    return with_fields(loaded, diagnostics=diagnostics)
+    return replace(loaded, diagnostics=diagnostics)
 
 
-async def replace(asked: Asked) -> Json:
-    """Replace the configuration, or with `dry_run` only say what that would do."""
+@methods.request(
+    "config-apply",
+    Role.ADMIN,
+    args="text file? if_version? message? dry_run? request_id?",
+    result="version index changed",
+)
+async def apply_config(asked: Asked) -> Json:
+    """Replace the configuration, or with `dry_run` only preview the result.
+
+    The result also has the keys of `config-diff`. If `ok` is false, nothing was changed
+    and `diagnostics` gives the reasons.
+    """
     state = asked.state()
     arguments = asked.arguments
-    loaded = await _load(asked)
+    loaded = await _load_request(asked)
     if loaded.configuration is None:
-        return {**_compared(state, loaded, ok=False), **_unchanged(state)}
+        return {**_comparison(state, loaded, ok=False), **_unchanged(state)}
     new = readable(loaded.configuration, state.format)
     before = asked.answered()
     if before is not None:
         told = {"version": before.detail, "index": before.index, "changed": False}
-        return {**_compared(state, loaded, ok=True), **told}
-    command = _command(asked, new)
+        return {**_comparison(state, loaded, ok=True), **told}
+    command = _configure_command(asked, new)
     if command.base is not None:
         imagine(state, [command])  # A conflict is told before anything is planned.
     text = arguments.text("text")
@@ -123,7 +163,7 @@ async def replace(asked: Asked) -> Json:
         and state.versions
         and text == state.versions[-1].text
     ):
-        return {**_compared(state, loaded, ok=True), **_unchanged(state)}
+        return {**_comparison(state, loaded, ok=True), **_unchanged(state)}
     answer = await _preview(asked, state, loaded, new)
     if arguments.flag("dry_run"):
         return {**answer, **_unchanged(state)}
@@ -136,7 +176,7 @@ async def replace(asked: Asked) -> Json:
     }
 
 
-async def reread_declarations(asked: Asked) -> None:
+async def reload_agent_metadata(asked: Asked) -> None:
     """Store what the agents declare and an earlier log format could not hold."""
     state = asked.state()
     if not state.versions:
@@ -167,7 +207,7 @@ def _unchanged(state: Replicated) -> dict[str, Json]:
     return {"version": state.version, "index": state.index, "changed": False}
 
 
-def _command(asked: Asked, new: Configuration) -> Configure:
+def _configure_command(asked: Asked, new: Configuration) -> Configure:
     arguments = asked.arguments
     return Configure(
         text=arguments.text("text"),
@@ -179,7 +219,7 @@ def _command(asked: Asked, new: Configuration) -> Configure:
     )
 
 
-async def _load(asked: Asked) -> Loaded:
+async def _load_request(asked: Asked) -> Loaded:
     text = asked.arguments.optional_text("text")
     if text is None:
         raise usage("`text` is missing")
@@ -211,7 +251,7 @@ async def _preview(
         plan = None  # The changes are known even if the scheduler does not answer.
     pair = (state.configuration, planned)
     changes = diff(*pair) if is_trusted else diff(*hide_values(*pair))
-    answer = _compared(state, loaded, ok=True, changes=changes, plan=plan)
+    answer = _comparison(state, loaded, ok=True, changes=changes, plan=plan)
     if secret:
         answer["not_compared"] = [*sorted(secret)]
     timing = asked.door.live().timing
@@ -262,7 +302,7 @@ def _keep_secrets(
     return map_parameters(new, choose)
 
 
-def _compared(
+def _comparison(
     state: Replicated,
     loaded: Loaded,
     *,
@@ -273,21 +313,21 @@ def _compared(
     return {
         "ok": ok,
         "base": state.version,
-        "changes": [_change(each) for each in changes],
+        "changes": [_change_document(each) for each in changes],
         "summary": None if plan is None else [str(each) for each in plan],
         **_diagnostics(loaded),
     }
 
 
 def _diagnostics(loaded: Loaded) -> dict[str, Json]:
-    return {"diagnostics": [_diagnostic(each) for each in loaded.diagnostics]}
+    return {"diagnostics": [_diagnostic_document(each) for each in loaded.diagnostics]}
 
 
-def _diagnostic(diagnostic: Diagnostic) -> Json:
+def _diagnostic_document(diagnostic: Diagnostic) -> Json:
     return cast("Json", {**diagnostic.as_data(), "rendered": diagnostic.render()})
 
 
-def _change(change: Change) -> Json:
+def _change_document(change: Change) -> Json:
     return {
         "kind": change.kind.value,
         "subject": change.subject,

@@ -1,4 +1,4 @@
-"""Verbs that tell several things: events as they come, and waiting for a state."""
+"""Streaming API methods: follow the event history, or wait for a state."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -8,7 +8,9 @@ from clusterd.api.arguments import Arguments
 from clusterd.api.asked import Asked
 from clusterd.api.faults import RequestRefused, timed_out, usage
 from clusterd.api.protocol import Json
+from clusterd.api.registry import Emit, MethodGroup
 from clusterd.model.history import HistoryEntry
+from clusterd.model.user import Role
 from clusterd.state.documents import (
     NodeWord,
     ResourceDocument,
@@ -18,26 +20,38 @@ from clusterd.state.documents import (
 from clusterd.state.replicated import Replicated
 from clusterd.state.views import history_document, status_document
 
-Emit: TypeAlias = Callable[[Json], Awaitable[None]]
+methods = MethodGroup("Events")
 
-LOOK_AGAIN = 0.5
+POLL_INTERVAL = 0.5
 """Seconds: quorum and heartbeats change without a new entry in the log."""
+Condition: TypeAlias = Callable[[Replicated, StatusDocument], Awaitable[bool]]
 
 
-async def events(asked: Asked, emit: Emit) -> Json:
-    """Tell what happened since an index; with `follow`, also what happens."""
+@methods.stream(
+    "events",
+    Role.READ,
+    args="follow? since_index? since_wall? resource? node?",
+    result="index",
+    endless_flag="follow",
+)
+async def stream_events(asked: Asked, emit: Emit) -> Json:
+    """Stream history entries.
+
+    With `follow`, the timeout does not apply and new entries are sent until the client
+    disconnects.
+    """
     arguments = asked.arguments
     since = arguments.integer("since_index") or 0
-    _refuse_unheard_of(asked.state(), arguments)
+    _check_filter_names(asked.state(), arguments)
     seen = 0
-    async for entry in _entries(asked, since, follow=arguments.flag("follow")):
-        if _matches(entry, arguments):
+    async for entry in _history_entries(asked, since, follow=arguments.flag("follow")):
+        if _matches_filters(entry, arguments):
             await emit(cast("Json", history_document(entry)))
         seen = entry.index
     return {"index": max(seen, since)}
 
 
-def _refuse_unheard_of(state: Replicated, arguments: Arguments) -> None:
+def _check_filter_names(state: Replicated, arguments: Arguments) -> None:
     """Raise RequestRefused for a name nobody ever had: it would wait for ever."""
     names = {each.resource.partition(":")[0] for each in state.history}
     if arguments.optional_text("resource") not in names:
@@ -46,7 +60,7 @@ def _refuse_unheard_of(state: Replicated, arguments: Arguments) -> None:
         arguments.node("node", state)
 
 
-def _matches(entry: HistoryEntry, arguments: Arguments) -> bool:
+def _matches_filters(entry: HistoryEntry, arguments: Arguments) -> bool:
     resource = arguments.optional_text("resource")
     node = arguments.optional_text("node")
     of_resource = resource in (None, entry.resource.partition(":")[0])
@@ -54,7 +68,7 @@ def _matches(entry: HistoryEntry, arguments: Arguments) -> bool:
     return is_late and of_resource and node in (None, entry.node)
 
 
-async def _entries(
+async def _history_entries(
     asked: Asked, since: int, *, follow: bool
 ) -> AsyncIterator[HistoryEntry]:
     while True:
@@ -68,14 +82,20 @@ async def _entries(
         await asked.door.changed(since)
 
 
+@methods.stream(
+    "wait",
+    Role.READ,
+    args="resource? node? state? since_index?",
+    result="reached index health problems",
+)
 async def wait(asked: Asked, emit: Emit) -> Json:
-    """Wait until the cluster is settled or something is in a state.
+    """Wait until the cluster has converged, or a resource or node is in `state`.
 
-    Tells the history entries meanwhile. Raises RequestRefused after the time
-    the request grants.
+    Streams history entries meanwhile. The cluster has converged when it has quorum, no
+    operation is in progress and the scheduler plans no action.
     """
     state = asked.state()
-    reached = _goal(asked, state)
+    reached = _parse_condition(asked, state)
     since = asked.arguments.integer("since_index")
     since = state.index if since is None else since
     while True:
@@ -84,7 +104,7 @@ async def wait(asked: Asked, emit: Emit) -> Json:
             if entry.index > since:
                 await emit(cast("Json", history_document(entry)))
         since = max(since, state.index)
-        document = _document(asked, state)
+        document = _status(asked, state)
         if await reached(state, document):
             return {
                 "reached": True,
@@ -92,41 +112,38 @@ async def wait(asked: Asked, emit: Emit) -> Json:
                 "health": document["health"],
                 "problems": cast("Json", document["problems"]),
             }
-        await _changed(asked, since)
+        await _wait_for_change(asked, since)
 
 
-def _document(asked: Asked, state: Replicated) -> StatusDocument:
+def _status(asked: Asked, state: Replicated) -> StatusDocument:
     return status_document(state, asked.door.live(), asked.door.now_wall())
 
 
-async def _changed(asked: Asked, since: int) -> None:
+async def _wait_for_change(asked: Asked, since: int) -> None:
     left = asked.deadline - asyncio.get_running_loop().time()
     if left <= 0:
         raise timed_out("not reached", asked.request.timeout)
     try:
-        async with asyncio.timeout(min(left, LOOK_AGAIN)):
+        async with asyncio.timeout(min(left, POLL_INTERVAL)):
             await asked.door.changed(since)
     except TimeoutError:
         return
 
 
-Goal: TypeAlias = Callable[[Replicated, StatusDocument], Awaitable[bool]]
-
-
-def _goal(asked: Asked, state: Replicated) -> Goal:
+def _parse_condition(asked: Asked, state: Replicated) -> Condition:
     arguments = asked.arguments
     resource = arguments.resource("resource", state)
     node = arguments.node("node", state)
     if resource is None and node is None:
-        return _settled(asked)
+        return _converged(asked)
     wanted = arguments.text("state")
     if resource is not None:
-        return _resource_is(resource, wanted)
+        return _resource_in_state(resource, wanted)
     assert node is not None, "one of the two is there"
-    return _node_is(node, wanted)
+    return _node_in_state(node, wanted)
 
 
-def _settled(asked: Asked) -> Goal:
+def _converged(asked: Asked) -> Condition:
     """Return the goal "nothing is under way, and the policy wants no more"."""
 
     async def reached(state: Replicated, document: StatusDocument) -> bool:
@@ -141,18 +158,18 @@ def _settled(asked: Asked) -> Goal:
     return reached
 
 
-def _resource_is(name: str, wanted: str) -> Goal:
+def _resource_in_state(name: str, wanted: str) -> Condition:
     words = get_args(ResourceWord)
     if wanted not in words:
         raise usage(f'"{wanted}" is no state of a resource', ", ".join(words))
 
     async def reached(_: Replicated, document: StatusDocument) -> bool:
-        return any(each["state"] == wanted for each in _find(name, document))
+        return any(each["state"] == wanted for each in _find_resources(name, document))
 
     return reached
 
 
-def _find(name: str, document: StatusDocument) -> list[ResourceDocument]:
+def _find_resources(name: str, document: StatusDocument) -> list[ResourceDocument]:
     found: list[ResourceDocument] = []
     queue = list(document["resources"])
     while queue:
@@ -163,7 +180,7 @@ def _find(name: str, document: StatusDocument) -> list[ResourceDocument]:
     return found
 
 
-def _node_is(name: str, wanted: str) -> Goal:
+def _node_in_state(name: str, wanted: str) -> Condition:
     words = get_args(NodeWord)
     if wanted not in words:
         raise usage(f'"{wanted}" is no state of a node', ", ".join(words))

@@ -1,0 +1,166 @@
+"""Configuration checks that need the running cluster: fencing, addresses, support.
+
+Each check takes the result of the loader and adds diagnostics to it. No I/O.
+"""
+
+import re
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import replace
+
+from clusterd.config.containers import obstacle
+from clusterd.config.diagnostic import Code, Diagnostic, Severity, Span
+from clusterd.config.loader import Loaded
+from clusterd.fencing.traits import AgentTraits
+from clusterd.fencing.views import refusals
+from clusterd.fencing.wanted import fencing_of
+from clusterd.host.agent_addresses import configured_address
+from clusterd.host.netlink import canonical
+from clusterd.model.agent import AgentName
+from clusterd.model.configuration import Configuration
+from clusterd.model.membership import Member
+from clusterd.model.names import NodeName
+from clusterd.model.resource import Bundle, Clone, Primitive
+from clusterd.net.addresses import hosts_of
+
+_QUOTED = re.compile(r"`([^`]+)`")
+
+
+def with_fencing_checked(
+    loaded: Loaded,
+    text: str,
+    file: str,
+    traits: Mapping[AgentName, AgentTraits],
+    nodes: frozenset[NodeName],
+) -> Loaded:
+    """Return what was loaded; refused if a device or a chain of timeouts is no good.
+
+    `nodes`: the members, which the text need not name.
+    """
+    configuration = loaded.configuration
+    if configuration is None:
+        return loaded
+    faults = tuple(
+        pointed_at(each, text, file)
+        for each in _fencing_errors(configuration, traits, nodes)
+    )
+    if not faults:
+        return loaded
+    return replace(
+        loaded, configuration=None, diagnostics=(*loaded.diagnostics, *faults)
+    )
+
+
+def _fencing_errors(
+    configuration: Configuration,
+    traits: Mapping[AgentName, AgentTraits],
+    nodes: frozenset[NodeName],
+) -> Iterator[str]:
+    if not any(each.agent.is_fence for each in configuration.primitives()):
+        return
+    wanted = fencing_of(configuration, traits, nodes=nodes)
+    yield from wanted.faults
+    properties = configuration.properties
+    yield from refusals(
+        wanted.configure,
+        properties.usual_fencing,
+    )
+
+
+def with_addresses_checked(
+    loaded: Loaded,
+    text: str,
+    file: str,
+    members: Iterable[Member],
+    resolved: Mapping[str, Collection[str]],
+) -> Loaded:
+    """Return `loaded`, refused if a resource has the address of one of `members`.
+
+    `resolved`: the IP addresses of host names, as far as they are known.
+    """
+    if loaded.configuration is None:
+        return loaded
+    owners = dict(_cluster_addresses(members, resolved))
+    errors = [
+        replace(
+            pointed_at(
+                f"resource `{primitive.name}`: `{written}` is a cluster address of"
+                f" member {owners[ip]}; moving it would cut that member off",
+                text,
+                file,
+            ),
+            code=Code.MEMBER_ADDRESS,
+            hint="give the resource an address that no member uses for the cluster",
+        )
+        for primitive in loaded.configuration.primitives()
+        for ip, written in dict(_managed_addresses(primitive)).items()
+        if ip in owners
+    ]
+    if not errors:
+        return loaded
+    diagnostics = (*loaded.diagnostics, *errors)
+    return replace(loaded, configuration=None, diagnostics=diagnostics)
+
+
+def _cluster_addresses(
+    members: Iterable[Member], resolved: Mapping[str, Collection[str]]
+) -> Iterator[tuple[str, NodeName]]:
+    for member in members:
+        for host in hosts_of(member.address):
+            for ip in resolved.get(host, (host,)):
+                with suppress(ValueError):  # A name that has not been resolved.
+                    yield canonical(ip.partition("%")[0]), member.name
+
+
+def _managed_addresses(primitive: Primitive) -> Iterator[tuple[str, str]]:
+    """Yield each address the resource may have, in canonical form and as written."""
+    provider, agent_type = primitive.agent.provider, primitive.agent.type
+    if (provider, agent_type) == ("clusterd", "Container"):
+        agent_type = "VIP"  # It passes its `ip` on to that agent.
+    for parameters in (primitive.params, *(rule.params for rule in primitive.rules)):
+        if address := configured_address(provider, agent_type, parameters):
+            yield address.ip, parameters[address.parameter]
+
+
+def with_undone_told(loaded: Loaded, text: str, file: str) -> Loaded:
+    """Return what was loaded, with a warning for each wish that stays one."""
+    if loaded.configuration is None:
+        return loaded
+    found = tuple(
+        replace(
+            pointed_at(each, text, file),
+            code=Code.NO_EFFECT,
+            severity=Severity.WARNING,
+            hint="clusterctl simulate shows what it would do",
+        )
+        for each in _unsupported_features(loaded.configuration)
+    )
+    return replace(loaded, diagnostics=(*loaded.diagnostics, *found))
+
+
+def _unsupported_features(configuration: Configuration) -> Iterator[str]:
+    for each in configuration.primitives():
+        if each.agent.is_remote_node or each.meta.remote_node:
+            yield f"`{each.name}`: remote and guest nodes are not used yet"
+    for top in configuration.resources:
+        if isinstance(top, Bundle) and (why := obstacle(top, configuration)):
+            yield f"`{top.name}` is not run yet: {why}"
+        if isinstance(top, Clone) and top.maximum_per_node > 1 and not top.copies:
+            yield f"`{top.name}`: of `max-per-node` copies one runs on a node for now"
+
+
+def pointed_at(fault: str, text: str, file: str) -> Diagnostic:
+    """Point at the last quoted word, each sought behind the one before."""
+    place, width = 0, 1
+    for word in _QUOTED.findall(fault):
+        whole = re.compile(rf"(?<![\w.-]){re.escape(word)}(?![\w.-])")
+        if found := whole.search(text, place):
+            place, width = found.start(), len(word)
+    start = text.rfind("\n", 0, place) + 1
+    return Diagnostic(
+        code=Code.FENCING,
+        message=fault,
+        file=file,
+        span=Span(text.count("\n", 0, place) + 1, place - start + 1, width),
+        excerpt=text[start:].partition("\n")[0],
+    )

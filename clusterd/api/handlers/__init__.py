@@ -1,0 +1,32 @@
+"""The handlers of all API methods, one module per kind of object.
+
+Importing this package loads the scheduler, so clients must not import it.
+"""
+
+from clusterd.api.handlers import (
+    attributes,
+    balancers,
+    cluster,
+    config,
+    events,
+    fencing,
+    nodes,
+    resources,
+    status,
+    users,
+)
+from clusterd.api.registry import index_methods
+
+GROUPS = (
+    status.methods,
+    events.methods,
+    cluster.methods,
+    nodes.methods,
+    resources.methods,
+    config.methods,
+    fencing.methods,
+    attributes.methods,
+    balancers.methods,
+    users.methods,
+)
+METHODS = index_methods(GROUPS)

@@ -1,0 +1,303 @@
+"""API methods for fencing: status, device tests, fencing and manual confirmation."""
+
+import asyncio
+from typing import cast
+
+from clusterd.api.arguments import Arguments, known_node
+from clusterd.api.asked import Asked
+from clusterd.api.change import Change, run_change
+from clusterd.api.faults import RequestRefused, no_quorum, not_safe, refused
+from clusterd.api.homes import refuse_minority
+from clusterd.api.protocol import Exit, Fault, Json, Request
+from clusterd.api.registry import CHANGE_RESULT, MethodGroup
+from clusterd.fencing.backoff import Backoff
+from clusterd.fencing.candidates import Candidates
+from clusterd.fencing.device import Device
+from clusterd.fencing.settings import Settings
+from clusterd.fencing.trial import trial_calls, trial_results
+from clusterd.fencing.verdict import Answer
+from clusterd.fencing.views import TargetView, advice, foresee, foreseen
+from clusterd.fencing.wanted import Wanted, fencing_of
+from clusterd.model.fencing import FenceAction, Fencing
+from clusterd.model.membership import MemberState, Proof
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.resource import Release as ReleaseKind
+from clusterd.model.user import Role
+from clusterd.safety.timing import BOUNDS
+from clusterd.state.activity import is_active
+from clusterd.state.command import Release, StartFencing
+from clusterd.state.fencing_documents import (
+    FenceDeviceDocument,
+    FencingDocument,
+    FencingEntryDocument,
+    FencingTestDocument,
+    TargetDocument,
+)
+from clusterd.state.replicated import Replicated
+from clusterd.state.reply import Refused
+
+methods = MethodGroup("Fencing")
+
+_TWO_NODES = 2
+
+
+@methods.request("fencing", Role.READ, result="FencingDocument")
+async def get_fencing_status(asked: Asked) -> Json:
+    """Return the fence devices, the timeouts per node and the fencing history."""
+    state = asked.state()
+    wanted = _fencing_setup(asked, state)
+    candidates = Candidates(wanted.configure)
+    action = state.configuration.properties.usual_fencing
+    now = asked.door.now_wall()
+    document: FencingDocument = {
+        "enabled": candidates.settings.enabled,
+        "devices": [_device_document(each, state) for each in candidates.devices],
+        "targets": [
+            _target_document(each, state) for each in foreseen(candidates, action)
+        ],
+        "fencings": [
+            _fencing_document(
+                each, _backoff_reason(each, state, candidates.settings, now)
+            )
+            for each in state.fencings
+        ],
+        "faults": list(wanted.faults),
+        "advice": list(advice(candidates)),
+        "now_wall": now,
+    }
+    return cast("Json", document)
+
+
+@methods.request(
+    "fencing-test", Role.ADMIN, args="node dry_run?", result="FencingTestDocument"
+)
+async def test_devices(asked: Asked) -> Json:
+    """Run the `status` action of a node's fence devices from every other node.
+
+    With `dry_run`, no agent is called.
+    """
+    state = asked.state()
+    node = known_node(asked.arguments.text("node"), state)
+    candidates = Candidates(_fencing_setup(asked, state).configure)
+    action = state.configuration.properties.usual_fencing
+    view = foresee(candidates, node, action)
+    alive = frozenset(
+        each.name for each in state.members if each.state is MemberState.ONLINE
+    )
+    is_dry = asked.arguments.flag("dry_run")
+    calls = () if is_dry else trial_calls(candidates, view, alive, f"test-{node}")
+    answers: dict[str, Answer] = {}
+
+    async def ask(device: ResourceName) -> None:
+        for call in calls:  # A device is asked by one node at a time.
+            if call.device == device:
+                answers[call.run] = await asked.door.call_fence_agent(call)
+
+    trying = asyncio.gather(*(ask(each) for each in {e.device for e in calls}))
+    await asked.within(trying, "not every device answered")
+    document: FencingTestDocument = {
+        "target": _target_document(view, state),
+        "trials": [
+            {
+                "device": each.device,
+                "node": each.node,
+                "passed": each.has_passed,
+                "text": each.text,
+            }
+            for each in trial_results(calls, answers)
+        ],
+    }
+    return cast("Json", document)
+
+
+@methods.change("fence", Role.ADMIN, args="node off? message? override?")
+def fence(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Fence a node; with `off`, leave it powered off.
+
+    Refused if the cluster would lose quorum, unless `override` lists `quorum`.
+    """
+    arguments = Arguments(request.args)
+    node = known_node(arguments.text("node"), state)
+    usual = state.configuration.properties.usual_fencing
+    action = FenceAction.OFF if arguments.flag("off") else usual
+    why = _fencing_obstacle(state, node, action)
+    if why:
+        raise RequestRefused(
+            Fault(
+                code="E-NO-FENCING",
+                text=f"nobody can fence {node}: {why}",
+                hint="clusterctl fencing status",
+                exit=Exit.NOT_SAFE,
+            )
+        )
+    if "quorum" not in arguments.texts("override"):
+        refuse_minority(node, state)
+    start = StartFencing(
+        target=node,
+        action=action,
+        reason=arguments.message() or f"{request.author or 'an operator'} asked for it",
+        author=request.author,
+        by_operator=True,
+        wall=now_wall,
+    )
+    return Change(commands=(start,), summary=(f"{node} is fenced ({action.value})",))
+
+
+def _fencing_obstacle(state: Replicated, node: NodeName, action: FenceAction) -> str:
+    """Return why a fencing could not succeed; empty: it may."""
+    nodes = frozenset(each.name for each in state.members)
+    wanted = fencing_of(state.configuration, {}, nodes=nodes).configure
+    view = foresee(Candidates(wanted), node, action)
+    if not view.chain.tiers:
+        return view.problem or "no device can"
+    is_alone = all(
+        each.name == node or each.state is not MemberState.ONLINE
+        for each in state.members
+    )
+    return "no other node is online" if is_alone else ""
+
+
+@methods.request(
+    "confirm-off",
+    Role.ADMIN,
+    args="node dry_run? preview? request_id?",
+    result=CHANGE_RESULT,
+)
+async def confirm_off(asked: Asked) -> Json:
+    """Confirm manually that a lost node is powered off, allowing recovery.
+
+    With two voters this also works without quorum: this node then continues alone.
+    """
+    live, state = asked.door.live(), asked.state()
+    if live.may_decide:
+        return await run_change(asked, build_confirm_off)
+    node = known_node(asked.arguments.text("node"), state)
+    member = state.member(node)
+    if (
+        live.removal
+        or member is None
+        or len(live.voters) != _TWO_NODES
+        or node == live.node
+    ):
+        raise no_quorum(live)
+    if live.reaches(node):
+        text = f"{node} is on: it was heard just now"
+        raise not_safe(text)
+    released = Release(
+        node=node,
+        session=member.session,
+        proof=Proof.CONFIRMED,
+        author=asked.request.author,
+        wall=asked.door.now_wall(),
+    )
+    is_dry, index = asked.arguments.flag("dry_run"), state.index
+    if not is_dry:
+        reply = await asked.confirmed(asked.door.propose(released))
+        if isinstance(reply, Refused):
+            raise refused(reply)
+        index = reply.index
+    return {
+        "index": index,
+        "changed": not is_dry,
+        "dry_run": is_dry,
+        "would_change": True,
+        "summary": [f"{node} confirmed off: {live.node} goes on alone"],
+        "plan": None,
+    }
+
+
+def build_confirm_off(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Vouch that a lost node is powered off: what it ran may start elsewhere."""
+    arguments = Arguments(request.args)
+    node = known_node(arguments.text("node"), state)
+    member = state.member(node)
+    assert member is not None, "known_node found it"
+    if member.state is MemberState.OFFLINE:
+        return Change(summary=(f"{node} is known to hold nothing already",))
+    if member.state is not MemberState.LOST:
+        raise RequestRefused(
+            Fault(
+                code="E-NOT-SAFE",
+                text=f"{node} is {member.state.value}, not lost:"
+                " to confirm it off would allow a second copy of what it runs",
+                hint=f"clusterctl standby {node} empties it",
+                exit=Exit.NOT_SAFE,
+            )
+        )
+    release = Release(
+        node=node,
+        session=member.session,
+        proof=Proof.CONFIRMED,
+        author=request.author,
+        wall=now_wall,
+    )
+    words = f"{node} confirmed off: what it ran may start elsewhere"
+    return Change(commands=(release,), summary=(words,))
+
+
+def _fencing_setup(asked: Asked, state: Replicated) -> Wanted:
+    nodes = frozenset(each.name for each in state.members)
+    return fencing_of(state.configuration, asked.door.fence_traits(), nodes=nodes)
+
+
+def _device_document(device: Device, state: Replicated) -> FenceDeviceDocument:
+    online = [e.name for e in state.members if e.state is MemberState.ONLINE]
+    return {
+        "name": device.name,
+        "agent": device.agent,
+        "check": device.check.value,
+        "hosts": sorted({*device.hosts, *device.host_map}),
+        "runs_on": [e for e in online if is_active(state.status.of(e, device.name))],
+    }
+
+
+def _target_document(view: TargetView, state: Replicated) -> TargetDocument:
+    chain, member = view.chain, state.member(view.target)
+    watchdog = 0.0 if member is None else member.watchdog
+    reset = BOUNDS.of(ReleaseKind.FENCE, has_filter=False, watchdog=watchdog)
+    is_served = reset is not None and not chain.tiers
+    return {
+        "node": view.target,
+        "action": chain.action.value,
+        "links": [
+            {
+                "level": each.level,
+                "device": each.device or "",
+                "what": each.what,
+                "seconds": each.seconds,
+                "source": each.source,
+                "counts": each.counts,
+            }
+            for each in chain.links
+        ],
+        "total": chain.total,
+        "limit": chain.limit,
+        "problem": "" if is_served else view.problem or "",
+        "reset": reset or 0.0,
+    }
+
+
+def _backoff_reason(
+    fencing: Fencing, state: Replicated, settings: Settings, now: float
+) -> str:
+    """Return why one that is wanted is not under way; empty: it is."""
+    if not fencing.is_pending or fencing.by_operator or not fencing.harms:
+        return ""
+    backoff = Backoff()
+    backoff.recall(state.fencings, 0.0)
+    return backoff.hold(fencing.target, now, settings)[1]
+
+
+def _fencing_document(fencing: Fencing, held_back: str) -> FencingEntryDocument:
+    return {
+        "number": fencing.number,
+        "target": fencing.target,
+        "action": fencing.action.value,
+        "state": fencing.state.value,
+        "reason": fencing.reason,
+        "requested_by": fencing.requested_by,
+        "began_wall": fencing.began_wall,
+        "ended_wall": fencing.ended_wall,
+        "delegate": fencing.delegate,
+        "detail": fencing.detail or held_back,
+    }

@@ -1,0 +1,307 @@
+"""API methods for nodes: standby, maintenance, votes, links and removal."""
+
+from collections.abc import Collection, Iterator
+from dataclasses import asdict
+
+from clusterd.api.arguments import Arguments, known_node
+from clusterd.api.asked import Asked
+from clusterd.api.change import Change, commit_change
+from clusterd.api.faults import RequestRefused, not_safe, usage
+from clusterd.api.homes import refuse_last_home
+from clusterd.api.protocol import Fault, Json, Request
+from clusterd.api.registry import CHANGE_RESULT, MethodGroup
+from clusterd.model.membership import Member, MemberState
+from clusterd.model.names import NodeName
+from clusterd.model.resource import Group, Primitive
+from clusterd.model.status import Hold, HoldKind
+from clusterd.model.user import Role
+from clusterd.net.addresses import complete_address, links_of
+from clusterd.net.faults import NetFault
+from clusterd.state.command import (
+    ClearHold,
+    Command,
+    RemoveMember,
+    SetAddress,
+    SetHold,
+    SetVote,
+)
+from clusterd.state.formats import FORMAT_1
+from clusterd.state.presence import in_standby
+from clusterd.state.replicated import Replicated
+from clusterd.state.resource_view import resource_document
+
+methods = MethodGroup("Nodes")
+
+
+@methods.request("members", Role.READ, result="node has_quorum coordinator members")
+async def list_members(asked: Asked) -> Json:
+    """List the members with their states and node IDs, as `crm_node` needs them."""
+    state = asked.state()
+    live = asked.door.live()
+    return {
+        "node": live.node,
+        "has_quorum": live.may_decide,
+        "coordinator": state.coordinator if live.has_quorum else None,
+        "members": [
+            {
+                "name": each.name,
+                "number": str(each.raft_id),
+                "state": each.state.value,
+            }
+            for each in state.members
+        ],
+    }
+
+
+@methods.request("links", Role.READ, result="links")
+async def list_links(asked: Asked) -> Json:
+    """List the links from this node to its peers, with latency and packet loss."""
+    asked.state()
+    return {"links": [asdict(each) for each in asked.door.live().links]}
+
+
+@methods.change(
+    "standby", Role.OPERATE, args="nodes message? until_wall? until_reboot? override?"
+)
+def standby(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Put nodes in standby, which moves their resources away.
+
+    Refused if a resource would have no eligible node, unless `override` lists
+    `last-home`.
+    """
+    arguments = Arguments(request.args)
+    nodes = _requested_nodes(arguments, state)
+    fresh = [n for n in nodes if _find_hold(HoldKind.STANDBY, n, state) is None]
+    if "last-home" not in arguments.texts("override"):
+        refuse_last_home(frozenset(fresh), state)
+    commands = [
+        SetHold(
+            hold=Hold(
+                kind=HoldKind.STANDBY,
+                node=node,
+                author=request.author,
+                message=arguments.message(),
+                since_wall=now_wall,
+                until_wall=arguments.until(now_wall),
+                until_reboot=arguments.flag("until_reboot"),
+            )
+        )
+        for node in fresh
+    ]
+    if arguments.flag("until_reboot") and state.configuration.properties.shutdown_lock:
+        commands += _shutdown_lock_holds(fresh, state, request.author, now_wall)
+    summary = [
+        f"{node} goes to standby" if node in fresh else f"{node} is in standby already"
+        for node in nodes
+    ]
+    return Change(commands=tuple(commands), summary=tuple(summary))
+
+
+def _shutdown_lock_holds(
+    nodes: Collection[NodeName], state: Replicated, author: str, now_wall: float
+) -> Iterator[SetHold]:
+    """Yield a hold for all that runs on these nodes alone.
+
+    Copies of clones do not wait: theirs are bound to their nodes anyway.
+    """
+    if state.format < FORMAT_1:
+        return
+    limit = state.configuration.properties.shutdown_lock_limit
+    for top in state.configuration.resources:
+        is_device = isinstance(top, Primitive) and top.agent.is_fence
+        if is_device or not isinstance(top, Primitive | Group):
+            continue
+        where = resource_document(top, state)["nodes"]
+        if len(where) == 1 and where[0] in nodes:
+            yield SetHold(
+                hold=Hold(
+                    kind=HoldKind.WAIT,
+                    node=NodeName(where[0]),
+                    resource=top.name,
+                    author=author,
+                    message="shutdown-lock",
+                    since_wall=now_wall,
+                    until_wall=now_wall + limit if limit else None,
+                )
+            )
+
+
+@methods.change("online", Role.OPERATE, args="nodes")
+def online(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Take nodes out of standby and maintenance."""
+    commands: list[Command] = []
+    summary: list[str] = []
+    for node in _requested_nodes(Arguments(request.args), state):
+        held = [h for h in state.status.holds if h.node == node and not h.resource]
+        if held:
+            clear = ClearHold(node=node, author=request.author, wall=now_wall)
+            commands.append(clear)
+            words = " and ".join(sorted(each.kind.value for each in held))
+            summary.append(f"{words} of {node} ends")
+        elif in_standby(node, state):
+            raise _configured_standby_error(node)
+        else:
+            summary.append(f"{node} is neither in standby nor in maintenance")
+    return Change(commands=tuple(commands), summary=tuple(summary))
+
+
+def _configured_standby_error(node: NodeName) -> RequestRefused:
+    return RequestRefused(
+        Fault(
+            code="E-CONFIGURED",
+            text=f"{node} is in standby by the configuration, not by a command",
+            hint="remove `standby` below `nodes` and apply: clusterctl config show",
+        )
+    )
+
+
+@methods.change(
+    "maintenance", Role.OPERATE, args="on? node? resource? message? until_wall?"
+)
+def maintenance(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Turn maintenance mode on or off for a node, a resource or the cluster."""
+    arguments = Arguments(request.args)
+    node = arguments.node("node", state)
+    resource = arguments.resource("resource", state)
+    if node is not None and resource is not None:
+        raise usage("maintenance is for a node or for a resource, not for both")
+    where = node or resource or "the whole cluster"
+    held = next(
+        (
+            each
+            for each in state.status.holds
+            if each.kind is HoldKind.MAINTENANCE
+            and (each.node, each.resource) == (node, resource)
+        ),
+        None,
+    )
+    if not arguments.flag("on", default=True):
+        return _end_maintenance(request, held, where, now_wall)
+    if held is not None:
+        return Change(summary=(f"{where} is in maintenance already",))
+    hold = Hold(
+        kind=HoldKind.MAINTENANCE,
+        node=node,
+        resource=resource,
+        author=request.author,
+        message=arguments.message(),
+        since_wall=now_wall,
+        until_wall=arguments.until(now_wall),
+    )
+    words = f"maintenance of {where}: the cluster starts, stops and monitors nothing"
+    return Change(commands=(SetHold(hold=hold),), summary=(words,))
+
+
+def _end_maintenance(
+    request: Request, held: Hold | None, where: str, now_wall: float
+) -> Change:
+    if held is None:
+        return Change(summary=(f"{where} is not in maintenance",))
+    clear = ClearHold(
+        kind=HoldKind.MAINTENANCE,
+        node=held.node,
+        resource=held.resource,
+        author=request.author,
+        wall=now_wall,
+    )
+    return Change(commands=(clear,), summary=(f"maintenance of {where} ends",))
+
+
+def _requested_nodes(arguments: Arguments, state: Replicated) -> tuple[NodeName, ...]:
+    names = arguments.texts("nodes")
+    if not names:
+        raise usage("`nodes` is missing")
+    return tuple(dict.fromkeys(known_node(each, state) for each in names))
+
+
+def _find_hold(kind: HoldKind, node: NodeName, state: Replicated) -> Hold | None:
+    holds = state.status.holds
+    return next((h for h in holds if h.kind is kind and h.node == node), None)
+
+
+@methods.change("node-remove", Role.ADMIN, args="node")
+def remove_node(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Remove a permanently failed node from the cluster.
+
+    Refused with `E-NOT-SAFE` while the node is online or lost.
+    """
+    member = _requested_member(request, state)
+    node = member.name
+    if member.state is MemberState.ONLINE:
+        text = f"{node} is online and may run resources"
+        raise not_safe(text, f"on {node}: clusterctl cluster leave")
+    gone = RemoveMember(node=node, author=request.author, wall=now_wall)
+    words = f"{node} is no member any more; to come back it must join anew"
+    return Change(commands=(gone,), summary=(words,))
+
+
+@methods.change("vote", Role.ADMIN, args="node on?")
+def set_vote(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Make a member a voter, or with `on` false a non-voter."""
+    member = _requested_member(request, state)
+    wanted = Arguments(request.args).flag("on", default=True)
+    word = "a vote" if wanted else "no vote"
+    if member.has_vote is wanted:
+        return Change(summary=(f"{member.name} has {word} already",))
+    if state.format < FORMAT_1:
+        text = "members of an older version may come back, and do not know of this"
+        raise not_safe(text, "clusterctl cluster upgrade finalize")
+    change = SetVote(
+        node=member.name, has_vote=wanted, author=request.author, wall=now_wall
+    )
+    return Change(commands=(change,), summary=(f"{member.name} has {word}",))
+
+
+def _requested_member(request: Request, state: Replicated) -> Member:
+    member = state.member(known_node(Arguments(request.args).text("node"), state))
+    assert member is not None, "known_node found it"
+    return member
+
+
+@methods.request(
+    "node-link",
+    Role.ADMIN,
+    args="node add? remove? dry_run? preview?",
+    result=CHANGE_RESULT,
+)
+async def change_links(asked: Asked) -> Json:
+    """Add or remove cluster addresses of a node; at least one must remain."""
+    state = asked.state()
+    wanted = _build_link_change(asked.request, state, asked.door.now_wall())
+    return await commit_change(asked, state, wanted)
+
+
+def _build_link_change(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Return what a request comes to. Raises RequestRefused."""
+    arguments = Arguments(request.args)
+    node = arguments.node("node", state)
+    member = state.member(node) if node is not None else None
+    if member is None:
+        raise usage("`node` is missing")
+    known = links_of(member.address)
+    added = [_parse_link(each) for each in arguments.texts("add")]
+    removed = [_parse_link(each) for each in arguments.texts("remove")]
+    unknown = next((each for each in removed if each not in known), None)
+    if unknown is not None:
+        raise usage(f"{member.name} has no link {unknown}", f"it has {member.address}")
+    links = dict.fromkeys([*known, *added])
+    wanted = [each for each in links if each not in removed]
+    if not wanted:
+        raise usage(f"{member.name} would be reached nowhere", "add another link first")
+    if tuple(wanted) == known:
+        same = f"{member.name} is reached at {member.address} already"
+        return Change(summary=(same,))
+    address = ",".join(wanted)
+    change = SetAddress(
+        node=member.name, address=address, author=request.author, wall=now_wall
+    )
+    return Change(
+        commands=(change,), summary=(f"{member.name} is reached at {address}",)
+    )
+
+
+def _parse_link(asked: str) -> str:
+    try:
+        return complete_address(asked)
+    except NetFault as fault:
+        raise usage(fault.text) from None

@@ -1,0 +1,415 @@
+"""API methods for resources: move, ban, pin, restart, cleanup and agents."""
+
+from collections.abc import Iterable
+from typing import cast
+
+from clusterd.api.arguments import Arguments, known_node, known_resource
+from clusterd.api.asked import Asked
+from clusterd.api.change import Change
+from clusterd.api.faults import RequestRefused, usage
+from clusterd.api.protocol import Fault, Json, Request
+from clusterd.api.registry import MethodGroup
+from clusterd.api.rights import PARAMETER_ROLE
+from clusterd.api.setting_tables import setting_tables
+from clusterd.api.switchover import promoted_nodes
+from clusterd.model.agent import AgentMetadata
+from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName, ResourceName, history_name
+from clusterd.model.resource import Clone
+from clusterd.model.status import Hold, HoldKind, Move, Operation
+from clusterd.model.user import Role
+from clusterd.state.activity import is_active
+from clusterd.state.command import (
+    CleanUp,
+    ClearHold,
+    Restart,
+    SetHold,
+    StartMove,
+)
+from clusterd.state.presence import in_standby, parts_of
+from clusterd.state.replicated import Replicated
+from clusterd.state.resource_view import resource_document
+from clusterd.state.restarting import can_reload
+
+methods = MethodGroup("Resources")
+
+_HOLD_PHRASES = {HoldKind.BAN: "banned from", HoldKind.PIN: "pinned to"}
+_CLEARED_KINDS = {
+    HoldKind.BAN: {HoldKind.BAN},
+    HoldKind.PIN: {HoldKind.PIN, HoldKind.WAIT},
+}
+"""What each lets go: to wait for a node is to be pinned to it while it is away."""
+
+
+@methods.request(
+    "settings", PARAMETER_ROLE, args="resource", result="params meta utilization"
+)
+async def get_settings(asked: Asked) -> Json:
+    """Return the effective settings of a resource, including inherited values."""
+    state, door = asked.state(), asked.door
+    name = known_resource(asked.arguments.text("resource"), state)
+    view = state.view(has_quorum=door.live().may_decide, now_wall=door.now_wall())
+    return cast("Json", setting_tables(name, view))
+
+
+@methods.request("agents", Role.READ, result="agents")
+async def list_agents(asked: Asked) -> Json:
+    """Return the metadata of the agents installed on this node."""
+    found = await asked.within(asked.door.agents(), "the agents were not read")
+    return {
+        "agents": [_agent_document(each) for each in sorted(found, key=_agent_name)]
+    }
+
+
+def _agent_name(metadata: AgentMetadata) -> str:
+    return str(metadata.name)
+
+
+def _agent_document(metadata: AgentMetadata) -> Json:
+    return {
+        "name": str(metadata.name),
+        "version": metadata.version,
+        "summary": metadata.summary,
+        "description": metadata.description,
+        "private": list(metadata.secret_parameters),
+        "parameters": [
+            {
+                "name": each.name,
+                "kind": each.kind,
+                "default": None if each.private else each.default,
+                "required": each.required,
+                "reloadable": each.reloadable,
+                "summary": each.summary,
+            }
+            for each in metadata.parameters
+        ],
+        "operations": [
+            {
+                "name": each.name,
+                "timeout": each.timeout,
+                "interval": each.interval,
+                "role": each.role,
+            }
+            for each in metadata.operations
+        ],
+        "release": metadata.release,
+    }
+
+
+@methods.change("move", Role.OPERATE, args="resource node? message?")
+def move(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Move a resource, or the promoted role of a clone, without leaving a constraint.
+
+    Refused with `E-NOT-STAY` if the scheduler would move it back.
+    """
+    arguments = Arguments(request.args)
+    name = arguments.resource("resource", state)
+    if name is None:
+        raise usage("`resource` is missing")
+    resource = state.configuration.top_of(name)
+    assert resource is not None, "known_resource found it"
+    if isinstance(resource, Clone):
+        named = (each for each in resource.copies if each.name == name)
+        resource = next(named, resource)
+    if isinstance(resource, Clone) and resource.promotable:
+        return _move_promoted_role(request, resource, state, now_wall)
+    if isinstance(resource, Clone):
+        raise _not_movable(
+            f"{name} is a clone: its copies run on every node that may run them",
+            "clusterctl standby NODE empties a node",
+        )
+    if resource.name != name:
+        raise _not_movable(
+            f"{name} is a member of the group {resource.name} and goes where it goes",
+            f"clusterctl move {resource.name}",
+        )
+    seen = resource_document(resource, state)
+    if not seen["nodes"]:
+        raise _not_movable(
+            f"{name} is {seen['state']}: there is nothing to move",
+            f"clusterctl explain {name}",
+        )
+    source, target = NodeName(seen["nodes"][0]), arguments.node("node", state)
+    if target is not None and seen["nodes"] == [target]:
+        return Change(summary=(f"{name} is on {target} already",))
+    if target is not None:
+        _require_available(target, state)
+    _require_unpinned(name, state)
+    begun = StartMove(
+        move=Move(
+            resource=name,
+            node=target,
+            source=source,
+            author=request.author,
+            message=arguments.message(),
+            since_wall=now_wall,
+        )
+    )
+    words = f"{name}  {source} → {target or 'elsewhere'}"
+    return Change(commands=(begun,), summary=(words,))
+
+
+def _move_promoted_role(
+    request: Request, clone: Clone, state: Replicated, now_wall: float
+) -> Change:
+    """Begin a move of the promoted role of a clone."""
+    arguments = Arguments(request.args)
+    promoted, target = promoted_nodes(clone, state), arguments.node("node", state)
+    if target in promoted:
+        return Change(summary=(f"{clone.name} is promoted on {target} already",))
+    if len(promoted) != 1:
+        where = ", ".join(promoted) or "no node"
+        raise _not_movable(
+            f"{clone.name} is promoted on {where}: there is no single role to move",
+            f"clusterctl explain {clone.name}",
+        )
+    if target is not None:
+        _require_available(target, state)
+    begun = Move(
+        resource=clone.name,
+        node=target,
+        source=promoted[0],
+        is_promotion=True,
+        author=request.author,
+        message=arguments.message(),
+        since_wall=now_wall,
+    )
+    words = f"{clone.name}  promoted on {promoted[0]} → {target or 'elsewhere'}"
+    return Change(commands=(StartMove(move=begun),), summary=(words,))
+
+
+def _require_unpinned(name: ResourceName, state: Replicated) -> None:
+    for hold in state.status.holds:
+        if hold.kind is HoldKind.PIN and hold.resource == name:
+            by = f" by {hold.author}" if hold.author else ""
+            text = f"{name} is pinned to {hold.node}{by}"
+            hint = f"clusterctl resource unpin {name}"
+            raise RequestRefused(Fault(code="E-NOT-STAY", text=text, hint=hint))
+
+
+def _require_available(node: NodeName, state: Replicated) -> None:
+    member = state.member(node)
+    assert member is not None, "known_node found it"
+    if member.state is not MemberState.ONLINE:
+        text = f"{node} is {member.state.value}: nothing can run there"
+        raise RequestRefused(
+            Fault(code="E-NODE", text=text, hint=f"clusterctl node show {node}")
+        )
+    if in_standby(node, state):
+        text = f"{node} is in standby: nothing may run there"
+        raise RequestRefused(
+            Fault(code="E-NODE", text=text, hint=f"clusterctl online {node}")
+        )
+
+
+def _not_movable(text: str, hint: str) -> RequestRefused:
+    return RequestRefused(Fault(code="E-NOT-MOVABLE", text=text, hint=hint))
+
+
+@methods.change("cleanup", Role.OPERATE, args="resource? node?")
+def cleanup(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Clear failures, so that resources are probed again and retried."""
+    arguments = Arguments(request.args)
+    node = arguments.node("node", state)
+    resource = arguments.resource("resource", state)
+    clean = CleanUp(resource=resource, node=node, author=request.author, wall=now_wall)
+    what = resource or "all resources"
+    where = f" on {node}" if node else ""
+    return Change(commands=(clean,), summary=(f"failures of {what}{where} forgotten",))
+
+
+@methods.change("ban", Role.OPERATE, args="resource node message? until_wall?")
+def ban(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Keep a resource off a node."""
+    return _set_hold(HoldKind.BAN, request, state, now_wall)
+
+
+@methods.change("unban", Role.OPERATE, args="resource node?")
+def unban(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Remove the ban of a resource from one node or from all nodes."""
+    return _clear_holds(HoldKind.BAN, request, state, now_wall)
+
+
+@methods.change("pin", Role.OPERATE, args="resource node message? until_wall?")
+def pin(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Keep a resource on a node, replacing any other pin."""
+    return _set_hold(HoldKind.PIN, request, state, now_wall)
+
+
+@methods.change("unpin", Role.OPERATE, args="resource node?")
+def unpin(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Remove the pin or shutdown lock of a resource."""
+    return _clear_holds(HoldKind.PIN, request, state, now_wall)
+
+
+def _set_hold(
+    kind: HoldKind, request: Request, state: Replicated, now_wall: float
+) -> Change:
+    arguments = Arguments(request.args)
+    node = known_node(arguments.text("node"), state)
+    resource = known_resource(arguments.text("resource"), state)
+    wanted = Hold(
+        kind=kind,
+        node=node,
+        resource=resource,
+        author=request.author,
+        message=arguments.message(),
+        since_wall=now_wall,
+        until_wall=arguments.until(now_wall),
+    )
+    words = f"{resource} is {_HOLD_PHRASES[kind]} {node}"
+    for each in state.status.holds:
+        is_same = (each.kind, each.node, each.resource) == (kind, node, resource)
+        if is_same and each.until_wall == wanted.until_wall:
+            return Change(summary=(f"{words} already",))
+    if kind is HoldKind.BAN:
+        return Change(commands=(SetHold(hold=wanted),), summary=(words,))
+    ended = [  # It cannot be kept on two nodes.
+        each
+        for each in state.status.holds
+        if (each.kind, each.resource) == (kind, resource) and each.node != node
+    ]
+    before = f", no longer to {', '.join(str(e.node) for e in ended)}"
+    return Change(
+        commands=(*_clear_commands(ended, request, now_wall), SetHold(hold=wanted)),
+        summary=(f"{words}{before * bool(ended)}",),
+    )
+
+
+def _clear_commands(
+    holds: Iterable[Hold], request: Request, now_wall: float
+) -> tuple[ClearHold, ...]:
+    return tuple(
+        ClearHold(
+            kind=each.kind,
+            node=each.node,
+            resource=each.resource,
+            author=request.author,
+            wall=now_wall,
+        )
+        for each in holds
+    )
+
+
+def _clear_holds(
+    kind: HoldKind, request: Request, state: Replicated, now_wall: float
+) -> Change:
+    arguments = Arguments(request.args)
+    node = arguments.node("node", state)
+    resource = known_resource(arguments.text("resource"), state)
+    held = [
+        each
+        for each in state.status.holds
+        if each.kind in _CLEARED_KINDS[kind]
+        and each.resource == resource
+        and node in (None, each.node)
+    ]
+    if not held:
+        where = node or "any node"
+        return Change(summary=(f"{resource} is not {_HOLD_PHRASES[kind]} {where}",))
+    commands = _clear_commands(held, request, now_wall)
+    told = (
+        f"{resource} no longer waits for {each.node}"
+        if each.kind is HoldKind.WAIT
+        else f"{resource} is no longer {_HOLD_PHRASES[kind]} {each.node}"
+        for each in held
+    )
+    return Change(commands=commands, summary=tuple(told))
+
+
+@methods.change("restart", Role.OPERATE, args="resource node? message?")
+def restart(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Restart a resource in place, together with its dependents, in one transition."""
+    return _restart_or_reload(request, state, now_wall)
+
+
+@methods.change("reload", Role.OPERATE, args="resource node? message?")
+def reload(request: Request, state: Replicated, now_wall: float) -> Change:
+    """Reload a running resource through its agent, without stopping it."""
+    return _restart_or_reload(request, state, now_wall)
+
+
+def _restart_or_reload(request: Request, state: Replicated, now_wall: float) -> Change:
+    arguments = Arguments(request.args)
+    node = arguments.node("node", state)
+    resource = known_resource(arguments.text("resource"), state)
+    is_reload = request.verb == "reload"
+    places = [each for each in _active_nodes(resource, state) if node in (None, each)]
+    if is_reload and places:
+        _require_reloadable(resource, state)
+    if not places:
+        where = f" on {node}" if node else ""
+        text = f"{resource} does not run{where}: there is nothing to {request.verb}"
+        hint = f"clusterctl explain {resource}"
+        raise RequestRefused(Fault(code="E-NOT-RUNNING", text=text, hint=hint))
+    command = Restart(
+        resource=resource,
+        node=node,
+        is_reload=is_reload,
+        author=request.author,
+        message=arguments.message(),
+        wall=now_wall,
+    )
+    words = f"{request.verb} {resource} on {', '.join(places)}"
+    return Change(commands=(command,), summary=(words,))
+
+
+def _require_reloadable(resource: ResourceName, state: Replicated) -> None:
+    """Raise RequestRefused if no agent of the resource can reload it."""
+    names = parts_of(resource, state)
+    known = state.status.history.values()
+    if any(history_name(e.instance) in names and can_reload(e) for e in known):
+        return
+    text = f"the agent of {resource} cannot reload it"
+    hint = f"clusterctl resource restart {resource}"
+    raise RequestRefused(Fault(code="E-NO-RELOAD", text=text, hint=hint))
+
+
+def _active_nodes(resource: ResourceName, state: Replicated) -> list[NodeName]:
+    """Return the nodes where any part of a resource runs."""
+    names = parts_of(resource, state)
+    return [
+        member.name
+        for member in state.members
+        if any(is_active(state.status.of(member.name, each)) for each in names)
+    ]
+
+
+@methods.request(
+    "operation-cancel", Role.OPERATE, args="resource node?", result="cancelled"
+)
+async def cancel_operations(asked: Asked) -> Json:
+    """Kill the running agents of a resource and wait until the results are recorded."""
+    wanted = _pending_operations(asked, asked.state())
+    if not wanted:
+        name = asked.arguments.text("resource")
+        text = f"nothing is under way with {name}"
+        hint = "clusterctl operation list"
+        raise RequestRefused(Fault(code="E-NOT-RUNNING", text=text, hint=hint))
+    ids = {each.operation_id for each in wanted}
+
+    def left(state: Replicated) -> list[Operation]:
+        return [e for e in _pending_operations(asked, state) if e.operation_id in ids]
+
+    async def end() -> None:
+        for each in left(asked.state()):
+            await asked.door.end_agent(each.node, each.operation_id)
+
+    await asked.retry_until(
+        end, lambda state: not left(state), "the agents did not end"
+    )
+    return {"cancelled": [f"{e.operation} {e.instance} on {e.node}" for e in wanted]}
+
+
+def _pending_operations(asked: Asked, state: Replicated) -> list[Operation]:
+    """Return what is being done with the resource, on one node or on all."""
+    asked.arguments.text("resource")
+    resource = asked.arguments.resource("resource", state)
+    assert resource is not None, "`text` found it"
+    node, names = asked.arguments.node("node", state), parts_of(resource, state)
+    return [
+        each
+        for history in state.status.history.values()
+        for each in history.pending
+        if history.instance.partition(":")[0] in names and node in (None, each.node)
+    ]

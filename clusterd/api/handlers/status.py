@@ -1,0 +1,130 @@
+"""Read-only API methods about the cluster as a whole.
+
+They are served from the local replica, so they also work without quorum.
+"""
+
+from dataclasses import asdict
+from typing import cast
+
+from clusterd import __version__
+from clusterd.api.asked import Asked
+from clusterd.api.plan_view import plan_data
+from clusterd.api.protocol import PROTOCOL, Json
+from clusterd.api.registry import MethodGroup
+from clusterd.api.rights import PARAMETER_ROLE
+from clusterd.model.user import Role
+from clusterd.state.health_view import health_document, removed_health_document
+from clusterd.state.presence import all_names
+from clusterd.state.replicated import Replicated
+from clusterd.state.views import history_since, status_document
+from clusterd.wire.codec import to_data
+
+methods = MethodGroup("Status")
+
+
+@methods.request("status", Role.READ, result="StatusDocument")
+async def get_status(asked: Asked) -> Json:
+    """Return the status of the cluster, its nodes and its resources."""
+    state = asked.state()
+    door = asked.door
+    return cast("Json", status_document(state, door.live(), door.now_wall()))
+
+
+@methods.request("state", PARAMETER_ROLE, result="Replicated")
+async def get_state(asked: Asked) -> Json:
+    """Return the complete replicated state, for debugging and `explain`.
+
+    Join tokens appear only as digests.
+    """
+    return cast("Json", to_data(asked.state(), Replicated))
+
+
+@methods.request(
+    "plan",
+    Role.READ,
+    args="resource?",
+    result="index summary actions placements recheck_wall",
+)
+async def get_plan(asked: Asked) -> Json:
+    """Return the transition the scheduler computes now, with scores and reasons."""
+    state = asked.state()
+    resource = asked.arguments.resource("resource", state)
+    return plan_data(await asked.plan(state), resource, state)
+
+
+@methods.request(
+    "history", Role.READ, args="since_wall? resource? node? limit?", result="entries"
+)
+async def get_history(asked: Asked) -> Json:
+    """Return the event history, oldest first; by default at most 100 entries."""
+    state = asked.state()
+    arguments = asked.arguments
+    limit = arguments.integer("limit")
+    entries = history_since(
+        state,
+        since_wall=arguments.number("since_wall"),
+        resource=arguments.optional_text("resource"),
+        node=arguments.optional_text("node"),
+        limit=100 if limit is None else limit,
+    )
+    return cast("Json", {"entries": entries})
+
+
+@methods.request("names", Role.READ, result="nodes resources")
+async def list_names(asked: Asked) -> Json:
+    """List node and resource names for shell completion; empty without a cluster."""
+    state = asked.door.state()
+    return {
+        "nodes": [str(each.name) for each in state.members],
+        "resources": [str(each) for each in all_names(state)],
+    }
+
+
+@methods.request("version", Role.READ, result="version protocol node cluster")
+async def get_version(asked: Asked) -> Json:
+    """Return the daemon and protocol versions; works without a cluster."""
+    state = asked.door.state()
+    return {
+        "version": __version__,
+        "protocol": PROTOCOL,
+        "node": asked.door.live().node,
+        "cluster": state.cluster,
+    }
+
+
+@methods.request("health", Role.READ, result="HealthDocument")
+async def check_health(asked: Asked) -> Json:
+    """Run the health checks on every member, or on this node if it has no cluster."""
+    live = asked.door.live()
+    if live.removal:
+        document = removed_health_document(asked.state(), live.node, live.removal)
+        return cast("Json", document)
+    found = await asked.within(asked.door.examine(), "the nodes were not examined")
+    door = asked.door
+    return cast("Json", health_document(door.state(), found, door.live().timing))
+
+
+@methods.request("metrics", Role.READ, result="text")
+async def get_metrics(asked: Asked) -> Json:
+    """Return the Prometheus metrics, even if `--metrics` is not set."""
+    found = await asked.within(asked.door.metrics(), "nothing was measured")
+    return {"text": found.decode()}
+
+
+@methods.request("usage", Role.READ, result="usage")
+async def get_usage(asked: Asked) -> Json:
+    """Return the CPU, memory and processes of resources on all reachable nodes."""
+    asked.state()
+    found = await asked.within(asked.door.usage(), "nothing was measured")
+    return {"usage": [asdict(each) for each in found]}
+
+
+@methods.request("facts", Role.ADMIN, result="machines")
+async def collect_facts(asked: Asked) -> Json:
+    """Collect system information from all nodes for `clusterctl report`.
+
+    `machines` maps node names to file names to text. It contains no secrets.
+    """
+    asked.state()
+    found = await asked.within(asked.door.facts(), "the machines did not answer")
+    return {"machines": cast("Json", found)}

@@ -1,0 +1,133 @@
+"""Declare API methods: name, required role and documentation, at the handler.
+
+Each module in `api.handlers` has a `MethodGroup` whose decorators register its
+handlers. Dispatch, authorization, audit logging and docs/reference/api.md all derive
+from these declarations; a handler's docstring is its text in the reference.
+"""
+
+import inspect
+from collections.abc import Awaitable, Callable, Coroutine, Iterable
+from dataclasses import dataclass
+from typing import TypeAlias, TypeVar
+
+from clusterd.api.answers import ChangeAnswer
+from clusterd.api.asked import Asked
+from clusterd.api.change import ChangeBuilder, run_change
+from clusterd.api.protocol import Json
+from clusterd.model.user import Role
+
+Emit: TypeAlias = Callable[[Json], Awaitable[None]]
+"""Sends one event of a streaming method to the client."""
+Handler: TypeAlias = Callable[[Asked], Coroutine[None, None, Json]]
+StreamHandler: TypeAlias = Callable[[Asked, Emit], Coroutine[None, None, Json]]
+F = TypeVar("F")
+Decorator: TypeAlias = Callable[[F], F]
+
+CHANGE_RESULT = " ".join(ChangeAnswer.__annotations__)
+_CHANGE_ARGS = "dry_run? preview? request_id?"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Method:
+    """One API method."""
+
+    name: str
+    role: Role
+    """The lowest role that may call it. Methods above `read` are audited."""
+    description: str
+    """Markdown; the first line is the summary."""
+    args: str
+    """Argument names, separated by spaces; `?` marks an optional one."""
+    result: str
+    """The keys of the result in the same notation, or the name of its type."""
+    run: StreamHandler
+    is_streaming: bool = False
+    endless_flag: str = ""
+    """The boolean argument, if any, that exempts a request from its timeout."""
+    build: ChangeBuilder | None = None
+    """The pure part of a method that was declared with `MethodGroup.change`."""
+
+    def is_endless(self, asked: Asked) -> bool:
+        """Return whether this request runs until the client disconnects."""
+        return bool(self.endless_flag) and asked.arguments.flag(self.endless_flag)
+
+
+class MethodGroup:
+    """The methods of one handler module, and one section of the reference."""
+
+    def __init__(self, title: str) -> None:
+        self.title = title
+        self.methods: list[Method] = []
+
+    def request(
+        self, name: str, role: Role, *, args: str = "", result: str
+    ) -> Decorator[Handler]:
+        """Register a coroutine that returns a single result."""
+
+        def register(handler: Handler) -> Handler:
+            method = Method(
+                name=name,
+                role=role,
+                description=_description(handler),
+                args=args,
+                result=result,
+                run=lambda asked, _: handler(asked),
+            )
+            self.methods.append(method)
+            return handler
+
+        return register
+
+    def stream(
+        self, name: str, role: Role, *, args: str, result: str, endless_flag: str = ""
+    ) -> Decorator[StreamHandler]:
+        """Register a coroutine that emits events before it returns its result."""
+
+        def register(handler: StreamHandler) -> StreamHandler:
+            method = Method(
+                name=name,
+                role=role,
+                description=_description(handler),
+                args=args,
+                result=result,
+                run=handler,
+                is_streaming=True,
+                endless_flag=endless_flag,
+            )
+            self.methods.append(method)
+            return handler
+
+        return register
+
+    def change(self, name: str, role: Role, *, args: str) -> Decorator[ChangeBuilder]:
+        """Register a change builder; `run_change` previews and commits its result."""
+
+        def register(build: ChangeBuilder) -> ChangeBuilder:
+            method = Method(
+                name=name,
+                role=role,
+                description=_description(build),
+                args=f"{args} {_CHANGE_ARGS}",
+                result=CHANGE_RESULT,
+                run=lambda asked, _: run_change(asked, build),
+                build=build,
+            )
+            self.methods.append(method)
+            return build
+
+        return register
+
+
+def index_methods(groups: Iterable[MethodGroup]) -> dict[str, Method]:
+    """Return all methods by name. Raises ValueError if a name is declared twice."""
+    methods: dict[str, Method] = {}
+    for group in groups:
+        for method in group.methods:
+            if method.name in methods:
+                raise ValueError(f"API method `{method.name}` is declared twice")
+            methods[method.name] = method
+    return methods
+
+
+def _description(handler: object) -> str:
+    return inspect.getdoc(handler) or ""

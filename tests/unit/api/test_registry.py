@@ -1,0 +1,115 @@
+"""The API method registry: roles, authorization and the generated reference."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from clusterd.api.client import AnswerFault
+from clusterd.api.handlers import GROUPS, METHODS
+from clusterd.api.reference import reference_page
+from clusterd.api.registry import index_methods
+from clusterd.api.rights import Caller
+from clusterd.api.service import LocalService
+from clusterd.model.user import Role
+from tests.fakes.door import FakeDoor
+from tests.unit.api.test_service import Served
+
+ROOT = Path(__file__).parents[3]
+ROLES = {
+    Role.READ: """
+        agents attributes balancers config-diff config-log config-validate events
+        fencing health history links members metrics names plan status upgrade usage
+        version wait whoami
+    """,
+    Role.OPERATE: """
+        ban cleanup config-show hand-over maintenance move online operation-cancel pin
+        reload restart server-state settings standby state unban unpin
+    """,
+    Role.ADMIN: """
+        attribute-set cluster-destroy cluster-init cluster-join cluster-leave
+        cluster-recover cluster-token config-apply confirm-off facts fence fencing-test
+        node-link node-remove rotate-keys secret-set upgrade-finalize user-create
+        user-remove users vote
+    """,
+}
+"""Pinned independently of the handlers, so that no role changes by accident."""
+
+
+def _serve_as(role, directory):
+    """Return a server that gives every caller `role`, and its audit log."""
+
+    class FixedRole(LocalService):
+        def _caller(self, writer):
+            return Caller(name="eve", role=role, origin="test")
+
+    served, audit = Served(FakeDoor.with_nodes("n1", "n2"), directory), []
+    served.service = FixedRole(served.door, tell=audit.append)
+    return served, audit
+
+
+def test_every_method_requires_its_pinned_role():
+    pinned = {name: role for role, names in ROLES.items() for name in names.split()}
+
+    assert {name: method.role for name, method in METHODS.items()} == pinned
+
+
+@pytest.mark.parametrize(
+    ("role", "higher"),
+    [(Role.READ, [Role.OPERATE, Role.ADMIN]), (Role.OPERATE, [Role.ADMIN])],
+)
+def test_server_refuses_and_audits_methods_of_higher_roles(role, higher, tmp_path):
+    served, audit = _serve_as(role, tmp_path)
+    names = [name for each in higher for name in ROLES[each].split()]
+
+    async def call_all():
+        for name in names:
+            with pytest.raises(AnswerFault, match="E-FORBIDDEN"):
+                await served.ask(name)
+
+    served.run(call_all())
+
+    assert len(audit) == len(names)
+
+
+def test_role_read_can_list_links_without_an_audit_entry(tmp_path):
+    served, audit = _serve_as(Role.READ, tmp_path)
+
+    assert served.run(served.ask("links")) == {"links": []}
+    assert audit == []
+
+
+@pytest.mark.parametrize(
+    ("role", "code"),
+    [(Role.READ, "E-FORBIDDEN"), (Role.OPERATE, "E-FORBIDDEN"), (Role.ADMIN, "E-VERB")],
+)
+def test_unknown_method_is_refused_and_audited(role, code, tmp_path):
+    served, audit = _serve_as(role, tmp_path)
+
+    assert served.fault("no-such-method").code == code
+    assert [each.fields["outcome"] for each in audit] == [code]
+
+
+def test_duplicate_method_name_is_rejected():
+    with pytest.raises(ValueError, match="`status` is declared twice"):
+        index_methods([*GROUPS, GROUPS[0]])
+
+
+def test_every_method_has_a_description():
+    assert [name for name, method in METHODS.items() if not method.description] == []
+
+
+def test_reference_page_is_up_to_date():
+    assert (ROOT / "docs/reference/api.md").read_text() == reference_page()
+
+
+def test_clients_do_not_import_the_handlers():
+    program = (
+        "import sys, clusterd.cli.main, clusterd.cli.commands.status, clusterd.client\n"
+        "print(*sys.modules)"
+    )
+
+    output = subprocess.check_output([sys.executable, "-c", program], cwd=ROOT)
+
+    assert not {b"clusterd.api.handlers", b"clusterd.api.registry"} & {*output.split()}

@@ -2,7 +2,12 @@
 
 from collections.abc import Mapping
 
-from clusterd.api.faults import swapped, unknown_node, unknown_resource, usage
+from clusterd.api.errors import (
+    swapped_arguments,
+    unknown_node,
+    unknown_resource,
+    usage_error,
+)
 from clusterd.api.protocol import Json
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.state.presence import all_names
@@ -23,7 +28,7 @@ class Arguments:
         """Return a text that must be there."""
         value = self.optional_text(key)
         if not value:
-            raise usage(f"`{key}` is missing")
+            raise usage_error(f"`{key}` is missing")
         return value
 
     def optional_text(self, key: str) -> str | None:
@@ -31,7 +36,7 @@ class Arguments:
         value = self._data.get(key)
         if value is None or isinstance(value, str):
             return value
-        raise usage(f"`{key}` must be text")
+        raise usage_error(f"`{key}` must be text")
 
     def name(self, key: str) -> str | None:
         """Return a name fit for a node, cluster or user, or None if it is absent."""
@@ -40,7 +45,7 @@ class Arguments:
             return None
         allowed = all(c.isascii() and (c.isalnum() or c in "-_.") for c in name)
         if not allowed or len(name) > NAME_MAX or not name[0].isalnum():
-            raise usage(
+            raise usage_error(
                 f'"{name}" is no name',
                 f"letters, digits, `-`, `_`, `.`; at most {NAME_MAX}",
             )
@@ -52,10 +57,10 @@ class Arguments:
         if value is None:
             return ()
         if not isinstance(value, list):
-            raise usage(f"`{key}` must be a list of texts")
+            raise usage_error(f"`{key}` must be a list of texts")
         texts = tuple(each for each in value if isinstance(each, str))
         if len(texts) != len(value):
-            raise usage(f"`{key}` must be a list of texts")
+            raise usage_error(f"`{key}` must be a list of texts")
         return texts
 
     def flag(self, key: str, *, default: bool = False) -> bool:
@@ -64,7 +69,7 @@ class Arguments:
         if value is None:
             return default
         if not isinstance(value, bool):
-            raise usage(f"`{key}` must be true or false")
+            raise usage_error(f"`{key}` must be true or false")
         return value
 
     def number(self, key: str) -> float | None:
@@ -73,7 +78,7 @@ class Arguments:
         if value is None:
             return None
         if isinstance(value, bool) or not isinstance(value, int | float):
-            raise usage(f"`{key}` must be a number")
+            raise usage_error(f"`{key}` must be a number")
         return float(value)
 
     def integer(self, key: str) -> int | None:
@@ -82,24 +87,24 @@ class Arguments:
         if value is None:
             return None
         if value != int(value):
-            raise usage(f"`{key}` must be a whole number")
+            raise usage_error(f"`{key}` must be a whole number")
         return int(value)
 
     def message(self) -> str:
         """Return the reason the user gave, in one line."""
         message = " ".join((self.optional_text("message") or "").split())
         if len(message) > MESSAGE_MAX:
-            raise usage(
+            raise usage_error(
                 f"the message has {len(message)} characters, at most"
                 f" {MESSAGE_MAX} are allowed"
             )
         return message
 
-    def until(self, now_wall: float) -> float | None:
+    def expiry(self, now_wall: float) -> float | None:
         """Return when a hold ends (wall), or None: never by itself."""
         until = self.number("until_wall")
         if until is not None and until <= now_wall:
-            raise usage("the end lies in the past")
+            raise usage_error("the end lies in the past")
         return until
 
     def node(self, key: str, state: Replicated) -> NodeName | None:
@@ -117,7 +122,7 @@ def known_node(name: str, state: Replicated) -> NodeName:
     """Return the member's name. Raises RequestRefused with a near name."""
     if state.member(NodeName(name)) is None:
         if state.configuration.top_of(ResourceName(name)) is not None:
-            raise swapped("E-UNKNOWN-NODE", f"{name} is a resource, no node")
+            raise swapped_arguments("E-UNKNOWN-NODE", f"{name} is a resource, no node")
         raise unknown_node(name, [each.name for each in state.members])
     return NodeName(name)
 
@@ -126,6 +131,6 @@ def known_resource(name: str, state: Replicated) -> ResourceName:
     """Return the resource's name. Raises RequestRefused with a near name."""
     if state.configuration.top_of(ResourceName(name)) is None:
         if state.member(NodeName(name)) is not None:
-            raise swapped("E-UNKNOWN-RES", f"{name} is a node, no resource")
+            raise swapped_arguments("E-UNKNOWN-RES", f"{name} is a node, no resource")
         raise unknown_resource(name, all_names(state))
     return ResourceName(name)

@@ -9,9 +9,14 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TypeAlias, cast
 
-from clusterd.api.asked import Asked
+from clusterd.api.context import RequestContext
 from clusterd.api.plan_view import plan_lines
-from clusterd.api.preview import arrived, destination, imagine, refuse_return
+from clusterd.api.preview import (
+    move_destination,
+    require_stable_move,
+    simulate_commands,
+    state_after_move,
+)
 from clusterd.api.protocol import Json, Request
 from clusterd.model.transition import Transition
 from clusterd.state.command import Command, StartMove
@@ -30,36 +35,38 @@ class Change:
 ChangeBuilder: TypeAlias = Callable[[Request, Replicated, float], Change]
 
 
-async def run_change(asked: Asked, build: ChangeBuilder) -> Json:
+async def run_change(context: RequestContext, build: ChangeBuilder) -> Json:
     """Answer one of the verbs of `api.verbs`.
 
     `plan` is what the cluster will do, in words; None: the planner did not say,
     which stops a dry run and a move, but nothing else.
     """
-    before = asked.answered()
+    before = context.previous_reply()
     if before is not None:
         summary = (f"done before, as entry {before.index} of the log",)
-        is_dry = asked.arguments.flag("dry_run")
+        is_dry = context.arguments.flag("dry_run")
         return _response(Change(summary=summary), before.index, plan=[], is_dry=is_dry)
-    state = asked.state()
-    wanted = build(asked.request, state, asked.door.now_wall())
-    return await commit_change(asked, state, wanted)
+    state = context.state()
+    wanted = build(context.request, state, context.backend.now_wall())
+    return await commit_change(context, state, wanted)
 
 
-async def commit_change(asked: Asked, state: Replicated, wanted: Change) -> Json:
+async def commit_change(
+    context: RequestContext, state: Replicated, wanted: Change
+) -> Json:
     """Imagine, plan and commit what is wanted; or only show it."""
-    is_dry = asked.arguments.flag("dry_run")
+    is_dry = context.arguments.flag("dry_run")
     if not wanted.commands:
         return _response(wanted, state.index, plan=[], is_dry=is_dry)
-    imagined = imagine(state, wanted.commands)
-    plan = await _preview(asked, wanted, imagined, must=is_dry)
+    imagined = simulate_commands(state, wanted.commands)
+    plan = await _preview(context, wanted, imagined, must=is_dry)
     index = state.index
     if not is_dry:
         for made, command in enumerate(wanted.commands):
             left = len(wanted.commands) - made
-            index = (await asked.commit(command, left)).index
+            index = (await context.commit(command, left)).index
     answer = _response(wanted, index, plan=plan, is_dry=is_dry)
-    if is_dry and asked.arguments.flag("with_state"):
+    if is_dry and context.arguments.flag("with_state"):
         answer["state"] = cast("Json", to_data(imagined, Replicated))
     return answer
 
@@ -78,22 +85,22 @@ def _response(
 
 
 async def _preview(
-    asked: Asked, wanted: Change, imagined: Replicated, *, must: bool
+    context: RequestContext, wanted: Change, imagined: Replicated, *, must: bool
 ) -> list[str] | None:
     first = wanted.commands[0]
     if isinstance(first, StartMove):
-        return await _preview_move(asked, first, imagined)
-    if not must and not asked.arguments.flag("preview"):
+        return await _preview_move(context, first, imagined)
+    if not must and not context.arguments.flag("preview"):
         return None
-    return plan_lines(await asked.plan(imagined))
+    return plan_lines(await context.plan(imagined))
 
 
 async def _preview_move(
-    asked: Asked, begun: StartMove, imagined: Replicated
+    context: RequestContext, begun: StartMove, imagined: Replicated
 ) -> list[str]:
     """Plan twice: how it gets there, and whether it would stay."""
-    there: Transition = await asked.plan(imagined)
-    node = destination(begun.move, there, imagined)
-    later = await asked.plan(arrived(begun.move, node, imagined))
-    refuse_return(begun.move, node, later, imagined)
+    there: Transition = await context.plan(imagined)
+    node = move_destination(begun.move, there, imagined)
+    later = await context.plan(state_after_move(begun.move, node, imagined))
+    require_stable_move(begun.move, node, later, imagined)
     return plan_lines(there)

@@ -7,32 +7,32 @@ from contextlib import suppress
 from types import TracebackType
 
 from clusterd.api.protocol import (
-    ANSWER_BYTES,
+    RESPONSE_BYTES,
     SOCKET_PATH,
     TIMEOUT,
-    Answer,
     Done,
     Event,
     Exit,
     Fault,
     Json,
-    ProtocolFault,
+    ProtocolError,
     Request,
-    decode_answer,
+    Response,
+    decode_response,
     encode_request,
 )
 
-LOOK_HERE = "systemctl status clusterd"
+LOCAL_DAEMON_HINT = "systemctl status clusterd"
 """The hint where the daemon of this machine is the one that does not answer."""
 GRACE = 1.0
 """Seconds a node may be late before it counts as unreachable."""
 _CHUNK = 65_536
-_WAKE = 0.5
+_WAKE_INTERVAL = 0.5
 """Seconds an endless stream blocks at a time. Python handles a signal that comes just
 before a system call only after it: without an end, that Ctrl-C would be lost."""
 
 
-class AnswerFault(Exception):
+class ApiError(Exception):
     """The node (or the way to it) answered with a fault."""
 
     def __init__(self, fault: Fault) -> None:
@@ -82,17 +82,19 @@ class Client(ABC):
         )
         try:
             line = encode_request(request)
-        except ProtocolFault as error:
+        except ProtocolError as error:
             fault = Fault(code="E-TOO-LARGE", text=str(error), exit=Exit.USAGE)
-            raise AnswerFault(fault) from None
+            raise ApiError(fault) from None
         connection = self._connect(timeout + self.grace)
         try:
             connection.sendall(line)
         except OSError as error:
             connection.close()
-            raise AnswerFault(unreachable(self.place, reason(error))) from None
+            raise ApiError(
+                unreachable_error(self.place, describe_os_error(error))
+            ) from None
         if endless:
-            connection.settimeout(_WAKE)
+            connection.settimeout(_WAKE_INTERVAL)
         return Stream(connection, self.place, None if endless else timeout)
 
 
@@ -111,10 +113,10 @@ class LocalClient(Client):
             connection.connect(self.place)
         except OSError as error:
             connection.close()
-            raise AnswerFault(self._connect_fault(error)) from None
+            raise ApiError(self._connect_error(error)) from None
         return connection
 
-    def _connect_fault(self, error: OSError) -> Fault:
+    def _connect_error(self, error: OSError) -> Fault:
         if isinstance(error, PermissionError):
             return Fault(
                 code="E-FORBIDDEN",
@@ -122,10 +124,10 @@ class LocalClient(Client):
                 hint="run it as root, or as the user the daemon runs as",
                 exit=Exit.FORBIDDEN,
             )
-        return unreachable(self.place, reason(error))
+        return unreachable_error(self.place, describe_os_error(error))
 
 
-def unreachable(place: str, why: str, hint: str = LOOK_HERE) -> Fault:
+def unreachable_error(place: str, why: str, hint: str = LOCAL_DAEMON_HINT) -> Fault:
     """Return the fault of a daemon that nobody can reach."""
     return Fault(
         code="E-UNREACHABLE",
@@ -135,7 +137,7 @@ def unreachable(place: str, why: str, hint: str = LOOK_HERE) -> Fault:
     )
 
 
-def reason(error: OSError) -> str:
+def describe_os_error(error: OSError) -> str:
     """Return why a connection failed, in a few words."""
     return (error.strerror or str(error)).lower()
 
@@ -175,7 +177,7 @@ class Stream:
     def __iter__(self) -> Iterator[Json]:
         """Yield the events as they come. Raises AnswerFault."""
         while True:
-            answer = self._next()
+            answer = self._read_response()
             match answer:
                 case Event(data=data):
                     yield data
@@ -183,21 +185,21 @@ class Stream:
                     self.result = data
                     return
                 case Fault():
-                    raise AnswerFault(answer)
+                    raise ApiError(answer)
 
-    def _next(self) -> Answer:
+    def _read_response(self) -> Response:
         try:
-            return decode_answer(self._line())
-        except ProtocolFault as error:
+            return decode_response(self._read_line())
+        except ProtocolError as error:
             fault = Fault(code="E-PROTOCOL", text=str(error), exit=Exit.UNREACHABLE)
-            raise AnswerFault(fault) from None
+            raise ApiError(fault) from None
 
-    def _line(self) -> bytes:
+    def _read_line(self) -> bytes:
         scanned = 0
         while (end := self._buffer.find(b"\n", scanned)) < 0:
             scanned = len(self._buffer)
-            if scanned > ANSWER_BYTES:
-                raise ProtocolFault(f"an answer exceeds {ANSWER_BYTES} bytes")
+            if scanned > RESPONSE_BYTES:
+                raise ProtocolError(f"an answer exceeds {RESPONSE_BYTES} bytes")
             self._buffer += self._receive()
         line = bytes(self._buffer[:end])
         del self._buffer[: end + 1]
@@ -209,24 +211,24 @@ class Stream:
         except OSError as error:
             # A timeout with a number is the kernel's: the connection is dead.
             if not isinstance(error, TimeoutError) or error.errno is not None:
-                text = f"lost the daemon on {self._place} ({reason(error)})"
+                text = f"lost the daemon on {self._place} ({describe_os_error(error)})"
             elif self._timeout is None:
                 return b""
             else:
                 limit = f"{self._timeout:g} s"
                 text = f"the daemon on {self._place} did not answer in {limit}"
-            raise AnswerFault(_silent(text)) from None
+            raise ApiError(_no_response_error(text)) from None
         if not chunk:
             text = f"the daemon on {self._place} hung up before it answered"
-            raise AnswerFault(_silent(text))
+            raise ApiError(_no_response_error(text))
         return chunk
 
 
-def _silent(text: str) -> Fault:
+def _no_response_error(text: str) -> Fault:
     return Fault(
         code="E-UNREACHABLE",
         text=text,
-        hint=LOOK_HERE,
+        hint=LOCAL_DAEMON_HINT,
         exit=Exit.UNREACHABLE,
         is_unknown=True,
     )

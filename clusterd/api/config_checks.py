@@ -26,7 +26,7 @@ from clusterd.net.addresses import hosts_of
 _QUOTED = re.compile(r"`([^`]+)`")
 
 
-def with_fencing_checked(
+def check_fencing(
     loaded: Loaded,
     text: str,
     file: str,
@@ -41,7 +41,7 @@ def with_fencing_checked(
     if configuration is None:
         return loaded
     faults = tuple(
-        pointed_at(each, text, file)
+        locate_diagnostic(each, text, file)
         for each in _fencing_errors(configuration, traits, nodes)
     )
     if not faults:
@@ -67,7 +67,7 @@ def _fencing_errors(
     )
 
 
-def with_addresses_checked(
+def check_addresses(
     loaded: Loaded,
     text: str,
     file: str,
@@ -83,7 +83,7 @@ def with_addresses_checked(
     owners = dict(_cluster_addresses(members, resolved))
     errors = [
         replace(
-            pointed_at(
+            locate_diagnostic(
                 f"resource `{primitive.name}`: `{written}` is a cluster address of"
                 f" member {owners[ip]}; moving it would cut that member off",
                 text,
@@ -122,13 +122,13 @@ def _managed_addresses(primitive: Primitive) -> Iterator[tuple[str, str]]:
             yield address.ip, parameters[address.parameter]
 
 
-def with_undone_told(loaded: Loaded, text: str, file: str) -> Loaded:
+def warn_unsupported(loaded: Loaded, text: str, file: str) -> Loaded:
     """Return what was loaded, with a warning for each wish that stays one."""
     if loaded.configuration is None:
         return loaded
     found = tuple(
         replace(
-            pointed_at(each, text, file),
+            locate_diagnostic(each, text, file),
             code=Code.NO_EFFECT,
             severity=Severity.WARNING,
             hint="clusterctl simulate shows what it would do",
@@ -149,7 +149,7 @@ def _unsupported_features(configuration: Configuration) -> Iterator[str]:
             yield f"`{top.name}`: of `max-per-node` copies one runs on a node for now"
 
 
-def pointed_at(fault: str, text: str, file: str) -> Diagnostic:
+def locate_diagnostic(fault: str, text: str, file: str) -> Diagnostic:
     """Point at the last quoted word, each sought behind the one before."""
     place, width = 0, 1
     for word in _QUOTED.findall(fault):

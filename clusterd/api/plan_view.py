@@ -34,7 +34,7 @@ def _differ(ends: list[str]) -> bool:
 
 def plan_data(transition: Transition, resource: str | None, state: Replicated) -> Json:
     """Return the transition as data; `resource`: only what concerns it."""
-    names = _names(resource, state)
+    names = _matching_names(resource, state)
     placements = [
         each
         for each in transition.placements
@@ -54,7 +54,7 @@ def plan_data(transition: Transition, resource: str | None, state: Replicated) -
     }
 
 
-def _names(resource: str | None, state: Replicated) -> frozenset[str] | None:
+def _matching_names(resource: str | None, state: Replicated) -> frozenset[str] | None:
     if resource is None:
         return None
     for top in state.configuration.resources:
@@ -105,13 +105,13 @@ def _reason(reason: Reason) -> Json:
     return {"text": reason.text, "rule": reason.rule, "source": reason.source}
 
 
-def score_sentence(score: NodeScore) -> str:
+def format_score(score: NodeScore) -> str:
     """Return `n1 total +1100 = location l-vip +1000, stickiness +100`."""
-    parts = [_part(each) for each in score.parts]
+    parts = [_format_score_part(each) for each in score.parts]
     sum_of = f" = {', '.join(parts)}" if parts else ""
     return f"{score.node} total {score_text(score.total)}{sum_of}"
 
 
-def _part(part: ScorePart) -> str:
+def _format_score_part(part: ScorePart) -> str:
     source = f" {part.source}" if part.source else ""
     return f"{part.what}{source} {score_text(part.score)}"

@@ -3,10 +3,14 @@
 from collections.abc import Iterable
 from dataclasses import replace
 
-from clusterd.api.faults import RequestRefused, refused
-from clusterd.api.plan_view import score_sentence
+from clusterd.api.errors import RequestRefusedError, from_refusal
+from clusterd.api.plan_view import format_score
 from clusterd.api.protocol import Fault
-from clusterd.api.switchover import handed_over, promotes, refuse_handing_back
+from clusterd.api.switchover import (
+    promotion_target,
+    require_stable_switchover,
+    state_after_switchover,
+)
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.reason import Placement
 from clusterd.model.result import OperationResult
@@ -19,48 +23,48 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refused
 
 
-def imagine(state: Replicated, commands: Iterable[Command]) -> Replicated:
+def simulate_commands(state: Replicated, commands: Iterable[Command]) -> Replicated:
     """Return the state these commands would make. Raises RequestRefused."""
     for command in commands:
         state, reply = apply(state, state.index, Proposal(request="", command=command))
         if isinstance(reply, Refused):
-            raise refused(reply)
+            raise from_refusal(reply)
     return state
 
 
-def destination(move: Move, transition: Transition, state: Replicated) -> NodeName:
+def move_destination(move: Move, transition: Transition, state: Replicated) -> NodeName:
     """Return where the plan takes a moving resource. Raises RequestRefused."""
     placement = _placement(move.resource, transition, state)
     if move.is_promotion:
-        node = promotes(move.resource, transition, state)
+        node = promotion_target(move.resource, transition, state)
     else:
         node = placement.node if placement else None
     fits = node is not None and node != move.source and move.node in (None, node)
     if fits and node is not None:
         return node
-    raise RequestRefused(
+    raise RequestRefusedError(
         Fault(
             code="E-NO-TARGET",
             text=f"{move.resource} cannot run on {move.node or 'any other node'} now."
-            f" {_why_not(move, placement)}".rstrip(),
+            f" {_placement_obstacle(move, placement)}".rstrip(),
             hint=f"clusterctl explain {move.resource}",
         )
     )
 
 
-def _why_not(move: Move, placement: Placement | None) -> str:
+def _placement_obstacle(move: Move, placement: Placement | None) -> str:
     if placement is None:
         return ""
     if placement.reasons:
         return placement.reasons[0].text
     shown = [s for s in placement.scores if move.node in (None, s.node)]
-    return "; ".join(score_sentence(each) for each in shown)
+    return "; ".join(format_score(each) for each in shown)
 
 
-def arrived(move: Move, node: NodeName, state: Replicated) -> Replicated:
+def state_after_move(move: Move, node: NodeName, state: Replicated) -> Replicated:
     """Return the state in which `move` has ended well on `node`."""
     if move.is_promotion:
-        return handed_over(move, node, state)
+        return state_after_switchover(move, node, state)
     status = state.status
     history = dict(status.history)
     for name in parts_of(move.resource, state):
@@ -89,32 +93,32 @@ def _stopped(history: NodeHistory) -> NodeHistory:
     return NodeHistory(node=history.node, instance=history.instance, last=stop)
 
 
-def refuse_return(
+def require_stable_move(
     move: Move, node: NodeName, later: Transition, state: Replicated
 ) -> None:
     """Raise RequestRefused when the plan after arrival would undo the move."""
     if move.is_promotion:
-        refuse_handing_back(move, node, later, state)
+        require_stable_switchover(move, node, later, state)
         return
     placement = _placement(move.resource, later, state)
     if placement is None or placement.node in (None, node):
         return
     told = [
-        score_sentence(each)
+        format_score(each)
         for each in placement.scores
         if each.node in (placement.node, node)
     ]
-    raise RequestRefused(
+    raise RequestRefusedError(
         Fault(
             code="E-NOT-STAY",
             text=f"{move.resource} would return to {placement.node} at once."
             + "".join(f"\n  {each}" for each in told),
-            hint=_ways_to_stay(move, node, placement),
+            hint=_stay_hint(move, node, placement),
         )
     )
 
 
-def _ways_to_stay(move: Move, node: NodeName, placement: Placement) -> str:
+def _stay_hint(move: Move, node: NodeName, placement: Placement) -> str:
     """Return the commands that would let it stay: for a while, or for good."""
     ways = [f"clusterctl resource pin {move.resource} {node} --for 2h"]
     drawn = next((e for e in placement.scores if e.node == placement.node), None)

@@ -19,7 +19,7 @@ TIMEOUT = 1.0
 TIMEOUT_MAX = 86_400.0
 REQUEST_BYTES = 2 * 1024 * 1024
 """A configuration of thousands of resources fits; a runaway client does not."""
-ANSWER_BYTES = 64 * 1024 * 1024
+RESPONSE_BYTES = 64 * 1024 * 1024
 
 
 class Exit(IntEnum):
@@ -40,7 +40,7 @@ class Exit(IntEnum):
     INTERRUPTED = 130
 
 
-class ProtocolFault(Exception):
+class ProtocolError(Exception):
     """A line is not what the protocol says; the text is for the other side."""
 
 
@@ -92,12 +92,12 @@ class FaultDocument(TypedDict):
     unknown: NotRequired[bool]
 
 
-Answer: TypeAlias = Event | Done | Fault
+Response: TypeAlias = Event | Done | Fault
 
 
 def encode_request(request: Request) -> bytes:
     """Return the request as one line. Raises ProtocolFault when it is too long."""
-    line = _line(
+    line = _encode_line(
         {
             "verb": request.verb,
             "args": dict(request.args),
@@ -106,7 +106,7 @@ def encode_request(request: Request) -> bytes:
         }
     )
     if len(line) > REQUEST_BYTES:
-        raise ProtocolFault(
+        raise ProtocolError(
             f"the request has {len(line)} bytes, at most {REQUEST_BYTES} are allowed"
         )
     return line
@@ -114,34 +114,34 @@ def encode_request(request: Request) -> bytes:
 
 def decode_request(line: bytes) -> Request:
     """Return the request of a line. Raises ProtocolFault."""
-    data = _object(line)
+    data = _decode_object(line)
     verb, args = data.get("verb"), data.get("args", {})
     author, timeout = data.get("author", ""), data.get("timeout", TIMEOUT)
     if not isinstance(verb, str) or not verb:
-        raise ProtocolFault("`verb` must be a word")
+        raise ProtocolError("`verb` must be a word")
     if not isinstance(args, dict):
-        raise ProtocolFault("`args` must be an object")
+        raise ProtocolError("`args` must be an object")
     if not isinstance(author, str):
-        raise ProtocolFault("`author` must be a name")
+        raise ProtocolError("`author` must be a name")
     if isinstance(timeout, bool) or not isinstance(timeout, int | float):
-        raise ProtocolFault("`timeout` must be a number of seconds")
+        raise ProtocolError("`timeout` must be a number of seconds")
     if not 0 < timeout <= TIMEOUT_MAX:
-        raise ProtocolFault(f"`timeout` must be in (0, {TIMEOUT_MAX:.0f}] seconds")
+        raise ProtocolError(f"`timeout` must be in (0, {TIMEOUT_MAX:.0f}] seconds")
     return Request(verb=verb, args=args, author=author, timeout=float(timeout))
 
 
-def encode_answer(answer: Answer) -> bytes:
+def encode_response(answer: Response) -> bytes:
     """Return the answer as one line."""
     match answer:
         case Event(data=data):
-            return _line({"event": data})
+            return _encode_line({"event": data})
         case Done(data=data):
-            return _line({"done": data})
+            return _encode_line({"done": data})
         case Fault():
-            return _line({"error": cast("Json", fault_data(answer))})
+            return _encode_line({"error": cast("Json", error_document(answer))})
 
 
-def fault_data(fault: Fault) -> FaultDocument:
+def error_document(fault: Fault) -> FaultDocument:
     """Return the fault as it travels, and as `-o json` prints it."""
     data = FaultDocument(
         code=fault.code, text=fault.text, hint=fault.hint, exit=int(fault.exit)
@@ -151,16 +151,16 @@ def fault_data(fault: Fault) -> FaultDocument:
     return data
 
 
-def decode_answer(line: bytes) -> Answer:
+def decode_response(line: bytes) -> Response:
     """Return the answer of a line. Raises ProtocolFault."""
-    data = _object(line)
+    data = _decode_object(line)
     if "event" in data:
         return Event(data=data["event"])
     if "done" in data:
         return Done(data=data["done"])
     error = data.get("error")
     if not isinstance(error, dict):
-        raise ProtocolFault("the answer is neither event, done nor error")
+        raise ProtocolError("the answer is neither event, done nor error")
     return Fault(
         code=str(error.get("code", "E-UNKNOWN")),
         text=str(error.get("text", "")),
@@ -177,17 +177,17 @@ def _exit(number: Json) -> Exit:
         return Exit.REFUSED
 
 
-def _line(data: dict[str, Json]) -> bytes:
+def _encode_line(data: dict[str, Json]) -> bytes:
     # Output of agents may hold lone surrogates (bytes that were no UTF-8): the
     # default ASCII form of json carries them, UTF-8 itself would not.
     return json.dumps(data, separators=(",", ":")).encode() + b"\n"
 
 
-def _object(line: bytes) -> dict[str, Json]:
+def _decode_object(line: bytes) -> dict[str, Json]:
     try:
         data: Json = json.loads(line)
     except (ValueError, RecursionError) as error:
-        raise ProtocolFault(f"not JSON: {error}") from None
+        raise ProtocolError(f"not JSON: {error}") from None
     if not isinstance(data, dict):
-        raise ProtocolFault("not a JSON object")
+        raise ProtocolError("not a JSON object")
     return data

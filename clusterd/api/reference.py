@@ -1,9 +1,9 @@
 """Generate docs/reference/api.md from the API method registry."""
 
 from clusterd.api.handlers import GROUPS
-from clusterd.api.protocol import ANSWER_BYTES, REQUEST_BYTES, SOCKET_PATH, TIMEOUT
+from clusterd.api.protocol import REQUEST_BYTES, RESPONSE_BYTES, SOCKET_PATH, TIMEOUT
 from clusterd.api.registry import Method
-from clusterd.api.service import REQUESTS_MAX
+from clusterd.api.server import REQUESTS_MAX
 
 _INTRODUCTION = f"""\
 # API
@@ -29,7 +29,7 @@ not confirmed in time; `"unknown": true` in the error means that it may still co
 [The command reference](cli.md) lists the error codes.
 
 A request is limited to {REQUEST_BYTES >> 20} MiB, a response to \
-{ANSWER_BYTES >> 20} MiB, and each listener to
+{RESPONSE_BYTES >> 20} MiB, and each listener to
 {REQUESTS_MAX} open requests. A stream ends when the client closes the connection.
 
 ## Roles

@@ -10,16 +10,16 @@ from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from dataclasses import dataclass
 from typing import TypeAlias, TypeVar
 
-from clusterd.api.answers import ChangeAnswer
-from clusterd.api.asked import Asked
 from clusterd.api.change import ChangeBuilder, run_change
+from clusterd.api.context import RequestContext
 from clusterd.api.protocol import Json
+from clusterd.api.responses import ChangeAnswer
 from clusterd.model.user import Role
 
 Emit: TypeAlias = Callable[[Json], Awaitable[None]]
 """Sends one event of a streaming method to the client."""
-Handler: TypeAlias = Callable[[Asked], Coroutine[None, None, Json]]
-StreamHandler: TypeAlias = Callable[[Asked, Emit], Coroutine[None, None, Json]]
+Handler: TypeAlias = Callable[[RequestContext], Coroutine[None, None, Json]]
+StreamHandler: TypeAlias = Callable[[RequestContext, Emit], Coroutine[None, None, Json]]
 F = TypeVar("F")
 Decorator: TypeAlias = Callable[[F], F]
 
@@ -47,9 +47,9 @@ class Method:
     build: ChangeBuilder | None = None
     """The pure part of a method that was declared with `MethodGroup.change`."""
 
-    def is_endless(self, asked: Asked) -> bool:
+    def is_endless(self, context: RequestContext) -> bool:
         """Return whether this request runs until the client disconnects."""
-        return bool(self.endless_flag) and asked.arguments.flag(self.endless_flag)
+        return bool(self.endless_flag) and context.arguments.flag(self.endless_flag)
 
 
 class MethodGroup:
@@ -71,7 +71,7 @@ class MethodGroup:
                 description=_description(handler),
                 args=args,
                 result=result,
-                run=lambda asked, _: handler(asked),
+                run=lambda context, _: handler(context),
             )
             self.methods.append(method)
             return handler
@@ -109,7 +109,7 @@ class MethodGroup:
                 description=_description(build),
                 args=f"{args} {_CHANGE_ARGS}",
                 result=CHANGE_RESULT,
-                run=lambda asked, _: run_change(asked, build),
+                run=lambda context, _: run_change(context, build),
                 build=build,
             )
             self.methods.append(method)

@@ -4,8 +4,14 @@ import socket
 import ssl
 from pathlib import Path
 
-from clusterd.api.access import Access
-from clusterd.api.client import GRACE, AnswerFault, Client, reason, unreachable
+from clusterd.api.access_file import Access
+from clusterd.api.client import (
+    GRACE,
+    ApiError,
+    Client,
+    describe_os_error,
+    unreachable_error,
+)
 
 CONNECT_SECONDS = 3.0
 """For one node; then the next one is tried."""
@@ -16,22 +22,22 @@ class RemoteClient(Client):
 
     def __init__(self, access: Access, file: Path, grace: float = GRACE) -> None:
         super().__init__(access.cluster, access.user, grace)
-        self._doors = access.doors
-        self._context = ssl.create_default_context(cadata=access.authority)
+        self._endpoints = access.endpoints
+        self._context = ssl.create_default_context(cadata=access.ca_certificate)
         self._context.minimum_version = ssl.TLSVersion.TLSv1_3
         self._context.load_cert_chain(file)
 
     def _connect(self, timeout: float) -> socket.socket:
         causes, hint = [], "ask somebody there: clusterctl status"
-        for node, address in self._doors:
+        for node, address in self._endpoints:
             try:
                 return self._dial(node, address, timeout)
             except ssl.SSLCertVerificationError:
                 causes.append(f"{node} {address}: this access does not know its keys")
                 hint = f"for new access, there: clusterctl user create {self.author}"
             except OSError as error:
-                causes.append(f"{node} {address}: {reason(error)}")
-        raise AnswerFault(unreachable(self.place, "; ".join(causes), hint))
+                causes.append(f"{node} {address}: {describe_os_error(error)}")
+        raise ApiError(unreachable_error(self.place, "; ".join(causes), hint))
 
     def _dial(self, node: str, address: str, timeout: float) -> socket.socket:
         host, _, port = address.rpartition(":")

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from clusterd.api.faults import RequestRefused
+from clusterd.api.errors import RequestRefusedError
 from clusterd.api.protocol import Fault
 from clusterd.model.attribute import NodeAttribute
 from clusterd.model.names import NodeName, ResourceName, history_name
@@ -19,13 +19,15 @@ def promoted_nodes(clone: Clone, state: Replicated) -> list[NodeName]:
     """Return the nodes with a promoted copy."""
 
     def has_one(node: NodeName) -> bool:
-        parts = _copy_on(node, clone, state)
+        parts = _instance_primitives(node, clone, state)
         return bool(parts) and all(is_promoted(state.status.of(node, e)) for e in parts)
 
     return [member.name for member in state.hosts if has_one(member.name)]
 
 
-def _copy_on(node: NodeName, clone: Clone, state: Replicated) -> list[ResourceName]:
+def _instance_primitives(
+    node: NodeName, clone: Clone, state: Replicated
+) -> list[ResourceName]:
     """Return what a copy on a node consists of; none: none of those with names.
 
     Of several with names there, the promoted one.
@@ -38,7 +40,7 @@ def _copy_on(node: NodeName, clone: Clone, state: Replicated) -> list[ResourceNa
     return known[:1]
 
 
-def promotes(
+def promotion_target(
     resource: ResourceName, transition: Transition, state: Replicated
 ) -> NodeName | None:
     """Return the node on which a plan promotes a copy, or None."""
@@ -54,7 +56,7 @@ def promotes(
     )
 
 
-def handed_over(move: Move, node: NodeName, state: Replicated) -> Replicated:
+def state_after_switchover(move: Move, node: NodeName, state: Replicated) -> Replicated:
     """Return the state in which the copy on `node` is promoted instead.
 
     Agents rate a promoted copy higher than others, so the ratings change places, too.
@@ -65,13 +67,15 @@ def handed_over(move: Move, node: NodeName, state: Replicated) -> Replicated:
     assert isinstance(clone, Clone), "only they have roles"
     assert move.source is not None, "it is promoted somewhere"
     ends = [
-        [(place, name) for name in _copy_on(place, clone, state)]
+        [(place, name) for name in _instance_primitives(place, clone, state)]
         for place in (move.source, node)
     ]
     for end, operation in zip(ends, ("demote", "promote"), strict=True):
         for place, name in end:
             if (known := status.of(place, name)) is not None:
-                history[history_key(place, name)] = _after(known, operation)
+                history[history_key(place, name)] = _with_last_operation(
+                    known, operation
+                )
     rated: dict[tuple[NodeName, str], tuple[NodeName, str]] = {}
     of_whichever = [(place, clone.child.name) for place in (move.source, node)]
     for (one, own), (other, theirs) in (of_whichever, *zip(*ends, strict=False)):
@@ -88,19 +92,19 @@ def handed_over(move: Move, node: NodeName, state: Replicated) -> Replicated:
     return replace(state, status=changed)
 
 
-def refuse_handing_back(
+def require_stable_switchover(
     move: Move, node: NodeName, later: Transition, state: Replicated
 ) -> None:
     """Raise RequestRefused when the plan after the move would promote another."""
-    other = promotes(move.resource, later, state)
+    other = promotion_target(move.resource, later, state)
     if other in (None, node):
         return
     text = f"{other} would be promoted again at once."
     hint = f"why: clusterctl explain {move.resource}"
-    raise RequestRefused(Fault(code="E-NOT-STAY", text=text, hint=hint))
+    raise RequestRefusedError(Fault(code="E-NOT-STAY", text=text, hint=hint))
 
 
-def _after(history: NodeHistory, operation: str) -> NodeHistory:
+def _with_last_operation(history: NodeHistory, operation: str) -> NodeHistory:
     done = OperationResult(
         operation_id="",
         node=history.node,

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import replace
 
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.cli.agents_here import AgentHere, metadata_of
 from clusterd.host.lone_run import LoneRun
 
@@ -20,7 +20,7 @@ def secret_names(agent: AgentHere, params: Mapping[str, str]) -> frozenset[str]:
     """
     try:
         private = {e.name for e in metadata_of(agent).parameters if e.private}
-    except AnswerFault:
+    except ApiError:
         private = set()
     named = {e for e in params if any(word in e.lower() for word in _SUSPICIOUS)}
     return frozenset((private | named) & params.keys())

@@ -10,7 +10,7 @@ from difflib import get_close_matches
 from pathlib import Path
 
 from clusterd.agents.metadata import MetadataError
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.host.agent_descriptions import describe, list_all
 from clusterd.host.agent_files import SHIPPED, AgentUnreadable, find_agent
@@ -42,7 +42,7 @@ def agent_called(text: str, folders: Sequence[Path]) -> Iterator[AgentHere]:
         return
     file = Path(text).absolute()
     if not file.is_file():
-        raise AnswerFault(_fault("E-UNKNOWN-AGENT", f"there is no file {file}"))
+        raise ApiError(_fault("E-UNKNOWN-AGENT", f"there is no file {file}"))
     with tempfile.TemporaryDirectory(prefix="clusterd-agent-") as place:
         provider = Path(place, "local")
         provider.mkdir()
@@ -56,7 +56,7 @@ def metadata_of(agent: AgentHere) -> AgentMetadata:
     try:
         return describe(agent.name, agent.folders)
     except (AgentUnreadable, MetadataError) as fault:
-        raise AnswerFault(_fault("E-AGENT", str(fault), Exit.REFUSED)) from fault
+        raise ApiError(_fault("E-AGENT", str(fault), Exit.REFUSED)) from fault
 
 
 def described(
@@ -78,7 +78,7 @@ def _installed(text: str, folders: tuple[Path, ...]) -> AgentHere:
     name = _meant(text, folders)
     file = find_agent(name, folders)
     if file is None:
-        raise AnswerFault(unknown_agent(text, map(str, list_all(folders))))
+        raise ApiError(unknown_agent(text, map(str, list_all(folders))))
     return AgentHere(name=name, file=file, folders=folders)
 
 
@@ -93,9 +93,9 @@ def _meant(text: str, folders: Sequence[Path]) -> AgentName:
     if len(ours) == 1:
         return ours[0]
     if not ours:
-        raise AnswerFault(unknown_agent(text, map(str, list_all(folders))))
+        raise ApiError(unknown_agent(text, map(str, list_all(folders))))
     names = ", ".join(map(str, ours))
-    raise AnswerFault(_fault("E-AGENT", f"`{text}` may be {names}", Exit.USAGE))
+    raise ApiError(_fault("E-AGENT", f"`{text}` may be {names}", Exit.USAGE))
 
 
 def unknown_agent(name: str, known: Iterator[str]) -> Fault:

@@ -5,7 +5,7 @@ from typing import NotRequired, TypeAlias, cast
 
 import click
 
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Json
 from clusterd.cli.changing import Manner
 from clusterd.cli.durations import short_text
@@ -59,7 +59,7 @@ class _Proposal:
         for _ in range(REBASES_MAX):
             try:
                 return self._sent(dry_run=dry_run)
-            except AnswerFault as refused:
+            except ApiError as refused:
                 if refused.fault.code != CONFLICT:
                     raise
                 self._args = rebased(self._session, self._args, refused)

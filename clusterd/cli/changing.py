@@ -6,8 +6,8 @@ from typing import NotRequired, TypedDict, cast
 
 import click
 
-from clusterd.api.answers import ChangeAnswer
 from clusterd.api.protocol import Exit, Json
+from clusterd.api.responses import ChangeAnswer
 from clusterd.cli.render.outlook import OutlookDocument, breaks_picture
 from clusterd.cli.session import Session
 from clusterd.cli.waiting import Waited, interrupted, should_wait, wait_settled

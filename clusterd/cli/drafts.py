@@ -8,7 +8,7 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.options import UsageFault
 
@@ -53,7 +53,7 @@ def draft_of(name: str) -> Draft:
         told = f'no draft "{name}"'
         hint = f"there are: {', '.join(names())}" if names() else ""
         hint = hint or f"clusterctl config draft new {name}"
-        raise AnswerFault(
+        raise ApiError(
             Fault(code="E-UNKNOWN", text=told, hint=hint, exit=Exit.NOT_FOUND)
         ) from None
     return Draft(name, int(head.rpartition("v")[2]), text)

@@ -9,8 +9,14 @@ from typing import TypedDict
 
 import click
 
-from clusterd.api.client import LOOK_HERE, AnswerFault
-from clusterd.api.protocol import SOCKET_PATH, Exit, Fault, FaultDocument, fault_data
+from clusterd.api.client import LOCAL_DAEMON_HINT, ApiError
+from clusterd.api.protocol import (
+    SOCKET_PATH,
+    Exit,
+    Fault,
+    FaultDocument,
+    error_document,
+)
 from clusterd.cli.catalog import ALL, DAILY, NOUNS
 from clusterd.cli.options import FORMATS, Duration, Globals
 from clusterd.cli.render.fault import fault_text
@@ -91,7 +97,7 @@ def run(args: Sequence[str]) -> int:
         result = clusterctl.main(
             args=list(args), prog_name="clusterctl", standalone_mode=False
         )
-    except AnswerFault as answer:
+    except ApiError as answer:
         return _tell(answer.fault, args)
     except click.Abort as abort:  # Its cause is Ctrl-C; a question has none.
         is_late = abort.__cause__ is not None
@@ -107,14 +113,14 @@ def run(args: Sequence[str]) -> int:
 
 
 def _tell(fault: Fault, args: Sequence[str]) -> int:
-    if fault.hint == LOOK_HERE:
+    if fault.hint == LOCAL_DAEMON_HINT:
         from clusterd.cli.unreachable import explained  # noqa: PLC0415  # On failure.
 
         fault = explained(fault)
     say(fault_text(fault))
     form = _data_format(args)
     if form:
-        document = ErrorDocument(error=fault_data(fault))
+        document = ErrorDocument(error=error_document(fault))
         Session(output=form).data(ErrorDocument, document)
     return int(fault.exit)
 

@@ -2,7 +2,7 @@
 
 from typing import cast
 
-from clusterd.api.answers import DiagnosticDocument, ValidationAnswer
+from clusterd.api.responses import DiagnosticDocument, ValidationAnswer
 from clusterd.config.loader import load
 
 

@@ -9,7 +9,7 @@ from typing import TypeAlias, TypeVar
 import click
 from click.shell_completion import CompletionItem
 
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import SOCKET_PATH, Exit, Json
 from clusterd.cli import chosen_context
 from clusterd.cli.durations import parse_duration
@@ -213,7 +213,7 @@ def _asked(ctx: click.Context, verb: str) -> dict[str, Json]:
     client = completing_session(ctx).client(0.0)
     try:
         data = client.request(verb, {}, COMPLETION_SECONDS)
-    except AnswerFault:
+    except ApiError:
         return {}
     return data if isinstance(data, dict) else {}
 

@@ -3,9 +3,9 @@
 from collections.abc import Iterator
 from typing import TypedDict, cast
 
-from clusterd.api.answers import ConfigVersionDocument, DifferenceDocument
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault, Json
+from clusterd.api.responses import ConfigVersionDocument, DifferenceDocument
 from clusterd.cli.render.config import ComparisonDocument
 from clusterd.cli.session import Session
 
@@ -29,7 +29,7 @@ def text_of(session: Session, version: int | None = None) -> TextDocument:
 
 
 def rebased(
-    session: Session, args: dict[str, Json], refused: AnswerFault
+    session: Session, args: dict[str, Json], refused: ApiError
 ) -> dict[str, Json]:
     """Return the request with the changes of others in its text.
 
@@ -44,10 +44,10 @@ def rebased(
     try:
         old = text_of(session, base)["text"] if base else ""
         merged = merge(old, str(args["text"]), newest["text"])
-    except (AnswerFault, CannotEdit):
+    except (ApiError, CannotEdit):
         raise refused from None
     if merged.clashes:
-        raise AnswerFault(_clash(session, refused.fault, base, merged.clashes))
+        raise ApiError(_clash(session, refused.fault, base, merged.clashes))
     kept = ", ".join(merged.kept) or "nothing that counts"
     session.say(
         f"v{newest['version']} ({newest['author']}) changed {kept} meanwhile: kept"

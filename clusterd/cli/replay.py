@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import TypedDict
 
 from clusterd import __version__
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.durations import Calendar, stamp_text
 from clusterd.cli.picture import Cell, Ink, Picture, Span, line, table
@@ -111,7 +111,7 @@ def load_saved(name: str, folder: str | None) -> SavedInput:
     try:
         return TransitionStore(place).load(name)
     except UnknownTransition as fault:
-        raise AnswerFault(
+        raise ApiError(
             Fault(
                 code="E-UNKNOWN-TRANSITION",
                 text=str(fault),
@@ -120,7 +120,7 @@ def load_saved(name: str, folder: str | None) -> SavedInput:
             )
         ) from None
     except SavedInputFault as fault:
-        raise AnswerFault(Fault(code="E-SAVED-INPUT", text=str(fault))) from None
+        raise ApiError(Fault(code="E-SAVED-INPUT", text=str(fault))) from None
     except OSError as error:
         raise _unreadable(error) from None
 
@@ -133,9 +133,9 @@ def _hint(fault: UnknownTransition, folder: Path) -> str:
     return f"there are {', '.join(fault.near)}; {others}"
 
 
-def _unreadable(error: OSError) -> AnswerFault:
+def _unreadable(error: OSError) -> ApiError:
     text = f"{error.filename}: {(error.strerror or str(error)).lower()}"
-    return AnswerFault(Fault(code="E-SAVED-INPUT", text=text))
+    return ApiError(Fault(code="E-SAVED-INPUT", text=text))
 
 
 def _document(header: SavedHeader) -> SavedInputDocument:

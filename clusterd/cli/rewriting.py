@@ -7,8 +7,8 @@ from typing import TypeVar, cast
 
 import click
 
-from clusterd.api.client import AnswerFault
-from clusterd.api.nearest import nearest
+from clusterd.api.client import ApiError
+from clusterd.api.close_match import closest_match
 from clusterd.api.protocol import Exit, Fault, Json
 from clusterd.cli.applying import Guard, apply_text, foresee, show_comparison
 from clusterd.cli.changing import MannerOptions, manner_of
@@ -137,19 +137,19 @@ def in_words() -> Iterator[None]:
     try:
         yield
     except Unknown as fault:
-        raise AnswerFault(_unknown(fault)) from None
+        raise ApiError(_unknown(fault)) from None
     except Exists as fault:
         hint = f"to change it: clusterctl {fault.noun} update {fault.name}"
-        raise AnswerFault(
+        raise ApiError(
             Fault(code="E-EXISTS", text=str(fault), hint=hint, exit=Exit.CONFLICT)
         ) from None
     except CannotEdit as fault:
         hint = "clusterctl config edit"
-        raise AnswerFault(Fault(code="E-EDIT", text=str(fault), hint=hint)) from None
+        raise ApiError(Fault(code="E-EDIT", text=str(fault), hint=hint)) from None
 
 
 def _unknown(fault: Unknown) -> Fault:
-    near = nearest(fault.name, fault.known)
+    near = closest_match(fault.name, fault.known)
     text = f"{fault}. Did you mean {near}?" if near else str(fault)
     listed = ", ".join(fault.known[:12])
     hint = f"there are: {listed}" if listed and not near else ""

@@ -124,14 +124,16 @@ class Noun(click.Group):
 
     def unknown(self, ctx: click.Context, word: str) -> "NoSuchVerb":
         """Return the fault of a word that is no verb of this noun."""
-        from clusterd.api.nearest import nearest  # noqa: PLC0415  # Only on mistakes.
+        from clusterd.api.close_match import (  # noqa: PLC0415  # Only on mistakes.
+            closest_match,
+        )
 
         typed = f"{ctx.command_path.partition(' ')[2]} {word}".strip()
         text = f'no command "{typed}"'
         meant = meant_by(typed)
         if meant:
             return NoSuchVerb(f"{text} here", ctx, f"clusterctl {meant}")
-        near = nearest(word, self.list_commands(ctx))
+        near = closest_match(word, self.list_commands(ctx))
         tail = f". Did you mean {near}?" if near else ""
         return NoSuchVerb(f"{text}{tail}", ctx, f"{ctx.command_path} --help")
 

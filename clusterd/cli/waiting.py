@@ -5,9 +5,9 @@ import time
 from collections.abc import Iterator
 from typing import cast
 
-from clusterd.api.answers import Reached
-from clusterd.api.client import AnswerFault, Stream
+from clusterd.api.client import ApiError, Stream
 from clusterd.api.protocol import Exit, Json
+from clusterd.api.responses import Reached
 from clusterd.cli.durations import short_text
 from clusterd.cli.picture import inked, text_of
 from clusterd.cli.render.history import progress_line
@@ -65,7 +65,7 @@ def wait_goal(session: Session, goal: dict[str, Json], seconds: float) -> Waited
             with session.stream("wait", goal, left, endless=False) as stream:
                 events.extend(_shown(session, stream))
                 answer = cast("Reached", stream.result)
-        except AnswerFault as fault:
+        except ApiError as fault:
             # The daemon was replaced meanwhile: its successor can be asked as well.
             if not (fault.fault.is_unknown and left):
                 raise

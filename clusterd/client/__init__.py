@@ -3,8 +3,8 @@
 Both ask what `clusterctl` asks, and know nothing it does not.
 """
 
-from clusterd.api.client import AnswerFault
-from clusterd.client.awaited import AsyncCluster
+from clusterd.api.client import ApiError as AnswerFault
+from clusterd.client.async_cluster import AsyncCluster
 from clusterd.client.cluster import Cluster
 
 __all__ = ["AnswerFault", "AsyncCluster", "Cluster"]

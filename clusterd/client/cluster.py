@@ -7,15 +7,15 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import cast
 
-from clusterd.api.answers import (
+from clusterd.api.client import Client, LocalClient, Stream
+from clusterd.api.protocol import SOCKET_PATH, Json
+from clusterd.api.responses import (
     ApplyAnswer,
     ChangeAnswer,
     ComparisonDocument,
     ConfigurationAnswer,
     Reached,
 )
-from clusterd.api.client import Client, LocalClient, Stream
-from clusterd.api.protocol import SOCKET_PATH, Json
 from clusterd.state.documents import (
     HealthDocument,
     HistoryDocument,
@@ -24,9 +24,9 @@ from clusterd.state.documents import (
 )
 from clusterd.state.incidents import incidents
 
-SECONDS = 5.0
+DEFAULT_TIMEOUT = 5.0
 """How long an answer may take: an election takes a few heartbeats."""
-WAIT_SECONDS = 600.0
+WAIT_TIMEOUT = 600.0
 
 
 class Cluster:
@@ -43,7 +43,7 @@ class Cluster:
         socket: str | None = None,
         *,
         author: str | None = None,
-        timeout: float = SECONDS,
+        timeout: float = DEFAULT_TIMEOUT,
     ) -> None:
         place = socket or os.environ.get("CLUSTERD_SOCKET") or SOCKET_PATH
         name = getpass.getuser() if author is None else author
@@ -51,13 +51,15 @@ class Cluster:
         self._timeout = timeout
 
     @classmethod
-    def elsewhere(cls, access: Path, *, timeout: float = SECONDS) -> "Cluster":
+    def elsewhere(cls, access: Path, *, timeout: float = DEFAULT_TIMEOUT) -> "Cluster":
         """Return the cluster of an access file (`clusterctl user create`)."""
-        from clusterd.api.access import parse_access  # noqa: PLC0415  # TLS is slow.
+        from clusterd.api.access_file import (  # noqa: PLC0415  # TLS is slow.
+            parse_access_file,
+        )
         from clusterd.api.remote_client import RemoteClient  # noqa: PLC0415
 
         made = cls(timeout=timeout)
-        made._client = RemoteClient(parse_access(access.read_text()), access)
+        made._client = RemoteClient(parse_access_file(access.read_text()), access)
         return made
 
     def ask(
@@ -118,7 +120,7 @@ class Cluster:
         *,
         resource: str | None = None,
         node: str | None = None,
-        timeout: float = WAIT_SECONDS,
+        timeout: float = WAIT_TIMEOUT,
     ) -> Reached:
         """Return when nothing is under way, or a resource or node is in `state`."""
         asked = {"resource": resource, "node": node, "state": state}

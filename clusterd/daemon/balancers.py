@@ -17,10 +17,10 @@ from clusterd.state.balancers import Balancer, Server
 from clusterd.wire.codec import Codec
 from clusterd.wire.faults import DecodeFault
 
-MARK = b"balancer "
+PREFIX = b"balancer "
 """How the question of another member begins."""
 AGENT = "HAProxy"
-PATIENCE = 3.0
+AGENT_TIMEOUT = 3.0
 """Seconds an agent has for its answer."""
 GRACE = 0.5
 """Seconds another node has beyond that."""
@@ -35,33 +35,37 @@ class Wanted:
     state: str = ""
 
 
-_WANTED = Codec[Wanted](Wanted)
+_REQUEST = Codec[Wanted](Wanted)
 _BALANCERS = Codec[tuple[Balancer, ...]](tuple[Balancer, ...])
 _SERVERS = Codec[tuple[Server, ...]](tuple[Server, ...])
 
 
-async def ask_balancers(engine: Engine, wanted: Wanted) -> tuple[Balancer, ...]:
+async def query_balancers(engine: Engine, wanted: Wanted) -> tuple[Balancer, ...]:
     """Return what the balancers of all nodes say, by node."""
     nodes = [m.name for m in engine.state().members if m.state is MemberState.ONLINE]
-    found = await asyncio.gather(*(_ask(engine, each, wanted) for each in nodes))
+    found = await asyncio.feed_batched(
+        *(_query_node(engine, each, wanted) for each in nodes)
+    )
     return tuple(each for balancers in found for each in balancers)
 
 
-async def answer(engine: Engine, question: bytes) -> bytes:
+async def serve(engine: Engine, question: bytes) -> bytes:
     """Answer another member."""
-    wanted = _WANTED.decode(question.removeprefix(MARK))
-    return _BALANCERS.encode(await _here(engine, wanted))
+    wanted = _REQUEST.decode(question.removeprefix(PREFIX))
+    return _BALANCERS.encode(await _query_local(engine, wanted))
 
 
-async def _ask(engine: Engine, node: NodeName, wanted: Wanted) -> tuple[Balancer, ...]:
+async def _query_node(
+    engine: Engine, node: NodeName, wanted: Wanted
+) -> tuple[Balancer, ...]:
     if node == engine.identity.name:
-        return await _here(engine, wanted)
-    known = list(_running(engine, node, wanted.resources))
+        return await _query_local(engine, wanted)
+    known = list(_running_balancers(engine, node, wanted.resources))
     if not known:
         return ()
-    question = MARK + _WANTED.encode(wanted)
+    question = PREFIX + _REQUEST.encode(wanted)
     try:
-        said = await engine.network.ask(node, question, PATIENCE + GRACE)
+        said = await engine.network.ask(node, question, AGENT_TIMEOUT + GRACE)
         return _BALANCERS.decode(said)
     except PeerUnreachable as fault:
         trouble = fault.cause
@@ -71,13 +75,15 @@ async def _ask(engine: Engine, node: NodeName, wanted: Wanted) -> tuple[Balancer
     return tuple(Balancer(node=node, resource=n, trouble=trouble) for n in names)
 
 
-async def _here(engine: Engine, wanted: Wanted) -> tuple[Balancer, ...]:
+async def _query_local(engine: Engine, wanted: Wanted) -> tuple[Balancer, ...]:
     node = engine.identity.name
-    running = _running(engine, node, wanted.resources)
-    return tuple(await asyncio.gather(*(_call(engine, e, wanted) for e in running)))
+    running = _running_balancers(engine, node, wanted.resources)
+    return tuple(
+        await asyncio.feed_batched(*(_call_agent(engine, e, wanted) for e in running))
+    )
 
 
-def _running(
+def _running_balancers(
     engine: Engine, node: NodeName, resources: tuple[ResourceName, ...]
 ) -> Iterator[Operation]:
     """Yield how each balancer was started that runs on a node."""
@@ -93,18 +99,18 @@ def _running(
             yield started
 
 
-async def _call(engine: Engine, started: Operation, wanted: Wanted) -> Balancer:
+async def _call_agent(engine: Engine, started: Operation, wanted: Wanted) -> Balancer:
     told = {"server": wanted.server, "state": wanted.state}
     exited = await engine.call_agent(
         replace(
             started,
             operation="set-server" if wanted.server else "servers",
-            timeout=PATIENCE,
+            timeout=AGENT_TIMEOUT,
             interval=0.0,
             meta={**started.meta, **told},
         )
     )
-    trouble = _trouble(exited)
+    trouble = _error_text(exited)
     balancer = Balancer(
         node=started.node, resource=history_name(started.instance), trouble=trouble
     )
@@ -113,9 +119,9 @@ async def _call(engine: Engine, started: Operation, wanted: Wanted) -> Balancer:
     return replace(balancer, servers=_SERVERS.decode(exited.stdout.encode()))
 
 
-def _trouble(exited: AgentExited) -> str:
+def _error_text(exited: AgentExited) -> str:
     if exited.status == 0:
         return ""
     if exited.timed_out:
-        return f"no answer within {PATIENCE:g} s"
+        return f"no answer within {AGENT_TIMEOUT:g} s"
     return exit_reason(exited.stderr) or exited.error or f"exit {exited.status}"

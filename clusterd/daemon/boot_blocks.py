@@ -15,7 +15,7 @@ _MIN_INTERVAL = 1.0
 
 
 async def keep_boot_blocks(
-    engine: Engine, directory: Path, tell: Callable[[Note], None]
+    engine: Engine, directory: Path, log: Callable[[Note], None]
 ) -> None:
     """Update `directory` after each change of the state, until cancelled.
 
@@ -31,7 +31,7 @@ async def keep_boot_blocks(
         except OSError as error:
             if str(error) != last_error:
                 text = f"cannot save the boot-time blocks of systemd units: {error}"
-                tell(Note(name="boot-blocks", level=Level.WARNING, text=text))
+                log(Note(name="boot-blocks", level=Level.WARNING, text=text))
             last_error = str(error)
         await asyncio.sleep(_MIN_INTERVAL)
         await engine.runtime.changed(state.index)

@@ -9,16 +9,16 @@ from pathlib import Path
 
 from clusterd import __version__
 from clusterd.agents.calling import call
+from clusterd.daemon.agent_calls import AgentCalls
+from clusterd.daemon.agent_metadata import MetadataCache
 from clusterd.daemon.codec import WireCodec
-from clusterd.daemon.disk import LogDisk, open_log
-from clusterd.daemon.errands import Errands
+from clusterd.daemon.effect_dispatch import Adapters, EffectDispatcher
 from clusterd.daemon.fence_calls import FenceCalls
 from clusterd.daemon.identity import NodeIdentity
 from clusterd.daemon.member_addresses import MemberAddresses
-from clusterd.daemon.metadata import AgentBook
 from clusterd.daemon.paths import Paths
-from clusterd.daemon.perform import Outside, Performer
 from clusterd.daemon.planner_client import PlannerClient
+from clusterd.daemon.raft_storage import RaftStorage, open_log
 from clusterd.daemon.runtime import Runtime
 from clusterd.executor.effects import KillAgent, RunAgent
 from clusterd.executor.inputs import AgentExited, Noticed, RunnerAttached, RunnerLost
@@ -76,17 +76,17 @@ class Engine:
         self,
         paths: Paths,
         identity: NodeIdentity,
-        tell: Callable[[Note], None],
+        log: Callable[[Note], None],
         on_stop: Callable[[Stop], None],
         answer: Callable[[NodeName, bytes], Awaitable[bytes]],
     ) -> None:
         """Open the log and connect the parts. Raises StorageFault, CertificateFault."""
         self.identity = identity
-        self._tell = tell
+        self._log = log
         self._removal_reporter: NodeName | None = None
         self.is_leaving = False
         """This node asked for its own removal, so that is not an error."""
-        self._tickets = itertools.count(1)
+        self._correlation_ids = itertools.count(1)
         self._waiting: dict[int, asyncio.Future[Reply]] = {}
         instance = secrets.token_hex(4)
         store = open_log(paths.log)
@@ -114,12 +114,12 @@ class Engine:
             on_raft=self._on_raft,
             on_link=self._on_link,
             on_ask=answer,
-            tell=tell,
+            tell=log,
             wall=wall_time,
             heartbeat=timing.heartbeat,
             instance=instance,
         )
-        self._disk = LogDisk(store, self._on_saved, self._on_disk_fault)
+        self._disk = RaftStorage(store, self._on_saved, self._on_disk_error)
         self.planner = PlannerClient(paths.transitions)
         runner_settings = RunnerSettings(
             socket=paths.runner,
@@ -129,27 +129,31 @@ class Engine:
             cgroup=paths.cgroup,
             secrets=paths.secrets,
         )
-        write_tool_folder(paths.tools, paths.door)
-        self._runner = RunnerClient(runner_settings, self._on_runner, tell)
+        write_tool_folder(paths.tools, paths.api_socket)
+        self._runner = RunnerClient(runner_settings, self._on_runner, log)
         self._guard = GuardClient(
             paths.guard,
             on_attached=self._on_guard,
             on_released=self._on_released,
             on_stalled=lambda: self._feed(GuardStalled()),
-            on_note=tell,
+            on_note=log,
             patience=timing.lease,
             arguments=(
-                *_about_watchdog(paths.watchdog, timing),
+                *_watchdog_arguments(paths.watchdog, timing),
                 *(("--cgroup", f"{paths.cgroup}") if paths.cgroup else ()),
             ),
         )
-        self._errands = Errands(instance, self._runner.perform)
-        self.agents = AgentBook(paths.agents, self._errands)
+        self._agent_calls = AgentCalls(instance, self._runner.perform)
+        self.agents = MetadataCache(paths.agents, self._agent_calls)
         self.fencing = FenceCalls(
-            identity.name, self.network, self._errands, self.agents.known, self._feed
+            identity.name,
+            self.network,
+            self._agent_calls,
+            self.agents.read_usable,
+            self._feed,
         )
-        self.member_addresses = MemberAddresses(ReservedAddresses(paths.guard), tell)
-        outside = Outside(
+        self.member_addresses = MemberAddresses(ReservedAddresses(paths.guard), log)
+        outside = Adapters(
             network=self.network,
             disk=self._disk,
             runner=self._runner,
@@ -157,14 +161,14 @@ class Engine:
             member_addresses=self.member_addresses,
             planner=self.planner,
             fencing=self.fencing,
-            tell=tell,
-            answer=self._settle,
+            log=log,
+            answer=self._resolve_reply,
             stop=on_stop,
         )
-        performer = Performer(outside, self._feed)
+        performer = EffectDispatcher(outside, self._feed)
         self._performer = performer
         self.runtime = Runtime(
-            machine, performer.perform, tell, lambda text: on_stop(Stop(reason=text))
+            machine, performer.perform, log, lambda text: on_stop(Stop(reason=text))
         )
 
     @property
@@ -203,25 +207,25 @@ class Engine:
 
     async def propose(self, command: Command, request: str = "") -> Reply:
         """Commit `command`; return what applying it here answered."""
-        return await self._reply(
+        return await self._submit(
             lambda ticket: Asked(ticket=ticket, command=command, request=request)
         )
 
-    async def go_alone(self, author: str) -> Reply:
+    async def force_single_member(self, author: str) -> Reply:
         """Go on without all other members: `author` says that they are gone."""
-        reply = await self._reply(lambda t: AskedAlone(ticket=t, author=author))
+        reply = await self._submit(lambda t: AskedAlone(ticket=t, author=author))
         if isinstance(reply, Accepted):
             # It is on disk once something behind it is committed.
             await self.runtime.changed(reply.index)
         return reply
 
-    async def _reply(self, ask: Callable[[int], Input]) -> Reply:
+    async def _submit(self, ask: Callable[[int], Input]) -> Reply:
         """Feed what `ask` makes of a ticket, and return what is answered to it."""
-        ticket = next(self._tickets)
+        ticket = next(self._correlation_ids)
         answer: asyncio.Future[Reply] = asyncio.get_running_loop().create_future()
         self._waiting[ticket] = answer
         try:
-            self.runtime.gather(ask(ticket))
+            self.runtime.feed_batched(ask(ticket))
             return await answer
         finally:
             self._waiting.pop(ticket, None)
@@ -230,7 +234,7 @@ class Engine:
         """Return the newest state this node has applied."""
         return self.machine.state
 
-    def own(self) -> Member | None:
+    def local_member(self) -> Member | None:
         """Return this node as the log has it; None before it is known."""
         return self.machine.state.member(self.identity.name)
 
@@ -279,21 +283,21 @@ class Engine:
             stdin=told.stdin,
             timeout=operation.timeout,
         )
-        return await self._errands.run(order)
+        return await self._agent_calls.run(order)
 
-    def take_lead(self) -> None:
+    def request_leadership(self) -> None:
         """Ask whoever leads to hand over to this node."""
         self.runtime.feed(AskedLead())
 
-    def end_agent(self, operation: str) -> None:
+    def kill_agent(self, operation: str) -> None:
         """Kill the agent that carries out this operation; it counts as failed."""
         self._runner.perform(KillAgent(run=operation))
 
-    def give_up(self) -> None:
+    def release_exclusive(self) -> None:
         """Release everything exclusive: this node is about to leave."""
         self.runtime.feed(AskedRelease())
 
-    def end_companions(self) -> None:
+    def stop_helpers(self) -> None:
         """Let runner and guard end: this machine is no member any more."""
         self._runner.end_runner()
         self._guard.end_guard()
@@ -301,7 +305,7 @@ class Engine:
     def _feed(self, what: Input) -> None:
         self.runtime.feed(what)
 
-    def _settle(self, answer: Answer) -> None:
+    def _resolve_reply(self, answer: Answer) -> None:
         waiting = self._waiting.get(answer.ticket)
         if waiting is not None and not waiting.done():
             waiting.set_result(answer.reply)
@@ -323,12 +327,12 @@ class Engine:
         if self._removal_reporter is None and not self.is_leaving:
             removed = removed_text(self.identity.name)
             text = f"{reporter} reports that {removed}; {REMOVED_HINT}"
-            self._tell(Note(name="removed", level=Level.ERROR, text=text))
+            self._log(Note(name="removed", level=Level.ERROR, text=text))
         self._removal_reporter = reporter
 
     def _on_runner(self, what: ExecutorInput) -> None:
         match what:
-            case AgentExited() if self._errands.take(what):
+            case AgentExited() if self._agent_calls.handle_exit(what):
                 pass
             case AgentExited() | Noticed() | RunnerAttached() | RunnerLost():
                 self.runtime.feed(what)
@@ -348,11 +352,11 @@ class Engine:
         if ticket:
             self.runtime.feed(Persisted(ticket=ticket))
 
-    def _on_disk_fault(self, reason: str) -> None:
+    def _on_disk_error(self, reason: str) -> None:
         self.runtime.feed(PersistFailed(reason=reason))
 
 
-def _about_watchdog(device: Path | None, timing: Timing) -> tuple[str, ...]:
+def _watchdog_arguments(device: Path | None, timing: Timing) -> tuple[str, ...]:
     """Return what the guard is told of it: no shorter than two leases."""
     if device is None:
         return ()

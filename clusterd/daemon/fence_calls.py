@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable, Iterable, Mapping
 from dataclasses import replace
 
 from clusterd.agents import fence
-from clusterd.daemon.errands import Errands
+from clusterd.daemon.agent_calls import AgentCalls
 from clusterd.executor.effects import RunAgent
 from clusterd.executor.inputs import AgentExited
 from clusterd.fencing.instruction import InstructionError, encode
@@ -28,9 +28,9 @@ from clusterd.node.effects import (
 from clusterd.node.inputs import FenceAgentAnswered, FenceAgentsDescribed, Input
 from clusterd.wire.codec import Codec
 
-ORDER = Codec[CallFenceAgent](CallFenceAgent)
-ANSWER = Codec[Answer](Answer)
-MARK = b"fence "
+REQUEST = Codec[CallFenceAgent](CallFenceAgent)
+RESPONSE = Codec[Answer](Answer)
+PREFIX = b"fence "
 """How the question of a coordinator begins."""
 GRACE = 1.0
 """Seconds another node has for its answer beyond the agent's own limit; half of it
@@ -44,14 +44,14 @@ class FenceCalls:
         self,
         node: NodeName,
         network: PeerNetwork,
-        errands: Errands,
+        agent_calls: AgentCalls,
         describe: Callable[[Iterable[AgentName]], Awaitable[Iterable[AgentMetadata]]],
         feed: Callable[[Input], None],
     ) -> None:
         """`describe` returns the metadata of those agents that tell it."""
         self._node = node
         self._network = network
-        self._errands = errands
+        self._agent_calls = agent_calls
         self._describe = describe
         self._feed = feed
         self.traits: Mapping[AgentName, AgentTraits] = {}
@@ -64,12 +64,12 @@ class FenceCalls:
         """Carry out one effect; what comes of it is fed back later."""
         match effect:
             case CallFenceAgent(run=run):
-                self._begin(run, self._answered(effect))
+                self._spawn(run, self._call_and_report(effect))
             case KillFenceAgent(run=run):
                 if run in self._calls:
                     self._calls[run].cancel()  # The other node hears it from gRPC.
             case DescribeFenceAgents(agents=agents):
-                self._begin("describe", self._ask_agents(agents))
+                self._spawn("describe", self._load_traits(agents))
 
     def close(self) -> None:
         """Give up what is under way."""
@@ -78,36 +78,38 @@ class FenceCalls:
 
     async def serve(self, body: bytes) -> bytes:
         """Call an agent for the coordinator of another node. Raises DecodeFault."""
-        return ANSWER.encode(await self._here(ORDER.decode(body.removeprefix(MARK))))
+        return RESPONSE.encode(
+            await self._call_local(REQUEST.decode(body.removeprefix(PREFIX)))
+        )
 
-    def _begin(self, name: str, work: Awaitable[None]) -> None:
+    def _spawn(self, name: str, work: Awaitable[None]) -> None:
         task = asyncio.ensure_future(work)
         self._calls[name] = task
-        task.add_done_callback(lambda done: self._forget(name, done))
+        task.add_done_callback(lambda done: self._remove_task(name, done))
 
-    def _forget(self, name: str, done: asyncio.Task[None]) -> None:
+    def _remove_task(self, name: str, done: asyncio.Task[None]) -> None:
         if self._calls.get(name) is done:
             del self._calls[name]
 
     async def call(self, call: CallFenceAgent) -> Answer:
         """Call an agent on the node that `call` names, and wait."""
         here = call.node == self._node
-        return await (self._here(call) if here else self._there(call))
+        return await (self._call_local(call) if here else self._call_remote(call))
 
-    async def _answered(self, call: CallFenceAgent) -> None:
+    async def _call_and_report(self, call: CallFenceAgent) -> None:
         answer = await self.call(call)
         self._feed(FenceAgentAnswered(run=call.run, answer=answer))
 
-    async def _there(self, call: CallFenceAgent) -> Answer:
+    async def _call_remote(self, call: CallFenceAgent) -> Answer:
         try:
             said = await self._network.ask(
-                call.node, MARK + ORDER.encode(call), call.timeout + GRACE
+                call.node, PREFIX + REQUEST.encode(call), call.timeout + GRACE
             )
         except PeerUnreachable as fault:
             return Answer(error=str(fault))
-        return ANSWER.decode(said)
+        return RESPONSE.decode(said)
 
-    async def _here(self, call: CallFenceAgent) -> Answer:
+    async def _call_local(self, call: CallFenceAgent) -> Answer:
         told = call.instruction
         try:
             lines = encode(told)
@@ -124,18 +126,18 @@ class FenceCalls:
         )
         try:
             async with asyncio.timeout(call.timeout + GRACE / 2):
-                exited = await self._errands.run(order)
+                exited = await self._agent_calls.run(order)
         except TimeoutError:
             return Answer(error=f"nobody runs agents on {self._node}", timed_out=True)
-        return _answer(exited, sorted(told.secrets(), key=len, reverse=True))
+        return _redacted_result(exited, sorted(told.secrets(), key=len, reverse=True))
 
-    async def _ask_agents(self, agents: frozenset[AgentName]) -> None:
+    async def _load_traits(self, agents: frozenset[AgentName]) -> None:
         described = await self._describe(agents)
         self.traits = {each.name: traits_of(each) for each in described}
         self._feed(FenceAgentsDescribed(traits=self.traits))
 
 
-def _answer(exited: AgentExited, secrets: Iterable[str]) -> Answer:
+def _redacted_result(exited: AgentExited, secrets: Iterable[str]) -> Answer:
     error = exited.error if exited.errno is not None else ""
     answer = Answer(
         status=exited.status,

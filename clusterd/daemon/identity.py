@@ -11,7 +11,7 @@ from clusterd.safety.timing import timing_named
 FORMAT = 1
 
 
-class BrokenIdentity(Exception):
+class IdentityFileError(Exception):
     """The identity file cannot be used; the text says what to do."""
 
 
@@ -44,7 +44,7 @@ def load_identity(file: Path) -> NodeIdentity | None:
     try:
         return _parse(json.loads(content))
     except (ValueError, KeyError, TypeError) as error:
-        raise BrokenIdentity(
+        raise IdentityFileError(
             f"{file} cannot be read ({error}); restore it from a backup, or remove "
             f"the folder {file.parent} and join again"
         ) from error

@@ -23,32 +23,32 @@ _PRIORITY = {
 
 
 @dataclass(slots=True)
-class _Form:
+class _Settings:
     """What is written, and what begins a line."""
 
-    least: Level = Level.INFO
+    min_level: Level = Level.INFO
     for_journal: bool = False
 
 
-_FORM = _Form()
+_SETTINGS = _Settings()
 
 
-def set_up(level: str, *, for_journal: bool) -> None:
+def configure(level: str, *, for_journal: bool) -> None:
     """Write notes of `level` and above from now on."""
-    _FORM.least, _FORM.for_journal = Level[level.upper()], for_journal
+    _SETTINGS.min_level, _SETTINGS.for_journal = Level[level.upper()], for_journal
 
 
-def tell(note: Note) -> None:
+def log(note: Note) -> None:
     """Write one note: `2026-01-31T12:00:00.123 notice node-lost: n1 is lost key=value`.
 
     The journal adds time and priority by itself.
     """
-    if note.level < _FORM.least:
+    if note.level < _SETTINGS.min_level:
         return
     fields = "".join(f" {key}={value}" for key, value in note.fields.items())
     # A line is a line: what agents print must not forge another one.
     text = note.text.replace("\n", "\\n")
-    head = _PRIORITY[note.level] if _FORM.for_journal else _stamp(note.level)
+    head = _PRIORITY[note.level] if _SETTINGS.for_journal else _stamp(note.level)
     with suppress(OSError, ValueError):  # Whoever reads it may be gone; we go on.
         sys.stderr.write(f"{head}{note.name}: {text}{fields}\n")
 

@@ -8,31 +8,30 @@ from collections.abc import Callable
 from pathlib import Path
 
 from clusterd import __version__
-from clusterd.api.door import (
-    Belonging,
-    Founding,
+from clusterd.api.backend import (
+    BootstrapOptions,
+    ClusterMembership,
     IssuedToken,
-    Joining,
+    JoinOptions,
     UserCredentials,
 )
-from clusterd.api.faults import RequestRefused, refused
+from clusterd.api.errors import RequestRefusedError, from_refusal
 from clusterd.api.protocol import Exit, Fault
-from clusterd.api.remote import RemoteService
-from clusterd.daemon import direct
-from clusterd.daemon.addresses import AddressFault, own_address
+from clusterd.api.remote_server import RemoteServer
+from clusterd.daemon import peer_commands
+from clusterd.daemon.advertised_address import AddressError, advertised_address
 from clusterd.daemon.boot_blocks import keep_boot_blocks
-from clusterd.daemon.checkup import examine
+from clusterd.daemon.certificates import CertificateManager
 from clusterd.daemon.codec import WireCodec
-from clusterd.daemon.departure import break_off, depart, step_down
-from clusterd.daemon.destruction import Destruction
-from clusterd.daemon.disk import begin_log
+from clusterd.daemon.destroy import DestroyProtocol
 from clusterd.daemon.engine import Engine
+from clusterd.daemon.health import collect_vitals
 from clusterd.daemon.identity import NodeIdentity, load_identity, save_identity
-from clusterd.daemon.keys import Keys
+from clusterd.daemon.join import JoinHandler
+from clusterd.daemon.leave import leave_cluster, release_lease, step_down
 from clusterd.daemon.paths import Paths
-from clusterd.daemon.questions import Questions
-from clusterd.daemon.rejoin import LogLost
-from clusterd.daemon.welcome import Welcome
+from clusterd.daemon.peer_rpc import PeerRpcDispatcher
+from clusterd.daemon.raft_storage import create_log
 from clusterd.host.clock import wall_time
 from clusterd.host.secret_files import write_secret
 from clusterd.host.storage_fault import CorruptedLog, MissingLog
@@ -69,6 +68,25 @@ from clusterd.state.reply import Accepted, Refused, Reply
 from clusterd.state.vitals import Examined
 from clusterd.wire.codec import encode
 
+
+class LogLostError(Exception):
+    """This node's log is damaged or gone; the text has every step of the cure."""
+
+    def __init__(
+        self, fault: CorruptedLog | MissingLog, identity: NodeIdentity, data: Path
+    ) -> None:
+        name = identity.name
+        mount = "if its file system is only not mounted, mount it. Else, " * isinstance(
+            fault, MissingLog
+        )
+        super().__init__(
+            f"{fault.path}: {fault.cause}; {name} may have forgotten what it promised, "
+            f"and must not vote; hint: {mount}the other members have all of it: on one "
+            f"of them `clusterctl node remove {name}` and `clusterctl cluster token`, "
+            f"here `rm -r {data}`, start clusterd, `clusterctl cluster join TOKEN`"
+        )
+
+
 FIRST_RAFT_ID = 1
 
 
@@ -78,27 +96,27 @@ class Lifecycle:
     def __init__(
         self,
         paths: Paths,
-        tell: Callable[[Note], None],
+        log: Callable[[Note], None],
         on_stop: Callable[[Stop], None],
         *,
-        is_punctual: bool,
+        is_realtime: bool,
     ) -> None:
         """`is_punctual`: real-time priority was granted, so short timers are safe."""
         self._paths = paths
-        self._tell = tell
+        self._log = log
         self._on_stop = on_stop
-        self._is_punctual = is_punctual
+        self._is_realtime = is_realtime
         self._busy = asyncio.Lock()
         self._enrol: EnrolServer | None = None
-        self._remote: RemoteService | None = None
-        self._keys: Keys | None = None
-        self._watch: asyncio.Task[None] | None = None
+        self._remote: RemoteServer | None = None
+        self._certificates: CertificateManager | None = None
+        self._renewal: asyncio.Task[None] | None = None
         self._boot_blocks: asyncio.Task[None] | None = None
-        self._destruction: Destruction | None = None
+        self._destruction: DestroyProtocol | None = None
         self._destroyed: asyncio.Task[tuple[NodeName, ...]] | None = None
         self.engine: Engine | None = None
 
-    async def start(self, remote: RemoteService) -> None:
+    async def start(self, remote: RemoteServer) -> None:
         """Go on as a member, if this machine is one. Raises LogLost.
 
         `remote` is open to users while it is one, also when that begins later.
@@ -108,9 +126,9 @@ class Lifecycle:
         if identity is None:
             return
         try:
-            await self._begin(identity)
+            await self._start_membership(identity)
         except (CorruptedLog, MissingLog) as fault:
-            raise LogLost(fault, identity, self._paths.data) from fault
+            raise LogLostError(fault, identity, self._paths.data) from fault
 
     async def stop(self) -> None:
         """Stop being active; the resources go on."""
@@ -125,8 +143,8 @@ class Lifecycle:
             watcher.cancel()
         if self.engine is not None and not self.engine.state().destroyed_by:
             await step_down(self.engine)
-        if self._watch is not None:
-            self._watch.cancel()
+        if self._renewal is not None:
+            self._renewal.cancel()
         if self._boot_blocks is not None:
             self._boot_blocks.cancel()
         if self._enrol is not None:
@@ -137,12 +155,12 @@ class Lifecycle:
         if self.engine is not None:
             await self.engine.stop()
 
-    async def found(self, founding: Founding) -> Belonging:
+    async def bootstrap(self, founding: BootstrapOptions) -> ClusterMembership:
         """Make the authority, the first log and the identity; begin."""
         async with self._busy:
-            self._refuse_member()
+            self._require_no_cluster()
             name = founding.node or _host_name()
-            timing = self._timing(founding.timing)
+            timing = self._timing_profile(founding.timing)
             address = _address(founding.address, None)
             now = wall_time()
             authority = tls.create_authority(founding.cluster, now)
@@ -158,7 +176,7 @@ class Lifecycle:
                 format=FORMAT,
             )
             state, _ = apply(Replicated(), 1, Proposal(request="", command=command))
-            begin_log(self._paths.log, WireCodec().state_to_bytes(state))
+            create_log(self._paths.log, WireCodec().state_to_bytes(state))
             identity = NodeIdentity(
                 cluster=founding.cluster,
                 name=name,
@@ -167,20 +185,20 @@ class Lifecycle:
                 timing=timing,
             )
             save_identity(self._paths.identity, identity)
-            engine = await self._begin(identity)
-            await _until_online(engine)
-            return self._belonging(identity, (name,))
+            engine = await self._start_membership(identity)
+            await _wait_until_online(engine)
+            return self._membership(identity, (name,))
 
-    async def join(self, joining: Joining) -> Belonging:
+    async def join(self, joining: JoinOptions) -> ClusterMembership:
         """Ask a member to let this machine in; begin."""
         async with self._busy:
-            self._refuse_member()
+            self._require_no_cluster()
             try:
                 return await self._join(joining)
             except NetFault as fault:
-                raise _refused("E-JOIN", str(fault)) from fault
+                raise _request_error("E-JOIN", str(fault)) from fault
 
-    async def _join(self, joining: Joining) -> Belonging:
+    async def _join(self, joining: JoinOptions) -> ClusterMembership:
         token = parse_token(joining.token)
         name = joining.node or _host_name()
         address = _address(joining.address, token.addresses[0])
@@ -198,7 +216,7 @@ class Lifecycle:
         )
         save_authority(self._paths.keys, authority)
         save_credentials(self._paths.keys, enrolled.credentials)
-        begin_log(self._paths.log, None)
+        create_log(self._paths.log, None)
         identity = NodeIdentity(
             cluster=reply.cluster,
             name=name,
@@ -209,8 +227,8 @@ class Lifecycle:
             is_witness=joining.is_witness,
         )
         save_identity(self._paths.identity, identity)
-        await self._begin(identity)
-        return self._belonging(identity, tuple(m.node for m in reply.members))
+        await self._start_membership(identity)
+        return self._membership(identity, tuple(m.node for m in reply.members))
 
     async def leave(self, author: str, *, is_alone: bool) -> Reply:
         """Drain, leave the voters, and forget the cluster.
@@ -222,13 +240,13 @@ class Lifecycle:
             assert engine is not None, "the service refuses `leave` outside a cluster"
             reply: Reply = Accepted(index=engine.state().index)
             if is_alone:
-                await break_off(engine)
+                await release_lease(engine)
             else:
                 engine.is_leaving = True
                 try:
-                    reply = await depart(engine, author)
+                    reply = await leave_cluster(engine, author)
                 finally:
-                    engine.is_leaving = engine.own() is None
+                    engine.is_leaving = engine.local_member() is None
             if isinstance(reply, Refused):
                 return reply
             await self._end_membership(engine)
@@ -244,20 +262,20 @@ class Lifecycle:
         assert destroyed is not None, "it came with the engine"
         refusal = await destruction.request(author)
         if refusal is not None:
-            raise refused(refusal)
+            raise from_refusal(refusal)
         return await asyncio.shield(destroyed)
 
     async def _delete_when_destroyed(
-        self, engine: Engine, destruction: Destruction
+        self, engine: Engine, destruction: DestroyProtocol
     ) -> tuple[NodeName, ...]:
         origin, missed = await destruction.wait()
         text = (
             f"cluster {engine.identity.cluster} destroyed by {origin}; deleting this"
             " node's identity, keys, log, secrets and saved transitions"
         )
-        self._tell(Note(name="audit", level=Level.NOTICE, text=text))
+        self._log(Note(name="audit", level=Level.NOTICE, text=text))
         async with self._busy:
-            await break_off(engine)
+            await release_lease(engine)
             # Before the log goes: after a crash, replaying it resumes the deletion.
             self._delete(_all_files(self._paths.secrets))
             await self._end_membership(engine)
@@ -265,7 +283,7 @@ class Lifecycle:
 
     async def _end_membership(self, engine: Engine) -> None:
         """Stop everything and delete what made this machine a member."""
-        engine.end_companions()
+        engine.stop_helpers()
         await self._stop_membership()
         self.engine = None
         paths = self._paths
@@ -280,9 +298,9 @@ class Lifecycle:
                 file.unlink(missing_ok=True)
             except OSError as error:
                 text = f"cannot delete {file}: {error.strerror}; delete it by hand"
-                self._tell(Note(name="not-deleted", level=Level.ERROR, text=text))
+                self._log(Note(name="not-deleted", level=Level.ERROR, text=text))
 
-    async def token(self, valid_for: float, author: str) -> IssuedToken:
+    async def issue_token(self, valid_for: float, author: str) -> IssuedToken:
         """Make a token; the log keeps only the hash of its secret."""
         engine = self.engine
         assert engine is not None, "the service refuses `token` outside a cluster"
@@ -296,7 +314,7 @@ class Lifecycle:
         )
         reply = await engine.propose(command)
         if isinstance(reply, Refused):
-            raise _refused(reply.why.value, reply.text)
+            raise _request_error(reply.why.value, reply.text)
         own = engine.identity.name
         members = sorted(engine.state().members, key=lambda m: m.name != own)
         token = Token(
@@ -306,7 +324,7 @@ class Lifecycle:
         )
         return IssuedToken(text=token_text(token), expires_wall=command.expires_wall)
 
-    def credentials(self, user: str, valid_for: float) -> UserCredentials:
+    def issue_credentials(self, user: str, valid_for: float) -> UserCredentials:
         """Make a certificate for a user; only the log makes it worth anything."""
         engine = self.engine
         assert engine is not None, "the service refuses users outside a cluster"
@@ -315,52 +333,52 @@ class Lifecycle:
         return UserCredentials(
             pem=(made.certificate + made.key + made.authority).decode(),
             fingerprint=tls.fingerprint(made.certificate),
-            doors=tuple(
+            endpoints=tuple(
                 (each.name, user_address(each.address))
                 for each in engine.state().members
             ),
         )
 
-    async def _begin(self, identity: NodeIdentity) -> Engine:
-        self._keys = own = Keys(
-            self._paths.keys, links_of(identity.address), self._tell
+    async def _start_membership(self, identity: NodeIdentity) -> Engine:
+        self._certificates = own = CertificateManager(
+            self._paths.keys, links_of(identity.address), self._log
         )
         own.renew()
 
         async def answer(sender: NodeName, question: bytes) -> bytes:
-            return await questions.answer(sender, question)
+            return await questions.serve(sender, question)
 
-        engine = Engine(self._paths, identity, self._tell, self._on_stop, answer)
-        self._destruction = destruction = Destruction(engine)
-        questions = Questions(engine, self._paths, own, destruction, self._tell)
+        engine = Engine(self._paths, identity, self._log, self._on_stop, answer)
+        self._destruction = destruction = DestroyProtocol(engine)
+        questions = PeerRpcDispatcher(engine, self._paths, own, destruction, self._log)
         await engine.start()
         self.engine = engine
-        welcome = Welcome(engine, self._paths.keys)
+        welcome = JoinHandler(engine, self._paths.keys)
         self._enrol = EnrolServer(
             load_credentials(self._paths.keys),
             enrol_address(identity.address),
             on_join=welcome.on_join,
-            tell=self._tell,
+            tell=self._log,
         )
         await self._enrol.start()
         context = user_context(self._paths.keys)
-        await self._open_remote(user_address(identity.address), context)
-        own.used_by(
+        await self._start_remote_api(user_address(identity.address), context)
+        own.subscribe(
             engine.network.show,
             self._enrol.show,
             lambda _: refresh(context, self._paths.keys),
             meet=engine.network.meet_anew,
         )
-        self._watch = asyncio.create_task(own.look_after())
+        self._renewal = asyncio.create_task(own.renew_periodically())
         self._boot_blocks = asyncio.create_task(
-            keep_boot_blocks(engine, self._paths.boot_blocks, self._tell)
+            keep_boot_blocks(engine, self._paths.boot_blocks, self._log)
         )
         self._destroyed = asyncio.create_task(
             self._delete_when_destroyed(engine, destruction)
         )
         return engine
 
-    async def _open_remote(self, address: str, context: ssl.SSLContext) -> None:
+    async def _start_remote_api(self, address: str, context: ssl.SSLContext) -> None:
         """Answer users elsewhere; a cluster does without, if it cannot."""
         assert self._remote is not None, "`start` comes first"
         host, port = split_address(address)
@@ -368,45 +386,49 @@ class Lifecycle:
             await self._remote.start(host, port, context)
         except OSError as error:
             text = f"no door for users at {address}: {error.strerror}"
-            self._tell(Note(name="no-remote", level=Level.WARNING, text=text))
+            self._log(Note(name="no-remote", level=Level.WARNING, text=text))
 
     async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
         """Have every member keep a secret; return whom it missed."""
         assert self.engine is not None, "the service refuses this outside a cluster"
         write_secret(self._paths.secrets, name, value)
-        told = encode(direct.Secret(name=name, value=value), direct.Secret)
-        order = direct.SECRET + told
-        return await direct.tell_all(self.engine, order, direct.SECRET_PATIENCE)
+        told = encode(
+            peer_commands.Secret(name=name, value=value), peer_commands.Secret
+        )
+        order = peer_commands.SECRET + told
+        return await peer_commands.broadcast(
+            self.engine, order, peer_commands.SECRET_TIMEOUT
+        )
 
-    async def exchange_keys(self) -> str:
+    async def rotate_ca(self) -> str:
         """Give the cluster a new authority; return its fingerprint."""
         async with self._busy:
             assert self.engine is not None, "the service asks only inside a cluster"
-            assert self._keys is not None, "it came with the engine"
-            return await self._keys.exchange(self.engine)
+            assert self._certificates is not None, "it came with the engine"
+            return await self._certificates.rotate_ca(self.engine)
 
-    async def examine(self) -> tuple[Examined, ...]:
+    async def collect_vitals(self) -> tuple[Examined, ...]:
         """Return how every member is doing; without a cluster, how this machine is."""
-        return await examine(self.engine, self._paths)
+        return await collect_vitals(self.engine, self._paths)
 
-    def _refuse_member(self) -> None:
+    def _require_no_cluster(self) -> None:
         if self.engine is not None:
             cluster = self.engine.identity.cluster
-            raise _refused("E-IN-CLUSTER", f"this node is a member of {cluster}")
+            raise _request_error("E-IN-CLUSTER", f"this node is a member of {cluster}")
 
-    def _timing(self, asked: str) -> str:
+    def _timing_profile(self, asked: str) -> str:
         if not asked:
-            return (FAST if self._is_punctual else DEFAULT).name
+            return (FAST if self._is_realtime else DEFAULT).name
         try:
             return timing_named(asked).name
         except ValueError as fault:
-            raise _refused("E-USAGE", str(fault)) from None
+            raise _request_error("E-USAGE", str(fault)) from None
 
-    def _belonging(
+    def _membership(
         self, identity: NodeIdentity, members: tuple[NodeName, ...]
-    ) -> Belonging:
+    ) -> ClusterMembership:
         authority = load_authority(self._paths.keys)
-        return Belonging(
+        return ClusterMembership(
             cluster=identity.cluster,
             node=identity.name,
             fingerprint=tls.fingerprint(authority.certificate),
@@ -414,31 +436,31 @@ class Lifecycle:
         )
 
 
-async def _until_online(engine: Engine) -> None:
+async def _wait_until_online(engine: Engine) -> None:
     """Return when the founder leads its cluster of one: now it can admit others."""
-    own = engine.own()
+    own = engine.local_member()
     while own is None or own.state is not MemberState.ONLINE:
         await engine.runtime.changed(engine.state().index)
-        own = engine.own()
+        own = engine.local_member()
 
 
 def _address(asked: str, towards: str | None) -> str:
     try:
-        return own_address(asked, towards)
-    except AddressFault as fault:
-        raise _refused("E-ADDRESS", str(fault)) from fault
+        return advertised_address(asked, towards)
+    except AddressError as fault:
+        raise _request_error("E-ADDRESS", str(fault)) from fault
 
 
 def _host_name() -> NodeName:
     return NodeName(socket.gethostname().partition(".")[0])
 
 
-def _refused(code: str, text: str) -> RequestRefused:
-    return RequestRefused(Fault(code=code, text=text, hint="", exit=Exit.REFUSED))
+def _request_error(code: str, text: str) -> RequestRefusedError:
+    return RequestRefusedError(Fault(code=code, text=text, hint="", exit=Exit.REFUSED))
 
 
-def _all_files(folder: Path) -> list[Path]:
-    return [each for each in folder.glob("*") if each.is_file()]
+def _all_files(directory: Path) -> list[Path]:
+    return [each for each in directory.glob("*") if each.is_file()]
 
 
 def _log_files(log: Path) -> list[Path]:

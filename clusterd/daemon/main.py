@@ -11,18 +11,17 @@ import sys
 from pathlib import Path
 
 from clusterd import __version__
-from clusterd.api.door import Joining
-from clusterd.api.faults import RequestRefused
-from clusterd.api.remote import RemoteService
-from clusterd.api.service import LocalService
+from clusterd.api.backend import JoinOptions
+from clusterd.api.errors import RequestRefusedError
+from clusterd.api.remote_server import RemoteServer
+from clusterd.api.server import LocalServer
 from clusterd.daemon import journal
-from clusterd.daemon.door import DaemonDoor
-from clusterd.daemon.exposition import Exposition
-from clusterd.daemon.identity import BrokenIdentity
-from clusterd.daemon.lifecycle import Lifecycle
+from clusterd.daemon.api_backend import DaemonBackend
+from clusterd.daemon.http_server import HttpServer
+from clusterd.daemon.identity import IdentityFileError
+from clusterd.daemon.lifecycle import Lifecycle, LogLostError
 from clusterd.daemon.paths import Paths
-from clusterd.daemon.rejoin import LogLost
-from clusterd.daemon.succession import Succession, await_turn
+from clusterd.daemon.reload import Reloader, wait_for_predecessor
 from clusterd.daemon.systemd import notify
 from clusterd.host.agent_files import DEFAULT_FOLDERS
 from clusterd.host.cgroups import make_cgroups
@@ -34,14 +33,14 @@ from clusterd.net.faults import NetFault
 from clusterd.node.effects import Stop
 
 
-class NotAWitness(Exception):
+class NotAWitnessError(Exception):
     """`clusterd witness` on a machine that is another kind of member."""
 
 
 CANNOT_RUN = 78
 """Exit status for what a restart will not mend (EX_CONFIG of sysexits.h)."""
 MUST_RESTART = 1
-GARBAGE = 20_000
+GC_THRESHOLD = 20_000
 """New objects between two looks for garbage. With Python's 700 a plan of a thousand
 resources is read in 160 ms instead of 80, and all the time no heartbeat leaves."""
 
@@ -50,9 +49,9 @@ def main() -> None:
     """Run the daemon until it is told to stop."""
     if not __debug__:
         sys.exit("clusterd keeps its assertions on: do not run it with python -O")
-    options = _parse(sys.argv[1:])
-    door = await_turn()
-    journal.set_up(options.log_level, for_journal="JOURNAL_STREAM" in os.environ)
+    options = _parse_arguments(sys.argv[1:])
+    door = wait_for_predecessor()
+    journal.configure(options.log_level, for_journal="JOURNAL_STREAM" in os.environ)
     cgroup = _cgroup(options.cgroup)
     paths = Paths(
         data=options.data,
@@ -63,19 +62,19 @@ def main() -> None:
         watchdog=options.watchdog,
     )
     try:
-        for folder in (paths.data, paths.run):
-            folder.mkdir(parents=True, exist_ok=True, mode=0o700)
+        for directory in (paths.data, paths.run):
+            directory.mkdir(parents=True, exist_ok=True, mode=0o700)
         sys.exit(asyncio.run(_serve(paths, options, door)))
     except (
-        *(BrokenIdentity, LogLost, StorageFault, NetFault, OSError),
-        NotAWitness,
+        *(IdentityFileError, LogLostError, StorageFault, NetFault, OSError),
+        NotAWitnessError,
     ) as fault:
         if isinstance(fault, OSError) and fault.errno == errno.ENOSPC:
             fault = fault_of(paths.data, fault)  # Else nobody knows which disk.
-        journal.tell(Note(name="cannot-run", level=Level.ERROR, text=str(fault)))
+        journal.log(Note(name="cannot-run", level=Level.ERROR, text=str(fault)))
         sys.exit(CANNOT_RUN)
-    except RequestRefused as refusal:  # A witness finds nobody who lets it in.
-        journal.tell(Note(name="not-joined", level=Level.ERROR, text=str(refusal)))
+    except RequestRefusedError as refusal:  # A witness finds nobody who lets it in.
+        journal.log(Note(name="not-joined", level=Level.ERROR, text=str(refusal)))
         sys.exit(MUST_RESTART)
 
 
@@ -83,33 +82,35 @@ async def _serve(
     paths: Paths, options: argparse.Namespace, listening: socket.socket | None
 ) -> int:
     gc.freeze()  # What was imported stays for ever.
-    gc.set_threshold(GARBAGE)
+    gc.set_threshold(GC_THRESHOLD)
     missing = become_punctual()
     for each in missing:
-        journal.tell(Note(name="not-punctual", level=Level.WARNING, text=each))
+        journal.log(Note(name="not-punctual", level=Level.WARNING, text=each))
     ended: asyncio.Future[int] = asyncio.get_running_loop().create_future()
     lifecycle = Lifecycle(
         paths,
-        journal.tell,
-        lambda stop: _end(ended, stop),
-        is_punctual=not any("priority" in each for each in missing),
+        journal.log,
+        lambda stop: _on_node_stop(ended, stop),
+        is_realtime=not any("priority" in each for each in missing),
     )
-    door = DaemonDoor(lifecycle)
-    service = LocalService(door, on_fault=_tell_fault, tell=journal.tell)
-    remote = RemoteService(door, on_fault=_tell_fault, tell=journal.tell)
-    exposition = Exposition(door.metrics, door.status, door.state)
-    succession = Succession(
-        lambda: service.descriptor, journal.tell, lambda: _finish(ended, 0)
+    door = DaemonBackend(lifecycle)
+    service = LocalServer(door, on_error=_log_api_error, log=journal.log)
+    remote = RemoteServer(door, on_error=_log_api_error, log=journal.log)
+    exposition = HttpServer(door.metrics, door.status, door.state)
+    succession = Reloader(
+        lambda: service.descriptor, journal.log, lambda: _finish(ended, 0)
     )
-    _on_signals(ended, succession)
+    _install_signal_handlers(ended, succession)
     await lifecycle.start(remote)
-    await service.start(str(paths.door), listening)
+    await service.start(str(paths.api_socket), listening)
     if options.metrics:
         await exposition.start(options.metrics)
     if options.role:
-        await _be_witness(lifecycle, options)
+        await _start_witness(lifecycle, options)
     notify("READY=1")
-    journal.tell(Note(name="started", level=Level.NOTICE, text=_greeting(lifecycle)))
+    journal.log(
+        Note(name="started", level=Level.NOTICE, text=_startup_message(lifecycle))
+    )
     try:
         return await ended
     finally:
@@ -118,15 +119,15 @@ async def _serve(
         await exposition.close()
         await service.close()
         await lifecycle.stop()
-        succession.take_over()
+        succession.hand_over()
 
 
-async def _be_witness(lifecycle: Lifecycle, options: argparse.Namespace) -> None:
+async def _start_witness(lifecycle: Lifecycle, options: argparse.Namespace) -> None:
     """Join at the first start; later there is nothing to do. Raises NotAWitness."""
     engine = lifecycle.engine
     if engine is None and options.token:
         await lifecycle.join(
-            Joining(
+            JoinOptions(
                 token=_token_text(options.token),
                 node=NodeName(options.name) if options.name else None,
                 address=options.address,
@@ -136,7 +137,7 @@ async def _be_witness(lifecycle: Lifecycle, options: argparse.Namespace) -> None
         )
     elif engine is not None and not engine.identity.is_witness:
         name, cluster = engine.identity.name, engine.identity.cluster
-        raise NotAWitness(
+        raise NotAWitnessError(
             f"this machine is {name} of cluster {cluster} and may run resources; "
             "clusterctl cluster leave, then start it as a witness"
         )
@@ -155,11 +156,11 @@ def _cgroup(given: str | None) -> Path | None:
         return make_cgroups(Path(given) if given else None)
     except OSError as fault:
         text = f"resources get no cgroups: {fault}"
-        journal.tell(Note(name="no-cgroups", level=Level.WARNING, text=text))
+        journal.log(Note(name="no-cgroups", level=Level.WARNING, text=text))
         return None
 
 
-def _greeting(lifecycle: Lifecycle) -> str:
+def _startup_message(lifecycle: Lifecycle) -> str:
     engine = lifecycle.engine
     if engine is None:
         return "this node has no cluster yet: clusterctl cluster init, or join TOKEN"
@@ -167,20 +168,22 @@ def _greeting(lifecycle: Lifecycle) -> str:
     return f"{identity.name} of cluster {identity.cluster} at {identity.address}"
 
 
-def _on_signals(ended: "asyncio.Future[int]", succession: Succession) -> None:
+def _install_signal_handlers(
+    ended: "asyncio.Future[int]", succession: Reloader
+) -> None:
     loop = asyncio.get_running_loop()
     loop.add_signal_handler(signal.SIGHUP, succession.begin)
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, _stop, ended, succession)
 
 
-def _stop(ended: "asyncio.Future[int]", succession: Succession) -> None:
-    succession.call_off()
+def _stop(ended: "asyncio.Future[int]", succession: Reloader) -> None:
+    succession.cancel()
     _finish(ended, 0)
 
 
-def _end(ended: "asyncio.Future[int]", stop: Stop) -> None:
-    journal.tell(Note(name="stopping", level=Level.ERROR, text=stop.reason))
+def _on_node_stop(ended: "asyncio.Future[int]", stop: Stop) -> None:
+    journal.log(Note(name="stopping", level=Level.ERROR, text=stop.reason))
     _finish(ended, MUST_RESTART if stop.restart else CANNOT_RUN)
 
 
@@ -189,12 +192,12 @@ def _finish(ended: "asyncio.Future[int]", status: int) -> None:
         ended.set_result(status)
 
 
-def _tell_fault(request: str, error: BaseException) -> None:
+def _log_api_error(request: str, error: BaseException) -> None:
     text = f"{request}: {type(error).__name__}: {error}"
-    journal.tell(Note(name="api-fault", level=Level.ERROR, text=text))
+    journal.log(Note(name="api-fault", level=Level.ERROR, text=text))
 
 
-def _parse(words: list[str]) -> argparse.Namespace:
+def _parse_arguments(words: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="clusterd",
         description="One node of a cluster: agrees with the others, runs what the "

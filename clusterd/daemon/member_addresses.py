@@ -16,10 +16,10 @@ class MemberAddresses:
     """Keeps the list of reserved addresses in step with the membership."""
 
     def __init__(
-        self, reserved: ReservedAddresses, tell: Callable[[Note], None]
+        self, reserved: ReservedAddresses, log: Callable[[Note], None]
     ) -> None:
         self._reserved = reserved
-        self._tell = tell
+        self._log = log
         self._task: asyncio.Task[None] | None = None
         self.resolved: dict[str, frozenset[str]] = {}
         """The IP addresses of members that are known by a host name, by that name."""
@@ -59,4 +59,4 @@ class MemberAddresses:
             self._reserved.write(ips)
         except OSError as error:
             text = f"cannot tell the guard the members' addresses: {error.strerror}"
-            self._tell(Note(name="guard-trouble", level=Level.WARNING, text=text))
+            self._log(Note(name="guard-trouble", level=Level.WARNING, text=text))

@@ -18,16 +18,16 @@ from clusterd.host.clock import boot_time
 from clusterd.state.documents import Health, NodeWord, ResourceWord, StatusDocument
 from clusterd.state.usage import Usage
 
-Look = Callable[[], StatusDocument | None]
+StatusSource = Callable[[], StatusDocument | None]
 
 
 class Metrics:
     """Everything in one text. `look` returns the status, None outside a cluster."""
 
-    def __init__(self, look: Look, engine: Callable[[], Engine | None]) -> None:
+    def __init__(self, look: StatusSource, engine: Callable[[], Engine | None]) -> None:
         """Begin; nothing is kept between two scrapes."""
         self._registry = CollectorRegistry()
-        self._scrape = _Scrape(look, engine)
+        self._scrape = _ClusterCollector(look, engine)
         self._registry.register(self._scrape)
         ProcessCollector(registry=self._registry)
 
@@ -40,11 +40,11 @@ class Metrics:
         return generate_latest(self._registry)
 
 
-class _Scrape(Collector):
+class _ClusterCollector(Collector):
     """Looks at the moment of the scrape."""
 
-    def __init__(self, look: Look, engine: Callable[[], Engine | None]) -> None:
-        self._look = look
+    def __init__(self, look: StatusSource, engine: Callable[[], Engine | None]) -> None:
+        self._get_status = look
         self._engine = engine
         self.usage: Sequence[Usage] = ()
 
@@ -57,14 +57,14 @@ class _Scrape(Collector):
         yield _labelled(
             "build_info", "Which program runs.", {"version": __version__}, 1
         )
-        status = self._look()
+        status = self._get_status()
         has_quorum = status is not None and status["quorum"]["has"]
         yield _gauge("quorum", "1 while this node sees a majority.", has_quorum)
         if status is not None:
             yield from cluster_metrics(status)
         engine = self._engine()
         if engine is not None:
-            yield from _own(engine)
+            yield from _node_metrics(engine)
             yield from _usage(self.usage)
 
 
@@ -113,7 +113,7 @@ def _resources(status: StatusDocument) -> Iterable[Metric]:
     yield fails
 
 
-def _own(engine: Engine) -> Iterable[Metric]:
+def _node_metrics(engine: Engine) -> Iterable[Metric]:
     facts = engine.machine.facts(boot_time())
     yield _gauge("coordinator", "1 on the coordinator.", facts.in_charge)
     yield _gauge("lease_valid", "1 while this node's lease holds.", facts.lease_valid)

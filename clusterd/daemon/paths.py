@@ -48,7 +48,7 @@ class Paths:
         return self.data / "boot-blocks"
 
     @property
-    def door(self) -> Path:
+    def api_socket(self) -> Path:
         """The local API socket."""
         return self.run / "api.sock"
 

@@ -29,38 +29,38 @@ RESTART_AFTER = 0.5
 _LAYOUT = layout_trailer(Transition, Loaded)
 
 
-class PlannerFault(Exception):
+class PlannerError(Exception):
     """The planner could not answer; the text says why."""
 
 
 class PlannerClient:
     """Keeps one planner process; requests are answered in order."""
 
-    def __init__(self, folder: Path | None = None) -> None:
+    def __init__(self, directory: Path | None = None) -> None:
         """Begin without a process; `start` makes one.
 
         `folder`: where it saves the inputs of transitions; None: nowhere.
         """
-        self._folder = folder
+        self._directory = directory
         self._numbers = itertools.count(1)
         self._waiting: dict[int, asyncio.Future[object]] = {}
         self._process: subprocess.Popen[bytes] | None = None
         self._writer: asyncio.StreamWriter | None = None
-        self._keeper: asyncio.Task[None] | None = None
+        self._supervisor: asyncio.Task[None] | None = None
         self._ready = asyncio.Event()
 
     async def start(self) -> None:
         """Start the process and keep it alive until `stop`."""
-        self._keeper = asyncio.create_task(self._keep())
+        self._supervisor = asyncio.create_task(self._supervise())
         await self._ready.wait()
 
     async def stop(self) -> None:
         """End the process."""
-        if self._keeper is not None:
-            self._keeper.cancel()
+        if self._supervisor is not None:
+            self._supervisor.cancel()
             with contextlib.suppress(asyncio.CancelledError):
-                await self._keeper
-        self._end()
+                await self._supervisor
+        self._kill()
 
     async def plan(self, state: ClusterState, transition: str = "") -> Transition:
         """Plan `state`. Raises PlannerFault if the planner fails or dies.
@@ -69,7 +69,7 @@ class PlannerClient:
         """
         number = next(self._numbers)
         request = PlanRequest(number=number, state=state, transition=transition)
-        made = await self._ask(request)
+        made = await self._request(request)
         assert isinstance(made, Transition), "a plan was asked for"
         return made
 
@@ -93,11 +93,11 @@ class PlannerClient:
             installed=tuple(installed),
             unusable=dict(unusable or {}),
         )
-        made = await self._ask(request)
+        made = await self._request(request)
         assert isinstance(made, Loaded), "a configuration was asked for"
         return made
 
-    async def _ask(self, request: Request) -> object:
+    async def _request(self, request: Request) -> object:
         await self._ready.wait()
         assert self._writer is not None
         answer: asyncio.Future[object]
@@ -106,21 +106,21 @@ class PlannerClient:
         self._writer.write(frame(request, _LAYOUT))
         return await answer
 
-    async def _keep(self) -> None:
+    async def _supervise(self) -> None:
         while True:
             try:
                 with contextlib.suppress(OSError):  # No process or memory left: later.
                     await self._run_once()
             finally:
-                self._end()
+                self._kill()
             await asyncio.sleep(RESTART_AFTER)
 
     async def _run_once(self) -> None:
         ours, theirs = socket.socketpair()
         with theirs:
             arguments = [str(theirs.fileno())]
-            if self._folder is not None:
-                arguments.append(str(self._folder))
+            if self._directory is not None:
+                arguments.append(str(self._directory))
             self._process = subprocess.Popen(  # noqa: ASYNC220, S603  # Once, own code.
                 [sys.executable, "-m", "clusterd.planner", *arguments],
                 pass_fds=(theirs.fileno(),),
@@ -133,22 +133,22 @@ class PlannerClient:
             while True:
                 (size,) = LENGTH.unpack(await reader.readexactly(LENGTH.size))
                 answer = pickle.loads(await reader.readexactly(size))  # noqa: S301  # Own child.
-                self._settle(answer)
+                self._resolve(answer)
 
-    def _settle(self, answer: PlanAnswer) -> None:
+    def _resolve(self, answer: PlanAnswer) -> None:
         waiting = self._waiting.pop(answer.number, None)
         if waiting is None or waiting.done():
             return
         if answer.result is None:
-            waiting.set_exception(PlannerFault(answer.fault))
+            waiting.set_exception(PlannerError(answer.fault))
         else:
             waiting.set_result(answer.result)
 
-    def _end(self) -> None:
+    def _kill(self) -> None:
         self._ready.clear()
         for waiting in self._waiting.values():
             if not waiting.done():
-                waiting.set_exception(PlannerFault("the planner ended"))
+                waiting.set_exception(PlannerError("the planner ended"))
         self._waiting.clear()
         if self._writer is not None:
             self._writer.close()

@@ -20,7 +20,9 @@ _READY = "/ready"
 _SERVES = "/lb/"
 
 
-def verdict(path: str, status: StatusDocument | None) -> tuple[bool, str] | None:
+def check_readiness(
+    path: str, status: StatusDocument | None
+) -> tuple[bool, str] | None:
     """Return yes or no with the reason; None: there is no such page."""
     if path != _READY and not path.startswith(_SERVES):
         return None
@@ -33,10 +35,10 @@ def verdict(path: str, status: StatusDocument | None) -> tuple[bool, str] | None
         return False, f"{node} is cut off from the majority"
     if path == _READY:
         return True, f"{node} is ready"
-    return _serves(unquote(path.removeprefix(_SERVES)), node, status)
+    return _check_resource(unquote(path.removeprefix(_SERVES)), node, status)
 
 
-def agent_answer(line: str, state: Replicated) -> str | None:
+def agent_check_response(line: str, state: Replicated) -> str | None:
     """Return the answer to `node NAME`; None: that is no question of an agent check.
 
     Nothing is said of nodes nobody knows: then HAProxy's own checks decide alone.
@@ -50,10 +52,10 @@ def agent_answer(line: str, state: Replicated) -> str | None:
     return f"{word}\n"
 
 
-def _serves(name: str, node: str, status: StatusDocument) -> tuple[bool, str]:
+def _check_resource(name: str, node: str, status: StatusDocument) -> tuple[bool, str]:
     copies = [
         copy
-        for each in _called(name, status["resources"])
+        for each in _find_resources(name, status["resources"])
         for copy in (each["members"] if each["kind"] == "clone" else [each])
         if node in copy["nodes"] and copy["state"] in ("started", "unmanaged")
     ]
@@ -64,10 +66,12 @@ def _serves(name: str, node: str, status: StatusDocument) -> tuple[bool, str]:
     return True, f"{name} serves on {node}"
 
 
-def _called(name: str, resources: list[ResourceDocument]) -> Iterator[ResourceDocument]:
+def _find_resources(
+    name: str, resources: list[ResourceDocument]
+) -> Iterator[ResourceDocument]:
     """Yield what has this name; copies such as `db:1` have that of their original."""
     for each in resources:
         if name in (each["name"], each["name"].partition(":")[0]):
             yield each
         else:
-            yield from _called(name, each["members"])
+            yield from _find_resources(name, each["members"])

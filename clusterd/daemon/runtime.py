@@ -26,7 +26,7 @@ class Runtime:
         self,
         machine: NodeMachine,
         perform: Callable[[Effect], None],
-        tell: Callable[[Note], None],
+        log: Callable[[Note], None],
         on_bug: Callable[[str], None],
     ) -> None:
         """Begin; nothing happens before `start`.
@@ -37,9 +37,9 @@ class Runtime:
         self._on_bug = on_bug
         self.machine = machine
         self._perform = perform
-        self._tell = tell
+        self._log = log
         self._queue: deque[Input] = deque()
-        self._gathered: list[Input] = []
+        self._batch: list[Input] = []
         self._busy = True  # Until `start`: what comes earlier waits in the queue.
         self._stopped = False
         self._timer: asyncio.TimerHandle | None = None
@@ -49,7 +49,7 @@ class Runtime:
     def start(self) -> None:
         """Start the machine and its timer."""
         effects = self.machine.start(boot_time(), wall_time())
-        self._do(effects)
+        self._perform_all(effects)
         self._busy = False
         self.feed(Tick())
 
@@ -68,24 +68,24 @@ class Runtime:
         try:
             while self._queue and not self._stopped:
                 self._handle(self._queue.popleft())
-            self._arm()
+            self._arm_timer()
         except Exception:  # noqa: BLE001  # Whatever it is, it is a bug.
             self.stop()
             self._on_bug(traceback.format_exc())
         finally:
             self._busy = False
 
-    def gather(self, what: Input) -> None:
+    def feed_batched(self, what: Input) -> None:
         """Take this in together with all that is gathered in this round of the loop.
 
         What many ask for at once is one save and one message.
         """
-        self._gathered.append(what)
-        if len(self._gathered) == 1:
-            asyncio.get_running_loop().call_soon(self._feed_gathered)
+        self._batch.append(what)
+        if len(self._batch) == 1:
+            asyncio.get_running_loop().call_soon(self._flush_batch)
 
-    def _feed_gathered(self) -> None:
-        gathered, self._gathered = self._gathered, []
+    def _flush_batch(self) -> None:
+        gathered, self._batch = self._batch, []
         self.feed(gathered[0] if len(gathered) == 1 else Several(tuple(gathered)))
 
     async def changed(self, since: int) -> None:
@@ -95,16 +95,16 @@ class Runtime:
 
     def _handle(self, what: Input) -> None:
         before = self.machine.state.index
-        self._do(self.machine.handle(what, boot_time(), wall_time()))
+        self._perform_all(self.machine.handle(what, boot_time(), wall_time()))
         if self.machine.state.index != before:
             self._changed.set()
             self._changed = asyncio.Event()
 
-    def _do(self, effects: list[Effect]) -> None:
+    def _perform_all(self, effects: list[Effect]) -> None:
         for effect in effects:
             self._perform(effect)
 
-    def _arm(self) -> None:
+    def _arm_timer(self) -> None:
         if self._stopped:
             return
         due = self.machine.deadline()
@@ -121,5 +121,5 @@ class Runtime:
         self._timer = None
         if late > STALL:
             text = f"not scheduled for {late:.1f} s"
-            self._tell(Note(name="stalled", level=Level.WARNING, text=text))
+            self._log(Note(name="stalled", level=Level.WARNING, text=text))
         self.feed(Tick())

@@ -10,33 +10,33 @@ from clusterd.state.usage import Usage
 from clusterd.wire.codec import Codec
 from clusterd.wire.faults import DecodeFault
 
-QUESTION = b"usage"
-PATIENCE = 0.5
+PREFIX = b"usage"
+PEER_TIMEOUT = 0.5
 """Seconds another node has to answer: whoever asked waits no longer than one."""
 
-_ANSWERS = Codec[tuple[Usage, ...]](tuple[Usage, ...])
+_RESPONSE = Codec[tuple[Usage, ...]](tuple[Usage, ...])
 
 
-async def usage_everywhere(engine: Engine) -> tuple[Usage, ...]:
+async def collect_usage(engine: Engine) -> tuple[Usage, ...]:
     """Return what resources use on every node that answers."""
     others = [
         each.name
         for each in engine.state().members
         if each.state is MemberState.ONLINE and each.name != engine.identity.name
     ]
-    found = await asyncio.gather(
-        engine.usage(), *(_ask(engine, name) for name in others)
+    found = await asyncio.feed_batched(
+        engine.usage(), *(_query_peer(engine, name) for name in others)
     )
     return tuple(each for usage in found for each in usage)
 
 
-async def answer(engine: Engine, _: bytes) -> bytes:
+async def serve(engine: Engine, _: bytes) -> bytes:
     """Answer another member."""
-    return _ANSWERS.encode(await engine.usage())
+    return _RESPONSE.encode(await engine.usage())
 
 
-async def _ask(engine: Engine, node: NodeName) -> tuple[Usage, ...]:
+async def _query_peer(engine: Engine, node: NodeName) -> tuple[Usage, ...]:
     try:
-        return _ANSWERS.decode(await engine.network.ask(node, QUESTION, PATIENCE))
+        return _RESPONSE.decode(await engine.network.ask(node, PREFIX, PEER_TIMEOUT))
     except (PeerUnreachable, DecodeFault):  # The latter: its version is older.
         return ()

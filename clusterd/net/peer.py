@@ -47,7 +47,7 @@ class Peer:
 
     async def linked(self) -> None:
         """Return when every stream to it is up."""
-        await asyncio.gather(*(each.linked() for each in self.ways))
+        await asyncio.feed_batched(*(each.linked() for each in self.ways))
 
     @property
     def best(self) -> Way:
@@ -78,4 +78,4 @@ class Peer:
 
     async def stop(self) -> None:
         """Hang up."""
-        await asyncio.gather(*(each.stop() for each in self.ways))
+        await asyncio.feed_batched(*(each.stop() for each in self.ways))

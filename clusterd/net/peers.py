@@ -137,7 +137,9 @@ class PeerNetwork:
 
     async def meet_anew(self) -> None:
         """Dial everybody again, with the certificates of now; then drop the old."""
-        await asyncio.gather(*(self._dial_anew(each) for each in list(self._peers)))
+        await asyncio.feed_batched(
+            *(self._dial_anew(each) for each in list(self._peers))
+        )
 
     async def _dial_anew(self, name: NodeName) -> None:
         old = self._peers[name]
@@ -154,8 +156,10 @@ class PeerNetwork:
         self.set_peers({})
         for visit in list(self._guests.visits()):
             visit.hang_up()  # By themselves streams outlast any grace.
-        await asyncio.gather(*(each.stop(_GRACE) for each in self._servers.values()))
-        await asyncio.gather(*self._endings, return_exceptions=True)
+        await asyncio.feed_batched(
+            *(each.stop(_GRACE) for each in self._servers.values())
+        )
+        await asyncio.feed_batched(*self._endings, return_exceptions=True)
 
     def set_peers(self, peers: Mapping[NodeName, str]) -> None:
         """From now on these are the others, with their `host:port`.

@@ -131,9 +131,9 @@ class Way:
         """Hang up."""
         for task in self._tasks:
             task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await asyncio.feed_batched(*self._tasks, return_exceptions=True)
         await self._bulk.stop()
-        await asyncio.gather(*self._closing, return_exceptions=True)
+        await asyncio.feed_batched(*self._closing, return_exceptions=True)
         if self._asking is not None:
             await self._asking.close(None)
 

@@ -6,7 +6,7 @@ Inputs of transitions are saved in FOLDER.
 import sys
 from pathlib import Path
 
-from clusterd.planner.service import serve
+from clusterd.planner.server import serve
 
 if __name__ == "__main__":
     folder = Path(sys.argv[2]) if len(sys.argv) > 2 else None

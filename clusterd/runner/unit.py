@@ -420,6 +420,5 @@ def _tell(reason: str, code: int) -> int:
 
 if __name__ == "__main__":
     # What `unit_bus` raises is known to the module of this name, not to `__main__`.
-    from clusterd.runner import unit  # noqa: PLW0406
 
-    sys.exit(unit.main(sys.argv[1:]))
+    sys.exit(main(sys.argv[1:]))

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
-from clusterd.api.client import AnswerFault, LocalClient
+from clusterd.api.client import ApiError, LocalClient
 from clusterd.tools.call import Call
 
 if TYPE_CHECKING:
@@ -61,7 +61,7 @@ class Follower:
             try:
                 self._recall()
                 yield from self._follow(kinds)
-            except AnswerFault as fault:
+            except ApiError as fault:
                 _complain(str(fault))
                 time.sleep(WAITS[0])
 

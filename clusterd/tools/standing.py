@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 from typing import cast
 
-from clusterd.api.client import AnswerFault, LocalClient
+from clusterd.api.client import ApiError, LocalClient
 from clusterd.api.protocol import Json
 from clusterd.state.documents import HistoryDocument
 from clusterd.tools.alerts import PATIENCE, variables
@@ -69,7 +69,7 @@ def _report(call: Call, given: dict[str, str], index: int) -> None:
                     event = cast("HistoryDocument", each)
                     _tell(event, given)
                     index = event["index"]
-        except AnswerFault:
+        except ApiError:
             time.sleep(1.0)
 
 

@@ -74,7 +74,7 @@ async def _lead(folder: Path, ports: list[str]) -> None:
         await asyncio.wait(copies, return_when=asyncio.FIRST_COMPLETED)
         writer.write(b"\n")
         writer.close()
-        await asyncio.gather(*copies)
+        await asyncio.feed_batched(*copies)
 
     server = await asyncio.start_unix_server(serve, folder / "bare.sock")
     sys.stdout.write("ready\n")

@@ -23,7 +23,7 @@ import grpc
 
 from clusterd.api.client import LocalClient
 from tests.loopback import reserve_port
-from tests.process.lone_daemon import machines
+from tests.process.local_daemon import machines
 
 SIZE = 800
 SECONDS = 5.0

@@ -38,7 +38,7 @@ from clusterd.wire.codec import Codec, to_data
 from clusterd.wire.command import command_to_bytes, state_to_bytes
 from tests.compat import guard_session, interfaces, schema
 from tests.compat.release import ROOT
-from tests.fakes.door import FakeDoor
+from tests.fakes.backend import FakeBackend
 
 SITE = Path(__file__).with_name("site.yaml").read_text()
 
@@ -75,7 +75,7 @@ def _generic_example(hint, turn, within):
     return origin(example(each, turn, within) for each in parts)
 
 
-class RecordingCluster(FakeDoor):
+class RecordingCluster(FakeBackend):
     """Keeps each log entry with the state that follows it."""
 
     log: typing.ClassVar = []

@@ -3,8 +3,8 @@
 import json
 import shutil
 
-from clusterd.daemon.disk import open_log
 from clusterd.daemon.identity import load_identity, save_identity
+from clusterd.daemon.raft_storage import open_log
 from clusterd.host.transition_store import TransitionStore
 from clusterd.model.cluster import ClusterState
 from clusterd.state.apply import apply

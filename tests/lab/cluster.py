@@ -15,7 +15,7 @@ from pathlib import Path
 from subprocess import CompletedProcess
 from typing import cast
 
-from clusterd.api.client import AnswerFault, LocalClient
+from clusterd.api.client import ApiError, LocalClient
 from clusterd.api.protocol import Fault, Json
 from clusterd.state.documents import HistoryDocument, StatusDocument
 from tests.lab.host import Host, LabFault
@@ -148,11 +148,11 @@ class Cluster:
         avoid: Host | None = None,
     ) -> Json:
         """Return what the first living node that answers says. Raises AnswerFault."""
-        refusal = AnswerFault(Fault(code="E-UNREACHABLE", text="no node has power"))
+        refusal = ApiError(Fault(code="E-UNREACHABLE", text="no node has power"))
         for node in self._askable(avoid):
             try:
                 return self._client(node).request(verb, args)
-            except AnswerFault as fault:
+            except ApiError as fault:
                 refusal = fault
         raise refusal
 
@@ -160,7 +160,7 @@ class Cluster:
         """Return what a living node says; None if none answers."""
         try:
             return cast("StatusDocument", self.ask("status", avoid=avoid))
-        except AnswerFault:
+        except ApiError:
             return None
 
     def status_of(self, node: Host) -> StatusDocument:
@@ -174,7 +174,7 @@ class Cluster:
         wanted: dict[str, Json] = {"since_wall": since_wall, "limit": 500}
         try:
             answer = self.ask("history", wanted, avoid=avoid)
-        except AnswerFault:
+        except ApiError:
             return []
         return cast("dict[str, list[HistoryDocument]]", answer)["entries"]
 
@@ -246,7 +246,7 @@ class Cluster:
     def _answers(self, node: Host) -> bool:
         try:
             self._client(node).request("version")
-        except AnswerFault:
+        except ApiError:
             return False
         return True
 

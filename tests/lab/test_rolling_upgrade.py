@@ -13,7 +13,7 @@ from signal import SIGHUP, SIGTERM
 import pytest
 
 import clusterd
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.raft.entry import EntryKind
 from clusterd.wire import raft
 from tests.compat.format_1 import entry_violations, snapshot_violations
@@ -90,7 +90,7 @@ class Operator:
         cluster = self.cluster
         try:
             views = [cluster.status_of(node) for node in cluster.lab.nodes]
-        except AnswerFault:
+        except ApiError:
             return False
         holders = [cluster.holder(each, "service") for each in views]
         return all(map(cluster.is_whole, views)) and all(

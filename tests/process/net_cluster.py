@@ -124,7 +124,7 @@ async def running(*stations: Station) -> AsyncIterator[None]:
     try:
         yield
     finally:
-        await asyncio.gather(*(each.network.stop() for each in stations))
+        await asyncio.feed_batched(*(each.network.stop() for each in stations))
 
 
 @contextlib.asynccontextmanager
@@ -164,7 +164,7 @@ class Wire:
         self._server.close()
         for flow in self._flows:
             flow.cancel()
-        await asyncio.gather(*self._flows, return_exceptions=True)
+        await asyncio.feed_batched(*self._flows, return_exceptions=True)
 
     def cut(self) -> None:
         """Swallow everything; what was connected stays so, and dead for ever."""
@@ -185,7 +185,7 @@ class Wire:
             await self._swallow(reader, writer)
             return
         far_reader, far_writer = await asyncio.open_connection(LOOPBACK, self._target)
-        await asyncio.gather(
+        await asyncio.feed_batched(
             self._pump(reader, far_writer), self._pump(far_reader, writer)
         )
 

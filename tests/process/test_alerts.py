@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.process.lone_daemon import LoneDaemon, machines
+from tests.process.local_daemon import LocalDaemon, machines
 
 pytestmark = pytest.mark.process
 
@@ -32,7 +32,7 @@ def _told(file: Path) -> list[str]:
     return [json.loads(each.partition("|")[2])["text"] for each in lines]
 
 
-def _configure(machine: LoneDaemon, priority: int) -> None:
+def _configure(machine: LocalDaemon, priority: int) -> None:
     script, told = machine.folder / "script", machine.folder / "told"
     text = CONFIGURATION.format(script=script, told=told, priority=priority)
     assert machine.apply(text).returncode == 0

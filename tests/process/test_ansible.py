@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.process.lone_daemon import CLUSTERCTL, ROOT, LoneDaemon, machines
+from tests.process.local_daemon import CLUSTERCTL, ROOT, LocalDaemon, machines
 
 pytestmark = pytest.mark.process
 
@@ -74,14 +74,14 @@ PLAY = """\
 
 
 @pytest.fixture
-def node() -> Iterator[LoneDaemon]:
+def node() -> Iterator[LocalDaemon]:
     """Run a cluster of one."""
     with machines("n1") as (node,):
         node.found()
         yield node
 
 
-def _played(node: LoneDaemon, folder: Path) -> dict[str, dict[str, object]]:
+def _played(node: LocalDaemon, folder: Path) -> dict[str, dict[str, object]]:
     """Play all tasks; return what each said, by the name it was registered under."""
     collections = folder / "ansible_collections/clusterd"
     collections.mkdir(parents=True)
@@ -120,7 +120,7 @@ def _played(node: LoneDaemon, folder: Path) -> dict[str, dict[str, object]]:
 
 @pytest.mark.long
 def test_a_play_changes_what_differs_and_nothing_else(
-    node: LoneDaemon, tmp_path: Path
+    node: LocalDaemon, tmp_path: Path
 ) -> None:
     """Check mode, idempotence, and a mistake that is told in clusterctl's words."""
     said = _played(node, tmp_path)

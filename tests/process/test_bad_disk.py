@@ -13,7 +13,7 @@ import pytest
 
 from clusterd.net import tls
 from clusterd.net.keyring import save_authority, save_credentials
-from tests.process.lone_daemon import LoneDaemon, machines
+from tests.process.local_daemon import LocalDaemon, machines
 
 pytestmark = pytest.mark.process
 
@@ -24,7 +24,7 @@ NOW = 1_790_000_000.0
 
 
 @pytest.fixture(scope="module")
-def member() -> Iterator[LoneDaemon]:
+def member() -> Iterator[LocalDaemon]:
     """Make a cluster of one whose daemon has ended; at the end it must be well."""
     with machines("n1") as (lone,):
         lone.found()
@@ -36,7 +36,7 @@ def member() -> Iterator[LoneDaemon]:
 
 
 @pytest.fixture
-def node(member: LoneDaemon, tmp_path: Path) -> Iterator[LoneDaemon]:
+def node(member: LocalDaemon, tmp_path: Path) -> Iterator[LocalDaemon]:
     """Lend the member; its data folder is put back afterwards."""
     kept = tmp_path / "kept"
     shutil.copytree(member.data, kept)
@@ -73,7 +73,7 @@ def _truncate(log: Path) -> None:
     ],
 )
 def test_a_corrupted_log_is_refused_with_place_and_cure(
-    node: LoneDaemon, harm: object, words: str
+    node: LocalDaemon, harm: object, words: str
 ) -> None:
     """A voter that forgot something could undo a commit: it must not vote."""
     assert callable(harm)
@@ -90,7 +90,7 @@ def test_a_corrupted_log_is_refused_with_place_and_cure(
     assert {p: p.read_bytes() for p in damaged} == damaged, "it is evidence"
 
 
-def test_the_cure_of_a_corrupted_log_is_in_the_message(node: LoneDaemon) -> None:
+def test_the_cure_of_a_corrupted_log_is_in_the_message(node: LocalDaemon) -> None:
     """Word for word what to type, and it works: afterwards it is a new machine."""
     _damage(node.data / "log.db")
 
@@ -105,7 +105,7 @@ def test_the_cure_of_a_corrupted_log_is_in_the_message(node: LoneDaemon) -> None
     node.stop()
 
 
-def test_a_broken_identity_is_refused(node: LoneDaemon) -> None:
+def test_a_broken_identity_is_refused(node: LocalDaemon) -> None:
     """Better no node than one that takes itself for another."""
     (node.data / "node.json").write_text('{"format": 1, "name":')
 
@@ -116,7 +116,7 @@ def test_a_broken_identity_is_refused(node: LoneDaemon) -> None:
     assert "join again" in said
 
 
-def test_the_log_of_another_node_is_refused(node: LoneDaemon) -> None:
+def test_the_log_of_another_node_is_refused(node: LocalDaemon) -> None:
     """A restored backup that mixes two nodes would vote in a foreign name."""
     identity = node.data / "node.json"
     identity.write_text(identity.read_text().replace('"n1"', '"n7"'))
@@ -135,7 +135,7 @@ def test_the_log_of_another_node_is_refused(node: LoneDaemon) -> None:
     ],
 )
 def test_an_authority_out_of_its_time_is_refused(
-    node: LoneDaemon, issued: float, words: str
+    node: LocalDaemon, issued: float, words: str
 ) -> None:
     """With its dates, and with the clock as the other suspect.
 
@@ -154,7 +154,7 @@ def test_an_authority_out_of_its_time_is_refused(
     assert "clock" in said
 
 
-def test_a_foreign_certificate_is_refused(node: LoneDaemon) -> None:
+def test_a_foreign_certificate_is_refused(node: LocalDaemon) -> None:
     """Files of two clusters in one folder, after a careless restore."""
     foreign = tls.create_authority("other", NOW)
     theirs = tls.issue_to(foreign, node.name, [node.address], NOW)
@@ -167,7 +167,7 @@ def test_a_foreign_certificate_is_refused(node: LoneDaemon) -> None:
     assert "authority" in said
 
 
-def test_a_key_that_others_may_read_is_refused(node: LoneDaemon) -> None:
+def test_a_key_that_others_may_read_is_refused(node: LocalDaemon) -> None:
     """With the command that mends it."""
     key = node.data / "tls/node.key"
     key.chmod(0o644)
@@ -179,7 +179,7 @@ def test_a_key_that_others_may_read_is_refused(node: LoneDaemon) -> None:
 
 
 def test_two_daemons_on_one_folder_are_refused_and_the_first_goes_on(
-    node: LoneDaemon,
+    node: LocalDaemon,
 ) -> None:
     """Started by hand while systemd runs it: the second one gives way."""
     node.start()

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.process.lone_daemon import LoneDaemon, machines
+from tests.process.local_daemon import LocalDaemon, machines
 
 pytestmark = pytest.mark.process
 
@@ -31,7 +31,7 @@ TAME = METADATA + '[ "$1" = monitor ] && exit 7\n[ "$1" = stop ] && exit 0\n'
 
 
 @pytest.fixture(scope="module")
-def node() -> Iterator[LoneDaemon]:
+def node() -> Iterator[LocalDaemon]:
     """Run a cluster of one that keeps one resource alive through everything."""
     with machines("n1") as (lone,):
         lone.found()
@@ -41,7 +41,7 @@ def node() -> Iterator[LoneDaemon]:
 
 
 @pytest.fixture(autouse=True)
-def healthy(node: LoneDaemon) -> None:
+def healthy(node: LocalDaemon) -> None:
     def only_good_runs() -> bool:
         resources = node.status()["resources"]
         return [(each["name"], each["state"]) for each in resources] == [
@@ -74,7 +74,7 @@ def _with(agent: str, more: str = "") -> str:
     ],
 )
 def test_a_wrong_file_changes_nothing_and_names_its_place(
-    node: LoneDaemon, tmp_path: Path, content: bytes, words: str
+    node: LocalDaemon, tmp_path: Path, content: bytes, words: str
 ) -> None:
     """Exit 64, file and line; the configuration in force stays in force."""
     file = tmp_path / "wrong.yaml"
@@ -90,7 +90,7 @@ def test_a_wrong_file_changes_nothing_and_names_its_place(
     assert node.status()["config"] == before
 
 
-def test_every_fault_of_a_file_is_told_at_once(node: LoneDaemon) -> None:
+def test_every_fault_of_a_file_is_told_at_once(node: LocalDaemon) -> None:
     """Nobody wants to learn of the second one after mending the first."""
     text = """\
 resources:
@@ -107,7 +107,7 @@ resources:
     assert "nothing was changed" in done.stderr
 
 
-def test_a_file_that_is_not_there_is_a_plain_sentence(node: LoneDaemon) -> None:
+def test_a_file_that_is_not_there_is_a_plain_sentence(node: LocalDaemon) -> None:
     """No traceback, whatever the user types."""
     done = node.ctl("config", "apply", "/nowhere/cluster.yaml", "--yes")
 
@@ -130,7 +130,7 @@ def test_a_file_that_is_not_there_is_a_plain_sentence(node: LoneDaemon) -> None:
     ],
 )
 def test_an_agent_that_cannot_describe_itself_is_refused_with_the_reason(
-    node: LoneDaemon, text: str, mode: int, words: str
+    node: LocalDaemon, text: str, mode: int, words: str
 ) -> None:
     """Before anything is committed, and within the time the user waits."""
     file = node.agent("Silent", text, mode=mode)
@@ -145,7 +145,7 @@ def test_an_agent_that_cannot_describe_itself_is_refused_with_the_reason(
 
 
 @pytest.mark.long
-def test_an_agent_that_hangs_at_meta_data_holds_up_no_other(node: LoneDaemon) -> None:
+def test_an_agent_that_hangs_at_meta_data_holds_up_no_other(node: LocalDaemon) -> None:
     """The file is refused for the one agent that cannot be asked, not for all."""
     for number in range(9):
         node.agent(f"Asleep{number}", "sleep 1000")
@@ -175,7 +175,7 @@ def test_an_agent_that_hangs_at_meta_data_holds_up_no_other(node: LoneDaemon) ->
     ],
 )
 def test_a_start_that_fails_is_told_with_its_reason(
-    node: LoneDaemon, text: str, words: str
+    node: LocalDaemon, text: str, words: str
 ) -> None:
     """In `status`, by name, with what to type; the other resource goes on."""
     node.agent("Bad", TAME + text)
@@ -195,7 +195,7 @@ def test_a_start_that_fails_is_told_with_its_reason(
     node.wait("its end", lambda: "bad" not in node.ctl("status").stdout)
 
 
-def test_an_agent_mended_and_cleaned_up_runs(node: LoneDaemon) -> None:
+def test_an_agent_mended_and_cleaned_up_runs(node: LocalDaemon) -> None:
     """The cure the status names is the cure."""
     state = node.folder / "state"
     program = METADATA + (

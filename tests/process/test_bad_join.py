@@ -10,7 +10,7 @@ from collections.abc import Iterator
 import pytest
 
 from clusterd.net.token import parse_token
-from tests.process.lone_daemon import LoneDaemon, machines
+from tests.process.local_daemon import LocalDaemon, machines
 
 pytestmark = pytest.mark.process
 
@@ -18,7 +18,7 @@ REFUSED, USAGE, CONFLICT = 1, 64, 6
 
 
 @pytest.fixture(scope="module")
-def trio() -> Iterator[list[LoneDaemon]]:
+def trio() -> Iterator[list[LocalDaemon]]:
     """Run a cluster of n1 and n2, whose token was `used`, and a third machine."""
     with machines("n1", "n2", "n3") as (first, second, third):
         first.found()
@@ -26,7 +26,7 @@ def trio() -> Iterator[list[LoneDaemon]]:
 
 
 @pytest.fixture(scope="module")
-def used(trio: list[LoneDaemon]) -> str:
+def used(trio: list[LocalDaemon]) -> str:
     """Let the second machine in; return its token."""
     first, second, _ = trio
     token = first.token()
@@ -37,13 +37,13 @@ def used(trio: list[LoneDaemon]) -> str:
 
 
 @pytest.fixture(autouse=True)
-def healthy(trio: list[LoneDaemon], used: str) -> None:
+def healthy(trio: list[LocalDaemon], used: str) -> None:
     first, _, third = trio
     first.wait("two nodes before the test", lambda: _online(first) == ["n1", "n2"])
     assert _is_outside(third)
 
 
-def _online(node: LoneDaemon) -> list[str]:
+def _online(node: LocalDaemon) -> list[str]:
     """Return who is online, as of now: after a restart the log speaks of before."""
     status = node.status()
     if status["coordinator"] is None:
@@ -51,18 +51,18 @@ def _online(node: LoneDaemon) -> list[str]:
     return [each["name"] for each in status["nodes"] if each["state"] == "online"]
 
 
-def _members(node: LoneDaemon) -> list[str]:
+def _members(node: LocalDaemon) -> list[str]:
     """Return who belongs to the cluster, online or not."""
     return sorted(each["name"] for each in node.status()["nodes"])
 
 
-def _is_outside(node: LoneDaemon) -> bool:
+def _is_outside(node: LocalDaemon) -> bool:
     """Tell whether it belongs to no cluster, and nothing of one is left there."""
     left = [each.name for each in node.data.rglob("*") if each.is_file()]
     return "belongs to no cluster" in node.ctl("status").stderr and not left
 
 
-def test_a_used_token_admits_nobody_else(trio: list[LoneDaemon], used: str) -> None:
+def test_a_used_token_admits_nobody_else(trio: list[LocalDaemon], used: str) -> None:
     """It says who used it: an honest second paste looks different from a thief."""
     first, _, third = trio
 
@@ -76,7 +76,7 @@ def test_a_used_token_admits_nobody_else(trio: list[LoneDaemon], used: str) -> N
 
 
 def test_a_name_that_is_taken_is_refused_and_the_token_stays_good(
-    trio: list[LoneDaemon],
+    trio: list[LocalDaemon],
 ) -> None:
     """Two cloned machines have one host name."""
     first, _, third = trio
@@ -91,7 +91,7 @@ def test_a_name_that_is_taken_is_refused_and_the_token_stays_good(
     assert _members(first) == ["n1", "n2"]
 
 
-def test_an_expired_token_is_refused(trio: list[LoneDaemon]) -> None:
+def test_an_expired_token_is_refused(trio: list[LocalDaemon]) -> None:
     """With the way to a new one."""
     first, _, third = trio
     token = first.token("--valid-for", "1s")
@@ -106,7 +106,7 @@ def test_an_expired_token_is_refused(trio: list[LoneDaemon]) -> None:
 
 
 def test_half_a_token_is_refused_before_anybody_is_asked(
-    trio: list[LoneDaemon],
+    trio: list[LocalDaemon],
 ) -> None:
     """A paste that lost its end."""
     first, _, third = trio
@@ -121,7 +121,7 @@ def test_half_a_token_is_refused_before_anybody_is_asked(
 
 
 def test_a_cluster_that_does_not_answer_is_named_by_its_addresses(
-    trio: list[LoneDaemon],
+    trio: list[LocalDaemon],
 ) -> None:
     """A firewall, or a cluster that is down: every address with its cause."""
     first, second, third = trio
@@ -141,7 +141,7 @@ def test_a_cluster_that_does_not_answer_is_named_by_its_addresses(
     first.wait("two nodes", lambda: len(_online(first)) == 2)
 
 
-def test_a_member_neither_joins_nor_founds_again(trio: list[LoneDaemon]) -> None:
+def test_a_member_neither_joins_nor_founds_again(trio: list[LocalDaemon]) -> None:
     """It would have to forget what it promised to the others."""
     first, second, _ = trio
     token = first.token()
@@ -156,7 +156,7 @@ def test_a_member_neither_joins_nor_founds_again(trio: list[LoneDaemon]) -> None
 
 
 def test_a_member_without_quorum_refuses_at_once_and_spoils_nothing(
-    trio: list[LoneDaemon],
+    trio: list[LocalDaemon],
 ) -> None:
     """Or the cluster would let in later who has long given up."""
     first, second, third = trio
@@ -175,7 +175,7 @@ def test_a_member_without_quorum_refuses_at_once_and_spoils_nothing(
     assert _members(first) == ["n1", "n2"]
 
 
-def test_who_was_refused_joins_with_the_same_token(trio: list[LoneDaemon]) -> None:
+def test_who_was_refused_joins_with_the_same_token(trio: list[LocalDaemon]) -> None:
     """What was said of the token is so."""
     first, _, third = trio
     token = first.token()

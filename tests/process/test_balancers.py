@@ -5,7 +5,7 @@ import shutil
 import pytest
 
 from tests.loopback import reserve_port
-from tests.process.lone_daemon import machines
+from tests.process.local_daemon import machines
 
 pytestmark = [
     pytest.mark.process,

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.fakes.door import FakeDoor
-from tests.fakes.door_server import DoorServer
+from tests.fakes.api_server import ApiServerThread
+from tests.fakes.backend import FakeBackend
 
 pytestmark = pytest.mark.process
 
@@ -26,9 +26,9 @@ def test_a_faulty_edit_is_offered_again_and_never_lost(tmp_path: Path) -> None:
         "exec sed -i 's/^resources:/# Kept.\\nresources:/; s/params:/paramss:/' $1\n"
     )
     editor.chmod(0o755)
-    door = FakeDoor.with_nodes("n1", "n2", "n3")
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
 
-    with DoorServer(door, str(tmp_path / "api.sock")).serving() as server:
+    with ApiServerThread(door, str(tmp_path / "api.sock")).serving() as server:
         code, said = _typed(server.path, tmp_path, editor)
 
     assert code == 0, said

@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.fakes.door import CONFIGURATION, FakeDoor
-from tests.fakes.door_server import DoorServer
+from tests.fakes.api_server import ApiServerThread
+from tests.fakes.backend import CONFIGURATION, FakeBackend
 
 pytestmark = pytest.mark.process
 
@@ -54,15 +54,15 @@ def _run(
 
 
 @pytest.fixture
-def server(tmp_path: Path) -> Iterator[DoorServer]:
+def server(tmp_path: Path) -> Iterator[ApiServerThread]:
     """Serve a settled cluster of three nodes behind a socket."""
-    door = FakeDoor.with_nodes("n1", "n2", "n3")
-    with DoorServer(door, str(tmp_path / "api.sock")).serving() as serving:
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
+    with ApiServerThread(door, str(tmp_path / "api.sock")).serving() as serving:
         yield serving
     assert serving.faults == []
 
 
-def test_status_answers_first_whether_all_is_well(server: DoorServer) -> None:
+def test_status_answers_first_whether_all_is_well(server: ApiServerThread) -> None:
     """The first line is the verdict; exit 0; nothing is said on stderr."""
     done = _run(server.path, "status")
 
@@ -72,7 +72,7 @@ def test_status_answers_first_whether_all_is_well(server: DoorServer) -> None:
     assert "\x1b" not in done.stdout
 
 
-def test_json_is_the_document_and_nothing_else(server: DoorServer) -> None:
+def test_json_is_the_document_and_nothing_else(server: ApiServerThread) -> None:
     """Every table has a JSON twin with stable keys."""
     done = _run(server.path, "status", "-o", "json")
 
@@ -82,14 +82,14 @@ def test_json_is_the_document_and_nothing_else(server: DoorServer) -> None:
     assert done.stderr == ""
 
 
-def test_the_format_may_stand_before_the_verb(server: DoorServer) -> None:
+def test_the_format_may_stand_before_the_verb(server: ApiServerThread) -> None:
     """Shared options mean the same on both sides of the verb."""
     done = _run(server.path, "-o", "json", "status")
 
     assert json.loads(done.stdout)["kind"] == "Status"
 
 
-def test_a_closed_pipe_is_no_error(server: DoorServer) -> None:
+def test_a_closed_pipe_is_no_error(server: ApiServerThread) -> None:
     """`clusterctl ... | head -0` must not print a stack trace."""
     reading, writing = os.pipe()
     os.close(reading)
@@ -141,10 +141,10 @@ def test_a_silent_daemon_is_given_up_within_its_time(tmp_path: Path) -> None:
     assert "did not answer in 0.2 s" in done.stderr
 
 
-def test_status_answers_while_the_planner_hangs(server: DoorServer) -> None:
+def test_status_answers_while_the_planner_hangs(server: ApiServerThread) -> None:
     """Reading needs nobody else: not the planner, not a leader, not a majority."""
-    server.on_loop(lambda: setattr(server.door, "is_planning", False))
-    server.on_loop(lambda: setattr(server.door, "has_quorum", False))
+    server.on_loop(lambda: setattr(server.backend, "is_planning", False))
+    server.on_loop(lambda: setattr(server.backend, "has_quorum", False))
 
     status = _run(server.path, "status")
     explained = _run(server.path, "explain", "vip")
@@ -155,9 +155,11 @@ def test_status_answers_while_the_planner_hangs(server: DoorServer) -> None:
     assert "vip (ocf:clusterd:VIP) is started on n1" in explained.stdout
 
 
-def test_a_planner_that_hangs_is_not_waited_for_for_ever(server: DoorServer) -> None:
+def test_a_planner_that_hangs_is_not_waited_for_for_ever(
+    server: ApiServerThread,
+) -> None:
     """Where a move would arrive only the planner can say."""
-    server.on_loop(lambda: setattr(server.door, "is_planning", False))
+    server.on_loop(lambda: setattr(server.backend, "is_planning", False))
 
     moved = _run(server.path, "move", "vip", "n2", "--dry-run")
 
@@ -165,7 +167,9 @@ def test_a_planner_that_hangs_is_not_waited_for_for_ever(server: DoorServer) -> 
     assert "[E-TIMEOUT]: nothing was planned within" in moved.stderr
 
 
-def test_what_would_happen_is_decided_from_the_live_state(server: DoorServer) -> None:
+def test_what_would_happen_is_decided_from_the_live_state(
+    server: ApiServerThread,
+) -> None:
     """The whole state comes over the socket; nothing in the cluster changes."""
     before = _run(server.path, "status", "-o", "json").stdout
 
@@ -179,7 +183,7 @@ def test_what_would_happen_is_decided_from_the_live_state(server: DoorServer) ->
     assert json.loads(after)["index"] == json.loads(before)["index"]
 
 
-def test_an_unknown_name_suggests_a_near_one(server: DoorServer) -> None:
+def test_an_unknown_name_suggests_a_near_one(server: ApiServerThread) -> None:
     """CLI.md 6.7: E-UNKNOWN-RES, exit 5."""
     done = _run(server.path, "move", "vpi", "n2")
 
@@ -188,10 +192,10 @@ def test_an_unknown_name_suggests_a_near_one(server: DoorServer) -> None:
 
 
 def test_without_quorum_nothing_is_changed_and_said_at_once(
-    server: DoorServer,
+    server: ApiServerThread,
 ) -> None:
     """CLI.md 6.7: E-NO-QUORUM, exit 7; refused before it is proposed."""
-    server.on_loop(lambda: setattr(server.door, "has_quorum", False))
+    server.on_loop(lambda: setattr(server.backend, "has_quorum", False))
 
     done = _run(server.path, "standby", "n2")
 
@@ -201,7 +205,7 @@ def test_without_quorum_nothing_is_changed_and_said_at_once(
     )
 
 
-def test_a_move_arrives_and_leaves_nothing_behind(server: DoorServer) -> None:
+def test_a_move_arrives_and_leaves_nothing_behind(server: ApiServerThread) -> None:
     """D11: a move is an action; `--wait` returns when it has arrived."""
     done = _run(server.path, "move", "vip", "n2", "--wait", "-m", "disk swap")
     status = json.loads(_run(server.path, "status", "-o", "json").stdout)
@@ -219,9 +223,9 @@ def test_a_move_that_would_come_back_is_refused(tmp_path: Path) -> None:
         f"nodes: {{n1: {{}}}}\n{CONFIGURATION}"
         "  location:\n    - {resource: vip, node: n1, score: 1000}\n"
     )
-    door = FakeDoor.with_nodes("n1", "n2", text=text)
+    door = FakeBackend.with_nodes("n1", "n2", text=text)
 
-    with DoorServer(door, str(tmp_path / "api.sock")).serving() as server:
+    with ApiServerThread(door, str(tmp_path / "api.sock")).serving() as server:
         done = _run(server.path, "move", "vip", "n2", "--yes")
 
     assert done.returncode == 1
@@ -229,18 +233,20 @@ def test_a_move_that_would_come_back_is_refused(tmp_path: Path) -> None:
     assert door.replicated.status.moves == ()
 
 
-def test_a_dry_run_changes_nothing_and_exits_10(server: DoorServer) -> None:
+def test_a_dry_run_changes_nothing_and_exits_10(server: ApiServerThread) -> None:
     """CLI.md 5.4: 10 says that changes would happen."""
-    before = server.door.replicated.index
+    before = server.backend.replicated.index
 
     done = _run(server.path, "standby", "n1", "--dry-run")
 
     assert done.returncode == 10
     assert "move vip n1 → " in done.stdout
-    assert server.door.replicated.index == before
+    assert server.backend.replicated.index == before
 
 
-def test_standby_empties_a_node_and_online_takes_it_back(server: DoorServer) -> None:
+def test_standby_empties_a_node_and_online_takes_it_back(
+    server: ApiServerThread,
+) -> None:
     """The daily pair; the second time nothing is left to do (exit 0)."""
     away = _run(server.path, "standby", "n1", "--wait", "-m", "kernel", "--for", "2h")
     held = json.loads(_run(server.path, "status", "-o", "json").stdout)["holds"]
@@ -257,7 +263,7 @@ def test_standby_empties_a_node_and_online_takes_it_back(server: DoorServer) -> 
 
 
 def test_a_stale_configuration_is_a_conflict(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """CLI.md 6.7: E-CONFLICT, exit 6, nothing lost."""
     file = tmp_path / "site.yaml"
@@ -272,7 +278,7 @@ def test_a_stale_configuration_is_a_conflict(
 
 
 def test_a_configuration_is_compared_applied_and_kept(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """Diff 10, apply 0, diff 0, and the text comes back as it was written."""
     file = tmp_path / "site.yaml"
@@ -294,7 +300,7 @@ def test_a_configuration_is_compared_applied_and_kept(
 
 
 def test_a_wrong_configuration_is_told_with_its_place(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """Every error at once, with line, column and caret; nothing is changed."""
     file = tmp_path / "site.yaml"
@@ -305,7 +311,7 @@ def test_a_wrong_configuration_is_told_with_its_place(
     assert done.returncode == 64
     assert "no resource is named `vpi`" in done.stderr
     assert f"--> {file}:20:" in done.stderr
-    assert server.door.replicated.version == 1
+    assert server.backend.replicated.version == 1
 
 
 def test_a_configuration_is_validated_without_a_daemon(tmp_path: Path) -> None:
@@ -330,7 +336,7 @@ def test_a_usage_error_is_exit_64_with_the_way_to_help(tmp_path: Path) -> None:
     assert "hint: clusterctl standby --help" in done.stderr
 
 
-def test_followed_events_arrive_line_by_line(server: DoorServer) -> None:
+def test_followed_events_arrive_line_by_line(server: ApiServerThread) -> None:
     """`events -f -o json` is a stream of JSON lines; Ctrl-C ends it with 130."""
     with subprocess.Popen(
         _command("events", "-f", "-o", "json", "--since-index", "0"),
@@ -341,7 +347,7 @@ def test_followed_events_arrive_line_by_line(server: DoorServer) -> None:
     ) as following:
         assert following.stdout is not None
         first = json.loads(following.stdout.readline())["event"]
-        server.on_loop(lambda: server.door.lose("n3"))
+        server.on_loop(lambda: server.backend.lose("n3"))
         kinds = [first["kind"]]
         while kinds[-1] != "node-lost":
             kinds.append(json.loads(following.stdout.readline())["event"]["kind"])
@@ -355,9 +361,9 @@ def test_followed_events_arrive_line_by_line(server: DoorServer) -> None:
     assert following.returncode == 130
 
 
-def test_waiting_ends_when_the_state_is_reached(server: DoorServer) -> None:
+def test_waiting_ends_when_the_state_is_reached(server: ApiServerThread) -> None:
     """`wait NAME --for STATE` blocks until then; with the time it took."""
-    server.on_loop(lambda: server.door.lose("n3"))
+    server.on_loop(lambda: server.backend.lose("n3"))
 
     lost = _run(server.path, "wait", "n3", "--for", "lost")
     never = _run(server.path, "wait", "n3", "--for", "online", "--timeout", "300ms")
@@ -367,10 +373,10 @@ def test_waiting_ends_when_the_state_is_reached(server: DoorServer) -> None:
     assert "the cluster goes on" in never.stderr
 
 
-def test_the_monitoring_check_speaks_nagios(server: DoorServer) -> None:
+def test_the_monitoring_check_speaks_nagios(server: ApiServerThread) -> None:
     """One line, 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN (also without a daemon)."""
     fine = _run(server.path, "status", "--check")
-    server.on_loop(lambda: server.door.lose("n3"))
+    server.on_loop(lambda: server.backend.lose("n3"))
     warned = _run(server.path, "status", "--check")
     dark = _run(f"{server.path}.not", "status", "--check")
 
@@ -380,7 +386,7 @@ def test_the_monitoring_check_speaks_nagios(server: DoorServer) -> None:
 
 
 def test_completion_knows_the_names_and_is_silent_without_a_daemon(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """A key press must never print a complaint."""
     environment = {
@@ -448,14 +454,14 @@ def test_what_is_typed_daily_starts_light(verb: str) -> None:
 
 def test_founding_and_joining_speak_of_tokens(tmp_path: Path) -> None:
     """A new node founds or joins once; its secret need not stand in the arguments."""
-    fresh = FakeDoor()
-    with DoorServer(fresh, str(tmp_path / "a.sock")).serving() as server:
+    fresh = FakeBackend()
+    with ApiServerThread(fresh, str(tmp_path / "a.sock")).serving() as server:
         lonely = _run(server.path, "status")
         founded = _run(server.path, "cluster", "init", "--cluster", "prod")
         token = _run(server.path, "cluster", "token")
         again = _run(server.path, "cluster", "init")
-    other = FakeDoor(node=fresh.node)
-    with DoorServer(other, str(tmp_path / "b.sock")).serving() as server:
+    other = FakeBackend(node=fresh.node)
+    with ApiServerThread(other, str(tmp_path / "b.sock")).serving() as server:
         wrong = _run(server.path, "cluster", "join", "bad-token")
         joined = _run(server.path, "cluster", "join", "-", stdin=token.stdout)
 
@@ -492,7 +498,7 @@ def _read(main: int) -> bytes:
         return b""
 
 
-def test_a_person_sees_the_plan_is_asked_and_waits(server: DoorServer) -> None:
+def test_a_person_sees_the_plan_is_asked_and_waits(server: ApiServerThread) -> None:
     """On a terminal: plan, question, progress, result, and how to undo."""
     code, said = _on_terminal(server.path, "standby", "n1", answer="y\n")
 
@@ -507,16 +513,16 @@ def test_a_person_sees_the_plan_is_asked_and_waits(server: DoorServer) -> None:
     assert "To undo: clusterctl online n1" in said
 
 
-def test_a_person_who_says_no_changes_nothing(server: DoorServer) -> None:
+def test_a_person_who_says_no_changes_nothing(server: ApiServerThread) -> None:
     """Exit 130 and the same index as before."""
-    before = server.door.replicated.index
+    before = server.backend.replicated.index
 
     code, said = _on_terminal(server.path, "standby", "n1", answer="n\n")
 
-    assert (code, server.door.replicated.index) == (130, before), said
+    assert (code, server.backend.replicated.index) == (130, before), said
 
 
-def test_the_live_view_draws_until_it_is_interrupted(server: DoorServer) -> None:
+def test_the_live_view_draws_until_it_is_interrupted(server: ApiServerThread) -> None:
     """`status -w` on a terminal; Ctrl-C (0x03) ends it with 130."""
     main, terminal = pty.openpty()
     with subprocess.Popen(
@@ -530,7 +536,7 @@ def test_the_live_view_draws_until_it_is_interrupted(server: DoorServer) -> None
         seen = ""
         while "quorum 3/3" not in seen:
             seen += _read(main).decode(errors="replace")
-        server.on_loop(lambda: server.door.lose("n3"))
+        server.on_loop(lambda: server.backend.lose("n3"))
         while "LOST" not in seen:
             seen += _read(main).decode(errors="replace")
         watching.send_signal(signal.SIGINT)
@@ -543,7 +549,7 @@ def test_the_live_view_draws_until_it_is_interrupted(server: DoorServer) -> None
 
 
 def test_a_report_has_the_facts_and_no_names(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """What a stranger may read, and what is left to find a fault by."""
     target = tmp_path / "fault.tar.gz"
@@ -564,7 +570,7 @@ def test_a_report_has_the_facts_and_no_names(
     assert again.returncode == 64, "what is there is not overwritten"
 
 
-def test_operations_and_metrics_are_told(server: DoorServer) -> None:
+def test_operations_and_metrics_are_told(server: ApiServerThread) -> None:
     """Also where nothing is under way, and nobody scrapes."""
     operations = _run(server.path, "operation", "list", "-o", "json")
     metrics = _run(server.path, "metrics")

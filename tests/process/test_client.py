@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from clusterd.client import AnswerFault, AsyncCluster, Cluster
-from tests.fakes.door import FakeDoor
-from tests.fakes.door_server import DoorServer
+from tests.fakes.api_server import ApiServerThread
+from tests.fakes.backend import FakeBackend
 
 pytestmark = pytest.mark.process
 
@@ -21,16 +21,16 @@ EXAMPLES = re.findall(r"^```python\n(.*?)^```$", PAGE.read_text(), re.M | re.S)
 
 
 @pytest.fixture
-def server(tmp_path: Path) -> Iterator[DoorServer]:
+def server(tmp_path: Path) -> Iterator[ApiServerThread]:
     """Serve a settled cluster of three nodes."""
-    door = FakeDoor.with_nodes("n1", "n2", "n3")
-    with DoorServer(door, str(tmp_path / "api.sock")).serving() as serving:
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
+    with ApiServerThread(door, str(tmp_path / "api.sock")).serving() as serving:
         yield serving
     assert serving.faults == []
 
 
 @pytest.mark.parametrize("number", range(len(EXAMPLES)))
-def test_the_examples_of_the_page_run(number: int, server: DoorServer) -> None:
+def test_the_examples_of_the_page_run(number: int, server: ApiServerThread) -> None:
     """Copied from the page, they work as they stand."""
     done = subprocess.run(
         [sys.executable, "-c", EXAMPLES[number]],
@@ -45,7 +45,7 @@ def test_the_examples_of_the_page_run(number: int, server: DoorServer) -> None:
     assert done.stdout or "apply" in EXAMPLES[number]
 
 
-def test_who_changed_it_stands_in_the_status(server: DoorServer) -> None:
+def test_who_changed_it_stands_in_the_status(server: ApiServerThread) -> None:
     """The author of a program is as good as that of a person."""
     cluster = Cluster(server.path, author="deploy")
 
@@ -56,7 +56,7 @@ def test_who_changed_it_stands_in_the_status(server: DoorServer) -> None:
     assert cluster.incidents()[-1]["author"] == "deploy"
 
 
-def test_a_program_may_ask_again(server: DoorServer) -> None:
+def test_a_program_may_ask_again(server: ApiServerThread) -> None:
     """It got no answer, so it cannot know; the second time nothing is done."""
     cluster = Cluster(server.path)
 
@@ -67,7 +67,7 @@ def test_a_program_may_ask_again(server: DoorServer) -> None:
     assert again["index"] == first["index"]
 
 
-def test_events_end_when_nobody_listens_any_more(server: DoorServer) -> None:
+def test_events_end_when_nobody_listens_any_more(server: ApiServerThread) -> None:
     """Leaving the loop closes the stream and its thread."""
 
     async def listen() -> list[str]:

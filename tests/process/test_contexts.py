@@ -9,7 +9,7 @@ from subprocess import CompletedProcess
 
 import pytest
 
-from tests.process.lone_daemon import CLUSTERCTL, LoneDaemon, machines
+from tests.process.local_daemon import CLUSTERCTL, LocalDaemon, machines
 
 pytestmark = pytest.mark.process
 
@@ -17,7 +17,7 @@ FORBIDDEN, USAGE = 4, 64
 
 
 @pytest.fixture(scope="module")
-def shared() -> Iterator[LoneDaemon]:
+def shared() -> Iterator[LocalDaemon]:
     """Run a cluster of one."""
     with machines("n1") as (node,):
         node.found()
@@ -25,7 +25,7 @@ def shared() -> Iterator[LoneDaemon]:
 
 
 @pytest.fixture
-def node(shared: LoneDaemon) -> LoneDaemon:
+def node(shared: LocalDaemon) -> LocalDaemon:
     """Return the shared node once it has quorum."""
     shared.wait("quorum before the test", lambda: shared.status()["quorum"]["has"])
     return shared
@@ -51,7 +51,7 @@ class Desk:
 
 
 def test_a_user_asks_from_elsewhere_until_removed(
-    node: LoneDaemon, tmp_path: Path
+    node: LocalDaemon, tmp_path: Path
 ) -> None:
     """One command there, one here, and `status` answers."""
     desk = Desk(tmp_path)
@@ -76,7 +76,7 @@ def test_a_user_asks_from_elsewhere_until_removed(
 
 
 def test_a_context_is_chosen_listed_and_forgotten(
-    node: LoneDaemon, tmp_path: Path
+    node: LocalDaemon, tmp_path: Path
 ) -> None:
     """Nothing of it is left behind."""
     desk = Desk(tmp_path)

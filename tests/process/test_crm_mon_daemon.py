@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from clusterd.host.tool_folder import write_tool_folder
-from tests.fakes.door import FakeDoor
-from tests.fakes.door_server import DoorServer
+from tests.fakes.api_server import ApiServerThread
+from tests.fakes.backend import FakeBackend
 from tests.waiting import wait_until
 
 pytestmark = pytest.mark.process
@@ -43,7 +43,9 @@ def test_a_page_is_there_at_once_and_again_later(
 ) -> None:
     """The agent that started it is not kept waiting by a pipe that stays open."""
     page = tmp_path / "page.html"
-    door = DoorServer(FakeDoor.with_nodes("n1", "n2"), str(tmp_path / "api.sock"))
+    door = ApiServerThread(
+        FakeBackend.with_nodes("n1", "n2"), str(tmp_path / "api.sock")
+    )
     told = [each.replace("PAGE", str(page)) for each in words]
     with door.serving(), monitor(tmp_path, "-i", "50ms", *told) as started:
         assert started.returncode == 0, started.stderr
@@ -57,14 +59,16 @@ def test_a_program_is_called_for_what_happens_to_resources(tmp_path: Path) -> No
     program, heard = tmp_path / "program", tmp_path / "heard"
     program.write_text(f"#!/bin/sh\nenv | grep CRM_notify >>{heard}\n")
     program.chmod(0o755)
-    server = DoorServer(FakeDoor.with_nodes("n1", "n2"), str(tmp_path / "api.sock"))
+    server = ApiServerThread(
+        FakeBackend.with_nodes("n1", "n2"), str(tmp_path / "api.sock")
+    )
     with (
         server.serving() as serving,
         monitor(tmp_path, "-E", str(program), "-e", "somebody") as started,
     ):
         assert started.returncode == 0, started.stderr
-        serving.on_loop(lambda: serving.door.lose("n1"))
-        serving.on_loop(serving.door.settle)
+        serving.on_loop(lambda: serving.backend.lose("n1"))
+        serving.on_loop(serving.backend.settle)
         wait_until(
             "a notification",
             lambda: heard.exists() and "CRM_notify_task=start" in heard.read_text(),

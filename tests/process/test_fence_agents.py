@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.daemon.errands import Errands
+from clusterd.daemon.agent_calls import AgentCalls
 from clusterd.daemon.fence_calls import FenceCalls
 from clusterd.executor.inputs import AgentExited, RunnerAttached
 from clusterd.executor.inputs import Input as FromRunner
@@ -39,7 +39,7 @@ class Place(Station):
             stderr=folder / "runner.log",
         )
         self._runner = RunnerClient(settings, self._on_runner, self._tell)
-        self._errands = Errands("test", self._runner.perform)
+        self._errands = AgentCalls("test", self._runner.perform)
         self.calls = FenceCalls(
             name, self.network, self._errands, _nobody, self._take_answer
         )
@@ -71,7 +71,7 @@ class Place(Station):
         if isinstance(what, RunnerAttached):
             self._has_runner.set()
         elif isinstance(what, AgentExited):
-            assert self._errands.take(what)
+            assert self._errands.handle_exit(what)
 
     def _take_answer(self, what: Input) -> None:
         assert isinstance(what, FenceAgentAnswered)

@@ -7,13 +7,13 @@ import socket
 import grpc
 import pytest
 
-from clusterd.api.remote import HANDSHAKES_MAX
-from clusterd.daemon import exposition
+from clusterd.api.remote_server import HANDSHAKES_MAX
+from clusterd.daemon import http_server
 from clusterd.net import enrol_server
 from clusterd.net.addresses import enrol_address, split_address, user_address
 from clusterd.wire.enrol import JoinRequest, answer_from_bytes, request_to_bytes
 from tests.loopback import reserve_port
-from tests.process.lone_daemon import PATIENCE, machines
+from tests.process.local_daemon import TIMEOUT, machines
 
 pytestmark = pytest.mark.process
 
@@ -33,7 +33,7 @@ def daemon():
 
 
 def _connect(address):
-    return socket.create_connection(split_address(address), timeout=PATIENCE)
+    return socket.create_connection(split_address(address), timeout=TIMEOUT)
 
 
 def _get(address, path, headers=b""):
@@ -48,11 +48,11 @@ def _join(daemon, request):
     options = [("grpc.ssl_target_name_override", "n1"), ("grpc.enable_http_proxy", 0)]
     with grpc.secure_channel(enrol_address(daemon.address), ca, options) as channel:
         call = channel.stream_unary(f"/{enrol_server.ENROL_SERVICE}/Join")
-        return call(iter(request), timeout=PATIENCE)
+        return call(iter(request), timeout=TIMEOUT)
 
 
 def test_metrics_port_rejects_oversized_headers(daemon):
-    just_too_long = b"a: b\r\n" * (exposition.REQUEST_BYTES // 6)
+    just_too_long = b"a: b\r\n" * (http_server.REQUEST_BYTES // 6)
 
     assert _get(daemon.metrics, "/metrics", just_too_long).startswith(b"HTTP/1.1 431")
     assert b"200 OK" not in _get(daemon.metrics, "/metrics", b"a: b\r\n" * 250_000)
@@ -62,7 +62,7 @@ def test_metrics_port_rejects_oversized_headers(daemon):
 @pytest.mark.parametrize("port", ["metrics", "remote API", "enrolment"])
 def test_idle_connections_are_limited(daemon, port):
     address, limit = {
-        "metrics": (daemon.metrics, exposition.CONNECTIONS_MAX),
+        "metrics": (daemon.metrics, http_server.CONNECTIONS_MAX),
         "remote API": (user_address(daemon.address), HANDSHAKES_MAX),
         "enrolment": (enrol_address(daemon.address), enrol_server.CONNECTIONS_MAX),
     }[port]

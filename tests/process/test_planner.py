@@ -14,7 +14,7 @@ from typing import TypeVar, cast
 import pytest
 
 from clusterd.config.loader import Loaded, load
-from clusterd.daemon.planner_client import PlannerClient, PlannerFault
+from clusterd.daemon.planner_client import PlannerClient, PlannerError
 from clusterd.host.transition_store import TransitionStore, transition_digest
 from clusterd.model.agent import AgentName
 from clusterd.model.cluster import ClusterState
@@ -24,7 +24,7 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Primitive
 from clusterd.model.status import Status
 from clusterd.model.transition import ActionKind, Transition
-from clusterd.planner.service import NICENESS
+from clusterd.planner.server import NICENESS
 from clusterd.policy.plan import plan
 
 pytestmark = [pytest.mark.process, pytest.mark.smoke]
@@ -122,7 +122,7 @@ def test_many_requests_are_answered_each_with_its_own_plan() -> None:
     states = [replace(STATE, index=index) for index in range(20)]
 
     async def work(client: PlannerClient) -> list[int]:
-        plans = await asyncio.gather(*(client.plan(each) for each in states))
+        plans = await asyncio.feed_batched(*(client.plan(each) for each in states))
         return [each.index for each in plans]
 
     assert _with_planner(work) == list(range(20))
@@ -133,7 +133,7 @@ def test_a_bug_in_a_rule_is_answered_and_ends_nothing() -> None:
 
     async def work(client: PlannerClient) -> tuple[int, str, int, int]:
         before = _pid(client)
-        with pytest.raises(PlannerFault) as caught:
+        with pytest.raises(PlannerError) as caught:
             await client.plan(UNTHINKABLE)
         transition = await client.plan(STATE)
         return before, str(caught.value), _pid(client), transition.index
@@ -155,7 +155,7 @@ def test_a_killed_planner_fails_what_waits_and_is_replaced() -> None:
         waiting = asyncio.ensure_future(client.plan(STATE))
         await asyncio.sleep(0)
         os.kill(before, signal.SIGKILL)
-        with pytest.raises(PlannerFault) as caught:
+        with pytest.raises(PlannerError) as caught:
             await waiting
         transition = await client.plan(STATE)
         return before, str(caught.value), _pid(client), transition.index
@@ -176,7 +176,7 @@ def test_stopping_ends_the_process() -> None:
         waiting = asyncio.ensure_future(client.plan(STATE))
         await asyncio.sleep(0)
         await client.stop()
-        with pytest.raises(PlannerFault):
+        with pytest.raises(PlannerError):
             await waiting
         return pid
 

@@ -13,7 +13,7 @@ import pytest
 from jsonschema import Draft202012Validator
 
 from tests.fakes.console import console
-from tests.process.lone_daemon import ROOT, LoneDaemon, machines
+from tests.process.local_daemon import ROOT, LocalDaemon, machines
 
 pytestmark = [pytest.mark.process, pytest.mark.smoke]
 
@@ -35,18 +35,18 @@ clones:
 """
 
 
-def roles(node: LoneDaemon) -> dict[str, str]:
+def roles(node: LocalDaemon) -> dict[str, str]:
     """Return the role of the copy on each node, as `node` sees it."""
     members = node.resource("dbs")["members"]
     return {each["nodes"][0]: each["role"] for each in members if each["nodes"]}
 
 
-def promoted(node: LoneDaemon) -> list[str]:
+def promoted(node: LocalDaemon) -> list[str]:
     """Return where a copy is promoted."""
     return sorted(name for name, role in roles(node).items() if role == "promoted")
 
 
-def tool(node: LoneDaemon, *words: str) -> CompletedProcess[str]:
+def tool(node: LocalDaemon, *words: str) -> CompletedProcess[str]:
     """Call a helper command as an agent on `node` would."""
     path = node.folder / "data/tools" / words[0]
     return subprocess.run(
@@ -59,18 +59,18 @@ def tool(node: LoneDaemon, *words: str) -> CompletedProcess[str]:
     )
 
 
-def said(node: LoneDaemon, *words: str) -> str:
+def said(node: LocalDaemon, *words: str) -> str:
     """Return what a helper command prints; it must succeed."""
     done = tool(node, *words)
     assert done.returncode == 0, done
     return done.stdout
 
 
-def _role_file(node: LoneDaemon) -> Path:
+def _role_file(node: LocalDaemon) -> Path:
     return node.folder / "scratch/db.stateful"
 
 
-def _install(node: LoneDaemon) -> None:
+def _install(node: LocalDaemon) -> None:
     """Give each machine of the test files of its own."""
     scratch = node.folder / "scratch"
     node.agent(
@@ -80,7 +80,7 @@ def _install(node: LoneDaemon) -> None:
 
 
 @pytest.fixture(scope="module")
-def nodes() -> Iterator[list[LoneDaemon]]:
+def nodes() -> Iterator[list[LocalDaemon]]:
     """Run three daemons with a promotable clone; every test leaves one promoted."""
     with machines("n1", "n2", "n3") as built:
         for each in built:
@@ -98,7 +98,7 @@ def nodes() -> Iterator[list[LoneDaemon]]:
 
 
 @pytest.fixture(autouse=True)
-def healthy(nodes: list[LoneDaemon]) -> None:
+def healthy(nodes: list[LocalDaemon]) -> None:
     expected = ["promoted", "unpromoted", "unpromoted"]
     nodes[0].wait(
         "three instances, one promoted, before the test",
@@ -106,12 +106,12 @@ def healthy(nodes: list[LoneDaemon]) -> None:
     )
 
 
-def _by_name(nodes: list[LoneDaemon], name: str) -> LoneDaemon:
+def _by_name(nodes: list[LocalDaemon], name: str) -> LocalDaemon:
     return next(each for each in nodes if each.name == name)
 
 
 def test_one_copy_is_promoted_by_the_score_its_agent_set(
-    nodes: list[LoneDaemon],
+    nodes: list[LocalDaemon],
 ) -> None:
     """The agent said it through crm_attribute -p, the scheduler heard it."""
     (place,) = promoted(nodes[0])
@@ -126,7 +126,7 @@ def test_one_copy_is_promoted_by_the_score_its_agent_set(
     assert sorted(roles(nodes[0]).values()) == ["promoted", "unpromoted", "unpromoted"]
 
 
-def test_people_see_which_copy_is_promoted(nodes: list[LoneDaemon]) -> None:
+def test_people_see_which_copy_is_promoted(nodes: list[LocalDaemon]) -> None:
     """In the line of the clone."""
     (place,) = promoted(nodes[0])
 
@@ -146,7 +146,7 @@ standby n1 --dry-run; resource stop dbs --dry-run; node show n9; status n9
 
 
 def test_every_answer_fits_the_published_schema(
-    nodes: list[LoneDaemon], tmp_path: Path
+    nodes: list[LocalDaemon], tmp_path: Path
 ) -> None:
     """Also a refusal, and each line of a stream."""
     schema = json.loads((ROOT / "docs/reference/documents.schema.json").read_text())
@@ -162,7 +162,7 @@ def test_every_answer_fits_the_published_schema(
             assert not wrong, f"{line}: {wrong}"
 
 
-def test_copies_hear_of_each_other(nodes: list[LoneDaemon]) -> None:
+def test_copies_hear_of_each_other(nodes: list[LocalDaemon]) -> None:
     """Before and after the promotion, all three."""
     journal = (nodes[0].folder.parent / "journal").read_text().splitlines()
 
@@ -170,7 +170,7 @@ def test_copies_hear_of_each_other(nodes: list[LoneDaemon]) -> None:
     assert sum(line.startswith("post-promote") for line in journal) >= 3
 
 
-def test_agents_learn_who_is_there(nodes: list[LoneDaemon]) -> None:
+def test_agents_learn_who_is_there(nodes: list[LocalDaemon]) -> None:
     """Formats as agents cut them up."""
     first = nodes[0]
 
@@ -181,7 +181,7 @@ def test_agents_learn_who_is_there(nodes: list[LoneDaemon]) -> None:
     assert said(first, "crm_node", "-i") == "1\n"
 
 
-def test_agents_find_the_promoted_copy(nodes: list[LoneDaemon]) -> None:
+def test_agents_find_the_promoted_copy(nodes: list[LocalDaemon]) -> None:
     """The very expressions of galera, redis and pgsql."""
     seen = said(nodes[0], "crm_mon", "-1", "--output-as=xml")
     pattern = (
@@ -193,7 +193,7 @@ def test_agents_find_the_promoted_copy(nodes: list[LoneDaemon]) -> None:
     assert len(re.findall(r'<node name="n\d" .* online="true"', seen)) == 3
 
 
-def test_agents_keep_attributes(nodes: list[LoneDaemon]) -> None:
+def test_agents_keep_attributes(nodes: list[LocalDaemon]) -> None:
     """Set on one node, read on another; gone when deleted."""
     first, second, _ = nodes
     words = ("crm_attribute", "-N", "n2", "-l", "reboot", "--name", "db-bootstrap")
@@ -209,7 +209,7 @@ def test_agents_keep_attributes(nodes: list[LoneDaemon]) -> None:
     assert len(gone.stderr.splitlines()) == 1
 
 
-def test_agents_keep_what_concerns_all(nodes: list[LoneDaemon]) -> None:
+def test_agents_keep_what_concerns_all(nodes: list[LocalDaemon]) -> None:
     """As mysql and redis do with their replication."""
     place = ("--type", "crm_config", "-s", "mysql_replication")
     words = ("crm_attribute", *place, "--name", "db_REPL_INFO")
@@ -219,7 +219,7 @@ def test_agents_keep_what_concerns_all(nodes: list[LoneDaemon]) -> None:
     assert said(nodes[0], *words, "--query", "-q") == "n1|bin.001|4\n"
 
 
-def test_agents_update_and_ask_by_attrd_updater(nodes: list[LoneDaemon]) -> None:
+def test_agents_update_and_ask_by_attrd_updater(nodes: list[LocalDaemon]) -> None:
     """Never heard of is not the same as deleted."""
     first = nodes[0]
     never = tool(first, "attrd_updater", "-n", "db-never", "-Q")
@@ -234,7 +234,7 @@ def test_agents_update_and_ask_by_attrd_updater(nodes: list[LoneDaemon]) -> None
     assert deleted == 'name="db-gtid" host="n1" value=""\n'
 
 
-def test_a_dampened_value_is_seen_by_its_node_at_once(nodes: list[LoneDaemon]) -> None:
+def test_a_dampened_value_is_seen_by_its_node_at_once(nodes: list[LocalDaemon]) -> None:
     """The cluster hears of it when it has rested."""
     first, second, _ = nodes
     words = ("attrd_updater", "-n", "pingd", "-d", "2s", "-U", "100")
@@ -249,7 +249,7 @@ def test_a_dampened_value_is_seen_by_its_node_at_once(nodes: list[LoneDaemon]) -
     second.wait("the value", lambda: tool(second, *ask).stdout == here)
 
 
-def test_agents_search_the_cib(nodes: list[LoneDaemon]) -> None:
+def test_agents_search_the_cib(nodes: list[LocalDaemon]) -> None:
     """The very path of rabbitmq-cluster."""
     words = ("crm_attribute", "-N", "n1", "-l", "reboot", "--name", "rmq")
     said(nodes[0], *words, "-v", "rabbit@n1")
@@ -262,7 +262,7 @@ def test_agents_search_the_cib(nodes: list[LoneDaemon]) -> None:
     assert missing.returncode == 105
 
 
-def test_a_promoted_copy_that_dies_is_promoted_again(nodes: list[LoneDaemon]) -> None:
+def test_a_promoted_copy_that_dies_is_promoted_again(nodes: list[LocalDaemon]) -> None:
     """Its score says that it was the best; it is as good again when it runs."""
     (place,) = promoted(nodes[0])
     broken = _by_name(nodes, place)
@@ -274,7 +274,7 @@ def test_a_promoted_copy_that_dies_is_promoted_again(nodes: list[LoneDaemon]) ->
 
 
 def test_when_the_promoted_node_dies_another_is_promoted(
-    nodes: list[LoneDaemon],
+    nodes: list[LocalDaemon],
 ) -> None:
     """Only when its lease has certainly ended; there is never a second one."""
     (place,) = promoted(nodes[0])

@@ -8,7 +8,7 @@ import signal
 import pytest
 
 from clusterd.daemon.main import CANNOT_RUN
-from tests.process.lone_daemon import UNREACHABLE, LoneDaemon, machines
+from tests.process.local_daemon import UNREACHABLE, LocalDaemon, machines
 
 pytestmark = pytest.mark.process
 
@@ -19,7 +19,7 @@ resources:
 """
 
 
-def _are_all_online(machine: LoneDaemon) -> bool:
+def _are_all_online(machine: LocalDaemon) -> bool:
     status = machine.status()
     states = [each["state"] for each in status["nodes"]]
     quorum = status["quorum"]

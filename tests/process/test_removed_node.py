@@ -5,15 +5,15 @@ import signal
 
 import pytest
 
-from clusterd.api.client import AnswerFault, LocalClient
+from clusterd.api.client import ApiError, LocalClient
 from clusterd.api.protocol import Exit
 from clusterd.daemon.codec import WireCodec
-from clusterd.daemon.disk import begin_log
+from clusterd.daemon.raft_storage import create_log
 from clusterd.state.apply import apply
 from clusterd.state.command import Found, Proposal
 from clusterd.state.formats import FORMAT_1
 from clusterd.state.replicated import Replicated
-from tests.process.lone_daemon import machines
+from tests.process.local_daemon import machines
 
 pytestmark = pytest.mark.process
 
@@ -30,7 +30,7 @@ def _wait_online(machine, count):
     def is_so():
         try:
             status = _ask(machine, "status")
-        except AnswerFault:  # It has joined, and has not received the log yet.
+        except ApiError:  # It has joined, and has not received the log yet.
             return False
         states = [each["state"] for each in status["nodes"]]
         return states == ["online"] * count and status["quorum"]["votes"] == count
@@ -124,7 +124,7 @@ def test_secrets_and_destroy_work_before_format_2():
             format=FORMAT_1,
         )
         state, _ = apply(Replicated(), 1, Proposal(request="", command=found))
-        begin_log(first.data / "log.db", WireCodec().state_to_bytes(state))
+        create_log(first.data / "log.db", WireCodec().state_to_bytes(state))
         first.start()
         _wait_online(first, 1)
         assert second.join(first.token()).returncode == 0

@@ -5,12 +5,12 @@ import tarfile
 
 import pytest
 
-from clusterd.api.access import parse_access
-from clusterd.api.client import AnswerFault
+from clusterd.api.access_file import parse_access_file
+from clusterd.api.client import ApiError
 from clusterd.api.handlers import METHODS
 from clusterd.api.remote_client import RemoteClient
 from clusterd.model.user import Role
-from tests.process.lone_daemon import ROOT, machines
+from tests.process.local_daemon import ROOT, machines
 
 pytestmark = pytest.mark.process
 
@@ -101,7 +101,7 @@ def node():
 def reader(node):
     file = node.folder / "reader.access"
     file.write_text(node.must("user", "create", "eve", "--role", "read").stdout)
-    return RemoteClient(parse_access(file.read_text()), file)
+    return RemoteClient(parse_access_file(file.read_text()), file)
 
 
 def ask(client, method, arguments):
@@ -114,7 +114,7 @@ def ask(client, method, arguments):
                 events.append(stream.result)
         else:
             events.append(client.request(method, arguments, 10.0))
-    except AnswerFault as error:
+    except ApiError as error:
         events.append(repr(error.fault))
     return json.dumps(events)
 

@@ -15,7 +15,7 @@ import pytest
 from clusterd.runner.usage import measure
 from clusterd.state.documents import UsageDocument
 from tests.loopback import reserve_port
-from tests.process.lone_daemon import LoneDaemon, machines
+from tests.process.local_daemon import LocalDaemon, machines
 
 pytestmark = pytest.mark.process
 
@@ -102,16 +102,16 @@ def test_metrics_have_what_resources_use() -> None:
         _end_job(machine)
 
 
-def _run_job(machine: LoneDaemon) -> None:
+def _run_job(machine: LocalDaemon) -> None:
     machine.apply(CONFIGURATION)
     machine.wait("it runs", lambda: machine.resource("job")["state"] == "started")
 
 
-def _end_job(machine: LoneDaemon) -> None:
+def _end_job(machine: LocalDaemon) -> None:
     machine.must("resource", "stop", "job")
     machine.wait("it stops", lambda: not machine.resource("job")["nodes"])
 
 
-def _usage(machine: LoneDaemon) -> list[UsageDocument]:
+def _usage(machine: LocalDaemon) -> list[UsageDocument]:
     said = machine.must("resource", "show", "job", "-o", "json")
     return cast("list[UsageDocument]", json.loads(said.stdout)["items"][0]["usage"])

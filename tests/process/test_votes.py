@@ -4,7 +4,7 @@ import signal
 
 import pytest
 
-from tests.process.lone_daemon import machines
+from tests.process.local_daemon import machines
 
 pytestmark = pytest.mark.process
 

@@ -8,9 +8,9 @@ from dataclasses import replace
 from typing import cast
 
 from clusterd.api.arguments import Arguments, known_node, known_resource
-from clusterd.api.asked import Asked
 from clusterd.api.change import Change, commit_change
-from clusterd.api.faults import not_safe, usage
+from clusterd.api.context import RequestContext
+from clusterd.api.errors import not_safe, usage_error
 from clusterd.api.handlers.nodes import standby
 from clusterd.api.protocol import Json, Request
 from clusterd.api.registry import CHANGE_RESULT, MethodGroup
@@ -39,19 +39,19 @@ _TRUE = frozenset({"true", "on", "yes", "y", "1"})
     args="node? name? kind? deleted?",
     result="node index attributes",
 )
-async def list_attributes(asked: Asked) -> Json:
+async def list_attributes(context: RequestContext) -> Json:
     """List attributes, including dampened values that this node has not committed.
 
     With `deleted`, deleted attributes are listed too.
     """
-    state = asked.state()
-    arguments = asked.arguments
+    state = context.state()
+    arguments = context.arguments
     name = arguments.optional_text("name")
     node = arguments.optional_text("node")
     kinds = _parse_kind_filter(arguments)
     found = [
         each
-        for each in _attribute_documents(asked, state)
+        for each in _attribute_documents(context, state)
         if name in (None, each["name"])
         and node in (None, each["node"])
         and each["kind"] in kinds
@@ -59,16 +59,18 @@ async def list_attributes(asked: Asked) -> Json:
     if not arguments.flag("deleted"):
         found = [each for each in found if each["value"] is not None]
     return {
-        "node": asked.door.live().node,
+        "node": context.backend.live().node,
         "attributes": cast("list[Json]", found),
         "index": state.index,
     }
 
 
-def _attribute_documents(asked: Asked, state: Replicated) -> list[AttributeDocument]:
+def _attribute_documents(
+    context: RequestContext, state: Replicated
+) -> list[AttributeDocument]:
     """Return what is set, and the options of the cluster as attributes of its own."""
-    live = asked.door.live()
-    view = state.view(has_quorum=live.may_decide, now_wall=asked.door.now_wall())
+    live = context.backend.live()
+    view = state.view(has_quorum=live.may_decide, now_wall=context.backend.now_wall())
     found = attribute_documents(state, live.dampened)
     configured = {name: value for each in options(view) for name, value in each.pairs}
     return [*(option_document(*pair) for pair in configured.items()), *found]
@@ -80,19 +82,19 @@ def _attribute_documents(asked: Asked, state: Replicated) -> list[AttributeDocum
     args="name value? kind? node? dampen? agent? dry_run?",
     result=CHANGE_RESULT,
 )
-async def set_attribute(asked: Asked) -> Json:
+async def set_attribute(context: RequestContext) -> Json:
     """Set an attribute; a null value deletes it.
 
     `kind` is `permanent` (the default), `transient`, `private`, `utilization`,
     `cluster`, `ticket` or `need`. `node` defaults to this node; `dampen` is in seconds.
     """
-    return await commit_change(asked, asked.state(), _build_change(asked))
+    return await commit_change(context, context.state(), _build_change(context))
 
 
-def _build_change(asked: Asked) -> Change:
+def _build_change(context: RequestContext) -> Change:
     """Return what a request to change an attribute comes to. Raises RequestRefused."""
-    state, arguments, live = asked.state(), asked.arguments, asked.door.live()
-    _reject_cluster_property(asked, state)
+    state, arguments, live = context.state(), context.arguments, context.backend.live()
+    _reject_cluster_property(context, state)
     _check_need(arguments, state)
     change = AttributeChange(
         node=_parse_node(arguments, state, live),
@@ -103,7 +105,7 @@ def _build_change(asked: Asked) -> Change:
     before = _current_values(change, state, live)
     if change.name == STANDBY and change.kind in _STANDBY_KINDS and not before:
         return _build_standby_change(
-            change, asked.request, state, asked.door.now_wall()
+            change, context.request, state, context.backend.now_wall()
         )
     where = f" of {change.node}" if change.node else ""
     what = f"{change.kind.value} attribute {change.name}{where}"
@@ -116,8 +118,8 @@ def _build_change(asked: Asked) -> Change:
         changes=(change,),
         dampen=_parse_dampen(arguments),
         agent=arguments.optional_text("agent") or "",
-        author=asked.request.author,
-        wall=asked.door.now_wall(),
+        author=context.request.author,
+        wall=context.backend.now_wall(),
     )
     return Change(commands=(command,), summary=(f"{what} {verb}",))
 
@@ -142,14 +144,16 @@ def _build_standby_change(
     return Change(commands=(clear,), summary=(f"standby of {change.node} ends",))
 
 
-def _reject_cluster_property(asked: Asked, state: Replicated) -> None:
+def _reject_cluster_property(context: RequestContext, state: Replicated) -> None:
     """Refuse what only the configuration says. Raises RequestRefused."""
-    if _parse_kind(asked.arguments) is not AttributeKind.CLUSTER:
+    if _parse_kind(context.arguments) is not AttributeKind.CLUSTER:
         return
-    name = _parse_name(asked.arguments)
-    view = state.view(has_quorum=True, now_wall=asked.door.now_wall())
+    name = _parse_name(context.arguments)
+    view = state.view(has_quorum=True, now_wall=context.backend.now_wall())
     if any(name == known for each in options(view) for known, _ in each.pairs):
-        raise usage(f"{name} is an option of the cluster: clusterctl config apply")
+        raise usage_error(
+            f"{name} is an option of the cluster: clusterctl config apply"
+        )
 
 
 def _check_need(arguments: Arguments, state: Replicated) -> None:
@@ -186,14 +190,16 @@ def _parse_node(arguments: Arguments, state: Replicated, live: Live) -> NodeName
 def _parse_name(arguments: Arguments) -> str:
     name = arguments.text("name")
     if not name or len(name) > NAME_MAX or not name.isprintable():
-        raise usage(f"the name of an attribute has 1 to {NAME_MAX} printable signs")
+        raise usage_error(
+            f"the name of an attribute has 1 to {NAME_MAX} printable signs"
+        )
     return name
 
 
 def _parse_value(arguments: Arguments) -> str | None:
     value = arguments.optional_text("value")
     if value is not None and (len(value) > VALUE_MAX or "\0" in value):
-        raise usage(f"a value has at most {VALUE_MAX} characters and no NUL")
+        raise usage_error(f"a value has at most {VALUE_MAX} characters and no NUL")
     return value
 
 
@@ -203,7 +209,9 @@ def _parse_kind(arguments: Arguments) -> AttributeKind:
         return AttributeKind(word)
     except ValueError:
         known = ", ".join(each.value for each in AttributeKind)
-        raise usage(f'"{word}" is no kind of attribute; there are {known}') from None
+        raise usage_error(
+            f'"{word}" is no kind of attribute; there are {known}'
+        ) from None
 
 
 def _parse_kind_filter(arguments: Arguments) -> frozenset[str]:
@@ -215,5 +223,5 @@ def _parse_kind_filter(arguments: Arguments) -> frozenset[str]:
 def _parse_dampen(arguments: Arguments) -> float | None:
     dampen = arguments.number("dampen")
     if dampen is not None and not 0 <= dampen <= DAMPEN_MAX:
-        raise usage(f"`dampen` lies between 0 and {DAMPEN_MAX:.0f} seconds")
+        raise usage_error(f"`dampen` lies between 0 and {DAMPEN_MAX:.0f} seconds")
     return dampen

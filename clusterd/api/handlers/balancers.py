@@ -2,8 +2,8 @@
 
 from dataclasses import asdict
 
-from clusterd.api.asked import Asked
-from clusterd.api.faults import RequestRefused, usage
+from clusterd.api.context import RequestContext
+from clusterd.api.errors import RequestRefusedError, usage_error
 from clusterd.api.protocol import Exit, Fault, Json
 from clusterd.api.registry import MethodGroup
 from clusterd.model.names import ResourceName
@@ -17,9 +17,9 @@ SERVER_STATES = ("ready", "drain", "maint")
 
 
 @methods.request("balancers", Role.READ, args="resource?", result="balancers")
-async def list_balancers(asked: Asked) -> Json:
+async def list_balancers(context: RequestContext) -> Json:
     """Return the server states reported by each running load balancer."""
-    found = await _query_balancers(asked)
+    found = await _query_balancers(context)
     return {"balancers": [asdict(each) for each in found]}
 
 
@@ -29,38 +29,38 @@ async def list_balancers(asked: Asked) -> Json:
     args="resource server state",
     result="server state nodes",
 )
-async def set_server_state(asked: Asked) -> Json:
+async def set_server_state(context: RequestContext) -> Json:
     """Set a server's state on every instance of a load balancer.
 
     `server` is `BACKEND/SERVER`; `state` is `ready`, `drain` or `maint`.
     """
-    server, state = asked.arguments.text("server"), asked.arguments.text("state")
-    asked.arguments.text("resource")
+    server, state = context.arguments.text("server"), context.arguments.text("state")
+    context.arguments.text("resource")
     backend, _, name = server.partition("/")
     if not (backend and name):
-        raise usage(f'"{server}" is no server', "write BACKEND/SERVER")
+        raise usage_error(f'"{server}" is no server', "write BACKEND/SERVER")
     if state not in SERVER_STATES:
-        raise usage(f'"{state}" is no state', ", ".join(SERVER_STATES))
-    found = await _query_balancers(asked, server, state)
+        raise usage_error(f'"{state}" is no state', ", ".join(SERVER_STATES))
+    found = await _query_balancers(context, server, state)
     troubles = [f"{each.node}: {each.trouble}" for each in found if each.trouble]
     if troubles or not found:
         text = "; ".join(troubles) or "no load balancer of that name runs"
-        hint = f"clusterctl lb show {asked.arguments.text('resource')}"
-        raise RequestRefused(
+        hint = f"clusterctl lb show {context.arguments.text('resource')}"
+        raise RequestRefusedError(
             Fault(code="E-BALANCER", text=text, hint=hint, exit=Exit.REFUSED)
         )
     return {"server": server, "state": state, "nodes": [each.node for each in found]}
 
 
 async def _query_balancers(
-    asked: Asked, server: str = "", state: str = ""
+    context: RequestContext, server: str = "", state: str = ""
 ) -> tuple[Balancer, ...]:
-    known = asked.state()
-    resource = asked.arguments.resource("resource", known)
+    known = context.state()
+    resource = context.arguments.resource("resource", known)
     tops = known.configuration.resources if resource is None else ()
     names = [resource] if resource is not None else [each.name for each in tops]
     parts: tuple[ResourceName, ...] = tuple(
         part for name in names for part in parts_of(name, known)
     )
-    asking = asked.door.balancers(parts, server, state)
-    return await asked.within(asking, "no load balancer answered")
+    asking = context.backend.balancers(parts, server, state)
+    return await context.await_read(asking, "no load balancer answered")

@@ -3,18 +3,21 @@
 import asyncio
 
 from clusterd.api.arguments import Arguments
-from clusterd.api.asked import Asked
-from clusterd.api.door import Belonging, Founding, Joining
-from clusterd.api.faults import (
-    RequestRefused,
-    in_cluster,
+from clusterd.api.backend import BootstrapOptions, ClusterMembership, JoinOptions
+from clusterd.api.context import RequestContext
+from clusterd.api.errors import (
+    RequestRefusedError,
+    already_member,
+    from_refusal,
     no_quorum,
     not_safe,
-    refused,
-    usage,
+    usage_error,
 )
 from clusterd.api.handlers.config import reload_agent_metadata
-from clusterd.api.homes import refuse_last_home, refuse_lost_quorum
+from clusterd.api.preconditions import (
+    require_other_eligible_node,
+    require_quorum_after_leave,
+)
 from clusterd.api.protocol import Exit, Fault, Json
 from clusterd.api.registry import MethodGroup
 from clusterd.model.membership import MemberState
@@ -40,33 +43,35 @@ _POLL_INTERVAL = 0.05
     args="name? cluster? address? timing?",
     result="cluster node fingerprint members",
 )
-async def bootstrap(asked: Asked) -> Json:
+async def bootstrap(context: RequestContext) -> Json:
     """Bootstrap a new cluster with this node as its first member."""
-    _require_no_cluster(asked)
-    arguments = asked.arguments
-    founding = Founding(
+    _require_no_cluster(context)
+    arguments = context.arguments
+    founding = BootstrapOptions(
         node=_node_name(arguments),
         cluster=arguments.name("cluster") or "cluster",
         address=arguments.optional_text("address") or "",
         timing=arguments.optional_text("timing") or "",
-        author=asked.request.author,
+        author=context.request.author,
     )
     return _membership_response(
-        await asked.confirmed(asked.door.cluster_init(founding))
+        await context.await_change(context.backend.cluster_init(founding))
     )
 
 
 @methods.request(
     "cluster-token", Role.ADMIN, args="valid_for?", result="token expires_wall"
 )
-async def create_token(asked: Asked) -> Json:
+async def create_token(context: RequestContext) -> Json:
     """Create a join token for one node, valid for one hour by default."""
-    asked.state()
-    asked.expect_majority()
-    valid_for = asked.arguments.number("valid_for") or TOKEN_SECONDS
+    context.state()
+    context.require_quorum()
+    valid_for = context.arguments.number("valid_for") or TOKEN_SECONDS
     if not 0 < valid_for <= TOKEN_SECONDS_MAX:
-        raise usage("a token is valid for at most 7 days")
-    made = await asked.confirmed(asked.door.token(valid_for, asked.request.author))
+        raise usage_error("a token is valid for at most 7 days")
+    made = await context.await_change(
+        context.backend.issue_token(valid_for, context.request.author)
+    )
     return {"token": made.text, "expires_wall": made.expires_wall}
 
 
@@ -76,43 +81,45 @@ async def create_token(asked: Asked) -> Json:
     args="token name? address? witness?",
     result="cluster node fingerprint members",
 )
-async def join(asked: Asked) -> Json:
+async def join(context: RequestContext) -> Json:
     """Join the cluster that issued the token."""
-    _require_no_cluster(asked)
-    arguments = asked.arguments
-    joining = Joining(
+    _require_no_cluster(context)
+    arguments = context.arguments
+    joining = JoinOptions(
         token=arguments.text("token").strip(),
         node=_node_name(arguments),
         address=arguments.optional_text("address") or "",
-        author=asked.request.author,
+        author=context.request.author,
         is_witness=arguments.flag("witness"),
     )
-    return _membership_response(await asked.confirmed(asked.door.cluster_join(joining)))
+    return _membership_response(
+        await context.await_change(context.backend.cluster_join(joining))
+    )
 
 
 @methods.request(
     "cluster-leave", Role.ADMIN, args="override?", result="index node cluster alone"
 )
-async def leave(asked: Asked) -> Json:
+async def leave(context: RequestContext) -> Json:
     """Remove this node from the cluster and delete its cluster data.
 
     Refused if the cluster would lose quorum or a resource its last eligible node,
     unless `override` lists `quorum` or `last-home`. A node that was already removed
     only deletes its local data.
     """
-    await _wait_for_election(asked)
-    state, live = asked.state(), asked.door.live()
-    overrides = asked.arguments.texts("override")
+    await _wait_for_election(context)
+    state, live = context.state(), context.backend.live()
+    overrides = context.arguments.texts("override")
     if "quorum" not in overrides and not live.removal:
-        asked.expect_majority()
-        refuse_lost_quorum(live)
+        context.require_quorum()
+        require_quorum_after_leave(live)
     is_alone = not live.may_decide
     if "last-home" not in overrides and not is_alone:
-        refuse_last_home(frozenset({live.node}), state)
-    leaving = asked.door.cluster_leave(asked.request.author, is_alone=is_alone)
-    reply = await asked.confirmed(leaving)
+        require_other_eligible_node(frozenset({live.node}), state)
+    leaving = context.backend.cluster_leave(context.request.author, is_alone=is_alone)
+    reply = await context.await_change(leaving)
     if isinstance(reply, Refused):
-        raise refused(reply)
+        raise from_refusal(reply)
     return {
         "index": reply.index,
         "node": live.node,
@@ -122,12 +129,12 @@ async def leave(asked: Asked) -> Json:
 
 
 @methods.request("cluster-recover", Role.ADMIN, result="index node removed")
-async def recover(asked: Asked) -> Json:
+async def recover(context: RequestContext) -> Json:
     """Remove all other members after a permanent loss of quorum.
 
     Refused while any other member is reachable.
     """
-    state, live = asked.state(), asked.door.live()
+    state, live = context.state(), context.backend.live()
     others = [each.name for each in state.members if each.name != live.node]
     if live.removal:  # The cluster goes on, so everything would run twice.
         raise no_quorum(live)
@@ -139,75 +146,79 @@ async def recover(asked: Asked) -> Json:
         are = "is" if len(heard) == 1 else "are"
         text = f"{', '.join(heard)} {are} on, and would be left behind"
         raise not_safe(text, "there first: clusterctl cluster leave --override quorum")
-    reply = await asked.confirmed(asked.door.cluster_recover(asked.request.author))
+    reply = await context.await_change(
+        context.backend.cluster_recover(context.request.author)
+    )
     if isinstance(reply, Refused):
-        raise refused(reply)
+        raise from_refusal(reply)
     return {"index": reply.index, "node": live.node, "removed": [*map(str, others)]}
 
 
 @methods.request("cluster-destroy", Role.ADMIN, result="cluster missed")
-async def destroy(asked: Asked) -> Json:
+async def destroy(context: RequestContext) -> Json:
     """Destroy the cluster; requires quorum and that all resources are stopped.
 
     `missed` lists the members that did not confirm.
     """
-    await _wait_for_election(asked)
-    state = asked.state()
-    asked.expect_majority()
+    await _wait_for_election(context)
+    state = context.state()
+    context.require_quorum()
     refusal = destroy_refusal(state)
     if refusal is not None:
-        raise refused(refusal)
-    missed = await asked.confirmed(asked.door.cluster_destroy(asked.request.author))
+        raise from_refusal(refusal)
+    missed = await context.await_change(
+        context.backend.cluster_destroy(context.request.author)
+    )
     return {"cluster": state.cluster, "missed": [str(each) for each in missed]}
 
 
 @methods.request("secret-set", Role.ADMIN, args="name value?", result="name missed")
-async def set_secret(asked: Asked) -> Json:
+async def set_secret(context: RequestContext) -> Json:
     """Store the value of `secret:NAME` on every member; a null value deletes it.
 
     Requires quorum. `missed` lists the members that did not confirm.
     """
-    asked.state()
-    name = asked.arguments.name("name")
+    context.state()
+    name = context.arguments.name("name")
     if name is None:
-        raise usage("`name` is missing")
-    value = asked.arguments.optional_text("value")
-    await _audit(asked, f"secret {'delete' if value is None else 'set'} {name}")
-    missed = await asked.confirmed(asked.door.set_secret(name, value))
+        raise usage_error("`name` is missing")
+    value = context.arguments.optional_text("value")
+    await _audit(context, f"secret {'delete' if value is None else 'set'} {name}")
+    missed = await context.await_change(context.backend.set_secret(name, value))
     return {"name": name, "missed": [str(each) for each in missed]}
 
 
 @methods.request("rotate-keys", Role.ADMIN, result="fingerprint users")
-async def rotate_ca(asked: Asked) -> Json:
+async def rotate_ca(context: RequestContext) -> Json:
     """Rotate the cluster CA.
 
     Returns the fingerprint of the new CA and the users who need a new access file.
     """
-    state = asked.state()
-    await _audit(asked, "CA rotation")
-    made = await asked.confirmed(asked.door.rotate_keys())
+    state = context.state()
+    await _audit(context, "CA rotation")
+    made = await context.await_change(context.backend.rotate_ca())
     return {"fingerprint": made, "users": [each.name for each in state.users]}
 
 
 @methods.request(
     "hand-over", Role.OPERATE, args="node?", result="index changed coordinator before"
 )
-async def hand_over(asked: Asked) -> Json:
+async def hand_over(context: RequestContext) -> Json:
     """Transfer the coordinator role and wait until the transfer is complete.
 
     Without `node`, another online node is chosen, preferably one not in standby.
     """
-    state = asked.state()
-    asked.expect_majority()
+    state = context.state()
+    context.require_quorum()
     before = state.coordinator
-    node = _choose_coordinator(asked.arguments, state)
-    await asked.retry_until(
-        lambda: asked.door.lead(node),
+    node = _choose_coordinator(context.arguments, state)
+    await context.retry_until(
+        lambda: context.backend.transfer_leadership(node),
         lambda state: state.coordinator == node,
         f"{node} did not take over",
     )
     return {
-        "index": asked.state().index,
+        "index": context.state().index,
         "changed": before != node,
         "coordinator": node,
         "before": before,
@@ -232,26 +243,26 @@ def _choose_coordinator(arguments: Arguments, state: Replicated) -> NodeName:
     return wanted
 
 
-def _node_error(text: str, hint: str) -> RequestRefused:
-    return RequestRefused(Fault(code="E-NODE", text=text, hint=hint))
+def _node_error(text: str, hint: str) -> RequestRefusedError:
+    return RequestRefusedError(Fault(code="E-NODE", text=text, hint=hint))
 
 
 @methods.request("upgrade", Role.READ, result="version finalized behind nodes")
-async def get_upgrade_status(asked: Asked) -> Json:
+async def get_upgrade_status(context: RequestContext) -> Json:
     """Return the version of each member and whether the upgrade is finalized."""
-    versions, own = await _member_versions(asked), asked.door.live().version
+    versions, own = await _member_versions(context), context.backend.live().version
     return {
         "version": own,
-        "finalized": asked.state().format >= FORMAT,
+        "finalized": context.state().format >= FORMAT,
         "behind": [node for node, version in versions.items() if version != own],
         "nodes": [{"name": n, "version": version} for n, version in versions.items()],
     }
 
 
 @methods.request("upgrade-finalize", Role.ADMIN, result="changed version")
-async def finalize_upgrade(asked: Asked) -> Json:
+async def finalize_upgrade(context: RequestContext) -> Json:
     """Switch the log to the current format; older versions can no longer read it."""
-    versions, own = await _member_versions(asked), asked.door.live().version
+    versions, own = await _member_versions(context), context.backend.live().version
     behind = [
         f"{node} {f'runs {version}' if version else 'does not answer'}"
         for node, version in versions.items()
@@ -261,42 +272,44 @@ async def finalize_upgrade(asked: Asked) -> Json:
         hint = "upgrade those; who is gone for good: clusterctl node remove"
         text = f"not every member runs {own}: {', '.join(behind)}"
         fault = Fault(code="E-VERSIONS", text=text, hint=hint, exit=Exit.NOT_SAFE)
-        raise RequestRefused(fault)
-    if asked.state().format >= FORMAT:
+        raise RequestRefusedError(fault)
+    if context.state().format >= FORMAT:
         return {"changed": False, "version": own}
-    await asked.commit(
+    await context.commit(
         Finalize(
             format=FORMAT,
             version=own,
-            author=asked.request.author,
-            wall=asked.door.now_wall(),
+            author=context.request.author,
+            wall=context.backend.now_wall(),
         )
     )
-    await reload_agent_metadata(asked)
+    await reload_agent_metadata(context)
     return {"changed": True, "version": own}
 
 
-async def _member_versions(asked: Asked) -> dict[str, str]:
+async def _member_versions(context: RequestContext) -> dict[str, str]:
     """Ask every member what it runs; empty: it does not answer."""
-    asked.state()
-    found = await asked.within(asked.door.examine(), "the nodes did not answer")
+    context.state()
+    found = await context.await_read(
+        context.backend.collect_vitals(), "the nodes did not answer"
+    )
     return {str(e.node): e.vitals.version if e.vitals else "" for e in found}
 
 
-async def _audit(asked: Asked, action: str) -> None:
+async def _audit(context: RequestContext, action: str) -> None:
     """Require a quorum for an operation outside the log, and record it in the log.
 
     Older daemons cannot read the entry, so before format 2 only journals record it.
     """
-    await _wait_for_election(asked)
-    asked.expect_majority()
-    if asked.state().format >= FORMAT_2:
-        node, wall = asked.door.live().node, asked.door.now_wall()
-        author = asked.request.author
-        await asked.commit(Audit(action=action, node=node, author=author, wall=wall))
+    await _wait_for_election(context)
+    context.require_quorum()
+    if context.state().format >= FORMAT_2:
+        node, wall = context.backend.live().node, context.backend.now_wall()
+        author = context.request.author
+        await context.commit(Audit(action=action, node=node, author=author, wall=wall))
 
 
-async def _wait_for_election(asked: Asked) -> None:
+async def _wait_for_election(context: RequestContext) -> None:
     """Wait until this node either knows a leader or knows that it has no quorum.
 
     Just after its start a node counts all voters as reachable. That is harmless for a
@@ -304,16 +317,16 @@ async def _wait_for_election(asked: Asked) -> None:
     """
 
     async def wait() -> None:
-        while (live := asked.door.live()).may_decide and not live.has_quorum:  # noqa: ASYNC110
+        while (live := context.backend.live()).may_decide and not live.has_quorum:  # noqa: ASYNC110
             await asyncio.sleep(_POLL_INTERVAL)
 
-    await asked.within(wait(), "no coordinator was elected")
+    await context.await_read(wait(), "no coordinator was elected")
 
 
-def _require_no_cluster(asked: Asked) -> None:
-    state = asked.door.state()
+def _require_no_cluster(context: RequestContext) -> None:
+    state = context.backend.state()
     if state.cluster:
-        raise in_cluster(state.cluster)
+        raise already_member(state.cluster)
 
 
 def _node_name(arguments: Arguments) -> NodeName | None:
@@ -321,7 +334,7 @@ def _node_name(arguments: Arguments) -> NodeName | None:
     return None if name is None else NodeName(name)
 
 
-def _membership_response(belonging: Belonging) -> Json:
+def _membership_response(belonging: ClusterMembership) -> Json:
     return {
         "cluster": belonging.cluster,
         "node": belonging.node,

@@ -3,18 +3,14 @@
 from dataclasses import replace
 from typing import cast
 
-from clusterd.api.asked import Asked
-from clusterd.api.config_checks import (
-    with_addresses_checked,
-    with_fencing_checked,
-    with_undone_told,
-)
-from clusterd.api.faults import RequestRefused, usage
+from clusterd.api.authorization import PARAMETER_ROLE, may_see_parameters
+from clusterd.api.config_checks import check_addresses, check_fencing, warn_unsupported
+from clusterd.api.context import RequestContext
+from clusterd.api.errors import RequestRefusedError, usage_error
 from clusterd.api.plan_view import plan_lines
-from clusterd.api.preview import imagine
+from clusterd.api.preview import simulate_commands
 from clusterd.api.protocol import Exit, Fault, Json
 from clusterd.api.registry import MethodGroup
-from clusterd.api.rights import PARAMETER_ROLE, may_see_parameters
 from clusterd.config.diagnostic import Diagnostic
 from clusterd.config.diff import Change, diff
 from clusterd.config.loader import Loaded
@@ -38,10 +34,10 @@ methods = MethodGroup("Configuration")
     args="version?",
     result="version text author message wall",
 )
-async def show_config(asked: Asked) -> Json:
+async def show_config(context: RequestContext) -> Json:
     """Return the original text of a configuration version, by default the latest."""
-    state = asked.state()
-    number = asked.arguments.integer("version")
+    state = context.state()
+    number = context.arguments.integer("version")
     if not state.versions and number is None:
         return {"version": 0, "text": "", "author": "", "message": "", "wall": None}
     version = state.versions[-1] if number is None else _find_version(number, state)
@@ -49,9 +45,9 @@ async def show_config(asked: Asked) -> Json:
 
 
 @methods.request("config-log", Role.READ, result="versions")
-async def list_versions(asked: Asked) -> Json:
+async def list_versions(context: RequestContext) -> Json:
     """List the stored configuration versions, newest first."""
-    versions = reversed(asked.state().versions)
+    versions = reversed(context.state().versions)
     return {"versions": [_version_document(each) for each in versions]}
 
 
@@ -69,7 +65,7 @@ def _find_version(number: int, state: Replicated) -> ConfigVersion:
     if found is not None:
         return found
     kept = f"kept are v{state.versions[0].version} to v{state.version}"
-    raise RequestRefused(
+    raise RequestRefusedError(
         Fault(
             code="E-UNKNOWN-VERSION",
             text=f"no version {number} of the configuration",
@@ -82,9 +78,9 @@ def _find_version(number: int, state: Replicated) -> ConfigVersion:
 @methods.request(
     "config-validate", Role.READ, args="text file?", result="ok diagnostics"
 )
-async def validate_config(asked: Asked) -> Json:
+async def validate_config(context: RequestContext) -> Json:
     """Validate a configuration against the agents installed on this node."""
-    loaded = await _load_request(asked)
+    loaded = await _load_request(context)
     return {"ok": loaded.configuration is not None, **_diagnostics(loaded)}
 
 
@@ -95,24 +91,24 @@ async def validate_config(asked: Asked) -> Json:
     result="ok base changes diagnostics summary protection?"
     " protection_changed? not_compared? configuration?",
 )
-async def diff_config(asked: Asked) -> Json:
+async def diff_config(context: RequestContext) -> Json:
     """Compare `text`, or a stored `version`, with the active configuration.
 
     `summary` lists the actions that applying `text` would cause; it is null if the
     planner did not respond. `with_configuration` also returns the parsed configuration,
     with the defaults from agent metadata. Role `read` gets masked parameter values.
     """
-    state = asked.state()
-    number = asked.arguments.integer("version")
+    state = context.state()
+    number = context.arguments.integer("version")
     if number is None:
-        loaded = await _load_request(asked)
+        loaded = await _load_request(context)
         if loaded.configuration is None:
             return _comparison(state, loaded, ok=False)
-        return await _preview(asked, state, loaded, loaded.configuration)
+        return await _preview(context, state, loaded, loaded.configuration)
     old = await _load_text(
-        asked, _find_version(number, state).text, f"version {number}"
+        context, _find_version(number, state).text, f"version {number}"
     )
-    is_trusted = may_see_parameters(asked.caller)
+    is_trusted = may_see_parameters(context.caller)
     if not is_trusted:
         old = _without_source(old)
     if old.configuration is None:
@@ -137,25 +133,27 @@ def _without_source(loaded: Loaded) -> Loaded:
     args="text file? if_version? message? dry_run? request_id?",
     result="version index changed",
 )
-async def apply_config(asked: Asked) -> Json:
+async def apply_config(context: RequestContext) -> Json:
     """Replace the configuration, or with `dry_run` only preview the result.
 
     The result also has the keys of `config-diff`. If `ok` is false, nothing was changed
     and `diagnostics` gives the reasons.
     """
-    state = asked.state()
-    arguments = asked.arguments
-    loaded = await _load_request(asked)
+    state = context.state()
+    arguments = context.arguments
+    loaded = await _load_request(context)
     if loaded.configuration is None:
         return {**_comparison(state, loaded, ok=False), **_unchanged(state)}
     new = readable(loaded.configuration, state.format)
-    before = asked.answered()
+    before = context.previous_reply()
     if before is not None:
         told = {"version": before.detail, "index": before.index, "changed": False}
         return {**_comparison(state, loaded, ok=True), **told}
-    command = _configure_command(asked, new)
+    command = _configure_command(context, new)
     if command.base is not None:
-        imagine(state, [command])  # A conflict is told before anything is planned.
+        simulate_commands(
+            state, [command]
+        )  # A conflict is told before anything is planned.
     text = arguments.text("text")
     if (
         new == state.configuration
@@ -164,10 +162,10 @@ async def apply_config(asked: Asked) -> Json:
         and text == state.versions[-1].text
     ):
         return {**_comparison(state, loaded, ok=True), **_unchanged(state)}
-    answer = await _preview(asked, state, loaded, new)
+    answer = await _preview(context, state, loaded, new)
     if arguments.flag("dry_run"):
         return {**answer, **_unchanged(state)}
-    accepted = await asked.commit(command)
+    accepted = await context.commit(command)
     return {
         **answer,
         "version": accepted.detail,
@@ -176,24 +174,24 @@ async def apply_config(asked: Asked) -> Json:
     }
 
 
-async def reload_agent_metadata(asked: Asked) -> None:
+async def reload_agent_metadata(context: RequestContext) -> None:
     """Store what the agents declare and an earlier log format could not hold."""
-    state = asked.state()
+    state = context.state()
     if not state.versions:
         return
     text = state.versions[-1].text
-    new = (await _load_text(asked, text, f"version {state.version}")).configuration
+    new = (await _load_text(context, text, f"version {state.version}")).configuration
     old = state.configuration
     if new is None or new != old or _declarations(new) == _declarations(old):
         return
-    await asked.commit(
+    await context.commit(
         Configure(
             text=text,
             configuration=new,
             base=state.version,
-            author=asked.request.author,
+            author=context.request.author,
             message="upgrade finalized: agent metadata read again",
-            wall=asked.door.now_wall(),
+            wall=context.backend.now_wall(),
         )
     )
 
@@ -207,54 +205,57 @@ def _unchanged(state: Replicated) -> dict[str, Json]:
     return {"version": state.version, "index": state.index, "changed": False}
 
 
-def _configure_command(asked: Asked, new: Configuration) -> Configure:
-    arguments = asked.arguments
+def _configure_command(context: RequestContext, new: Configuration) -> Configure:
+    arguments = context.arguments
     return Configure(
         text=arguments.text("text"),
         configuration=new,
         base=arguments.integer("if_version"),
-        author=asked.request.author,
+        author=context.request.author,
         message=arguments.message(),
-        wall=asked.door.now_wall(),
+        wall=context.backend.now_wall(),
     )
 
 
-async def _load_request(asked: Asked) -> Loaded:
-    text = asked.arguments.optional_text("text")
+async def _load_request(context: RequestContext) -> Loaded:
+    text = context.arguments.optional_text("text")
     if text is None:
-        raise usage("`text` is missing")
-    file = asked.arguments.optional_text("file") or "configuration"
-    return await _load_text(asked, text, file)
+        raise usage_error("`text` is missing")
+    file = context.arguments.optional_text("file") or "configuration"
+    return await _load_text(context, text, file)
 
 
-async def _load_text(asked: Asked, text: str, file: str) -> Loaded:
-    reading = asked.door.load_configuration(text, file)
-    loaded = await asked.within(reading, f"{file} was not read")
-    nodes = frozenset(each.name for each in asked.door.state().members)
-    traits = asked.door.fence_traits()
-    checked = with_fencing_checked(loaded, text, file, traits, nodes)
-    members, resolved = asked.door.state().members, asked.door.resolved_hosts()
-    checked = with_addresses_checked(checked, text, file, members, resolved)
-    return with_undone_told(checked, text, file)
+async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
+    reading = context.backend.load_configuration(text, file)
+    loaded = await context.await_read(reading, f"{file} was not read")
+    nodes = frozenset(each.name for each in context.backend.state().members)
+    traits = context.backend.fence_traits()
+    checked = check_fencing(loaded, text, file, traits, nodes)
+    members, resolved = (
+        context.backend.state().members,
+        context.backend.resolved_hosts(),
+    )
+    checked = check_addresses(checked, text, file, members, resolved)
+    return warn_unsupported(checked, text, file)
 
 
 async def _preview(
-    asked: Asked, state: Replicated, loaded: Loaded, new: Configuration
+    context: RequestContext, state: Replicated, loaded: Loaded, new: Configuration
 ) -> dict[str, Json]:
-    is_trusted = may_see_parameters(asked.caller)
-    secret = set() if is_trusted else await _secret_names(asked, state)
+    is_trusted = may_see_parameters(context.caller)
+    secret = set() if is_trusted else await _secret_names(context, state)
     planned = _keep_secrets(state.configuration, new, secret) if secret else new
-    imagined = imagine(state, [Configure(text="", configuration=planned)])
+    imagined = simulate_commands(state, [Configure(text="", configuration=planned)])
     try:
-        plan: list[str] | None = plan_lines(await asked.plan(imagined))
-    except RequestRefused:
+        plan: list[str] | None = plan_lines(await context.plan(imagined))
+    except RequestRefusedError:
         plan = None  # The changes are known even if the scheduler does not answer.
     pair = (state.configuration, planned)
     changes = diff(*pair) if is_trusted else diff(*hide_values(*pair))
     answer = _comparison(state, loaded, ok=True, changes=changes, plan=plan)
     if secret:
         answer["not_compared"] = [*sorted(secret)]
-    timing = asked.door.live().timing
+    timing = context.backend.live().timing
     protection = protection_documents(with_verifications_done(imagined), timing)
     before = protection_documents(state, timing)
     same = {(each["resource"], each["release"], each["wait"]) for each in before}
@@ -264,12 +265,12 @@ async def _preview(
         for each in protection
         if (each["resource"], each["release"], each["wait"]) not in same
     ]
-    if asked.arguments.flag("with_configuration"):
+    if context.arguments.flag("with_configuration"):
         answer["configuration"] = to_data(new, Configuration)
     return answer
 
 
-async def _secret_names(asked: Asked, state: Replicated) -> set[str]:
+async def _secret_names(context: RequestContext, state: Replicated) -> set[str]:
     """Return the names of the parameters that hold a secret in the configuration.
 
     The text is loaded again because a configuration stored in log format 1 has no
@@ -278,7 +279,7 @@ async def _secret_names(asked: Asked, state: Replicated) -> set[str]:
     if not state.versions:
         return set()
     values = parameters(state.configuration)
-    stored = await _load_text(asked, state.versions[-1].text, "configuration")
+    stored = await _load_text(context, state.versions[-1].text, "configuration")
     if stored.configuration is None:
         return {str(at[-1]) for at in values}
     primitives = (*stored.configuration.primitives(), *state.configuration.primitives())

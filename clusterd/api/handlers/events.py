@@ -5,8 +5,8 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import TypeAlias, cast, get_args
 
 from clusterd.api.arguments import Arguments
-from clusterd.api.asked import Asked
-from clusterd.api.faults import RequestRefused, timed_out, usage
+from clusterd.api.context import RequestContext
+from clusterd.api.errors import RequestRefusedError, timed_out, usage_error
 from clusterd.api.protocol import Json
 from clusterd.api.registry import Emit, MethodGroup
 from clusterd.model.history import HistoryEntry
@@ -34,17 +34,19 @@ Condition: TypeAlias = Callable[[Replicated, StatusDocument], Awaitable[bool]]
     result="index",
     endless_flag="follow",
 )
-async def stream_events(asked: Asked, emit: Emit) -> Json:
+async def stream_events(context: RequestContext, emit: Emit) -> Json:
     """Stream history entries.
 
     With `follow`, the timeout does not apply and new entries are sent until the client
     disconnects.
     """
-    arguments = asked.arguments
+    arguments = context.arguments
     since = arguments.integer("since_index") or 0
-    _check_filter_names(asked.state(), arguments)
+    _check_filter_names(context.state(), arguments)
     seen = 0
-    async for entry in _history_entries(asked, since, follow=arguments.flag("follow")):
+    async for entry in _history_entries(
+        context, since, follow=arguments.flag("follow")
+    ):
         if _matches_filters(entry, arguments):
             await emit(cast("Json", history_document(entry)))
         seen = entry.index
@@ -69,17 +71,17 @@ def _matches_filters(entry: HistoryEntry, arguments: Arguments) -> bool:
 
 
 async def _history_entries(
-    asked: Asked, since: int, *, follow: bool
+    context: RequestContext, since: int, *, follow: bool
 ) -> AsyncIterator[HistoryEntry]:
     while True:
-        state = asked.state()
+        state = context.state()
         for entry in state.history:
             if entry.index > since:
                 yield entry
         since = max(since, state.index)
         if not follow:
             return
-        await asked.door.changed(since)
+        await context.backend.changed(since)
 
 
 @methods.stream(
@@ -88,23 +90,23 @@ async def _history_entries(
     args="resource? node? state? since_index?",
     result="reached index health problems",
 )
-async def wait(asked: Asked, emit: Emit) -> Json:
+async def wait(context: RequestContext, emit: Emit) -> Json:
     """Wait until the cluster has converged, or a resource or node is in `state`.
 
     Streams history entries meanwhile. The cluster has converged when it has quorum, no
     operation is in progress and the scheduler plans no action.
     """
-    state = asked.state()
-    reached = _parse_condition(asked, state)
-    since = asked.arguments.integer("since_index")
+    state = context.state()
+    reached = _parse_condition(context, state)
+    since = context.arguments.integer("since_index")
     since = state.index if since is None else since
     while True:
-        state = asked.state()
+        state = context.state()
         for entry in state.history:
             if entry.index > since:
                 await emit(cast("Json", history_document(entry)))
         since = max(since, state.index)
-        document = _status(asked, state)
+        document = _status(context, state)
         if await reached(state, document):
             return {
                 "reached": True,
@@ -112,30 +114,30 @@ async def wait(asked: Asked, emit: Emit) -> Json:
                 "health": document["health"],
                 "problems": cast("Json", document["problems"]),
             }
-        await _wait_for_change(asked, since)
+        await _wait_for_change(context, since)
 
 
-def _status(asked: Asked, state: Replicated) -> StatusDocument:
-    return status_document(state, asked.door.live(), asked.door.now_wall())
+def _status(context: RequestContext, state: Replicated) -> StatusDocument:
+    return status_document(state, context.backend.live(), context.backend.now_wall())
 
 
-async def _wait_for_change(asked: Asked, since: int) -> None:
-    left = asked.deadline - asyncio.get_running_loop().time()
+async def _wait_for_change(context: RequestContext, since: int) -> None:
+    left = context.deadline - asyncio.get_running_loop().time()
     if left <= 0:
-        raise timed_out("not reached", asked.request.timeout)
+        raise timed_out("not reached", context.request.timeout)
     try:
         async with asyncio.timeout(min(left, POLL_INTERVAL)):
-            await asked.door.changed(since)
+            await context.backend.changed(since)
     except TimeoutError:
         return
 
 
-def _parse_condition(asked: Asked, state: Replicated) -> Condition:
-    arguments = asked.arguments
+def _parse_condition(context: RequestContext, state: Replicated) -> Condition:
+    arguments = context.arguments
     resource = arguments.resource("resource", state)
     node = arguments.node("node", state)
     if resource is None and node is None:
-        return _converged(asked)
+        return _converged(context)
     wanted = arguments.text("state")
     if resource is not None:
         return _resource_in_state(resource, wanted)
@@ -143,15 +145,15 @@ def _parse_condition(asked: Asked, state: Replicated) -> Condition:
     return _node_in_state(node, wanted)
 
 
-def _converged(asked: Asked) -> Condition:
+def _converged(context: RequestContext) -> Condition:
     """Return the goal "nothing is under way, and the policy wants no more"."""
 
     async def reached(state: Replicated, document: StatusDocument) -> bool:
         if document["activity"] != "stable" or not document["quorum"]["has"]:
             return False
         try:
-            planned = await asked.plan(state)
-        except RequestRefused:
+            planned = await context.plan(state)
+        except RequestRefusedError:
             return False
         return not planned.actions
 
@@ -161,7 +163,7 @@ def _converged(asked: Asked) -> Condition:
 def _resource_in_state(name: str, wanted: str) -> Condition:
     words = get_args(ResourceWord)
     if wanted not in words:
-        raise usage(f'"{wanted}" is no state of a resource', ", ".join(words))
+        raise usage_error(f'"{wanted}" is no state of a resource', ", ".join(words))
 
     async def reached(_: Replicated, document: StatusDocument) -> bool:
         return any(each["state"] == wanted for each in _find_resources(name, document))
@@ -183,7 +185,7 @@ def _find_resources(name: str, document: StatusDocument) -> list[ResourceDocumen
 def _node_in_state(name: str, wanted: str) -> Condition:
     words = get_args(NodeWord)
     if wanted not in words:
-        raise usage(f'"{wanted}" is no state of a node', ", ".join(words))
+        raise usage_error(f'"{wanted}" is no state of a node', ", ".join(words))
 
     async def reached(_: Replicated, document: StatusDocument) -> bool:
         return any(

@@ -4,10 +4,10 @@ import asyncio
 from typing import cast
 
 from clusterd.api.arguments import Arguments, known_node
-from clusterd.api.asked import Asked
 from clusterd.api.change import Change, run_change
-from clusterd.api.faults import RequestRefused, no_quorum, not_safe, refused
-from clusterd.api.homes import refuse_minority
+from clusterd.api.context import RequestContext
+from clusterd.api.errors import RequestRefusedError, from_refusal, no_quorum, not_safe
+from clusterd.api.preconditions import require_quorum_without
 from clusterd.api.protocol import Exit, Fault, Json, Request
 from clusterd.api.registry import CHANGE_RESULT, MethodGroup
 from clusterd.fencing.backoff import Backoff
@@ -42,13 +42,13 @@ _TWO_NODES = 2
 
 
 @methods.request("fencing", Role.READ, result="FencingDocument")
-async def get_fencing_status(asked: Asked) -> Json:
+async def get_fencing_status(context: RequestContext) -> Json:
     """Return the fence devices, the timeouts per node and the fencing history."""
-    state = asked.state()
-    wanted = _fencing_setup(asked, state)
+    state = context.state()
+    wanted = _fencing_setup(context, state)
     candidates = Candidates(wanted.configure)
     action = state.configuration.properties.usual_fencing
-    now = asked.door.now_wall()
+    now = context.backend.now_wall()
     document: FencingDocument = {
         "enabled": candidates.settings.enabled,
         "devices": [_device_document(each, state) for each in candidates.devices],
@@ -71,7 +71,7 @@ async def get_fencing_status(asked: Asked) -> Json:
 @methods.request(
     "fencing-test", Role.ADMIN, args="node dry_run?", result="FencingTestDocument"
 )
-async def test_devices(asked: Asked) -> Json:
+async def test_devices(asked: RequestContext) -> Json:
     """Run the `status` action of a node's fence devices from every other node.
 
     With `dry_run`, no agent is called.
@@ -91,10 +91,10 @@ async def test_devices(asked: Asked) -> Json:
     async def ask(device: ResourceName) -> None:
         for call in calls:  # A device is asked by one node at a time.
             if call.device == device:
-                answers[call.run] = await asked.door.call_fence_agent(call)
+                answers[call.run] = await asked.backend.call_fence_agent(call)
 
-    trying = asyncio.gather(*(ask(each) for each in {e.device for e in calls}))
-    await asked.within(trying, "not every device answered")
+    trying = asyncio.feed_batched(*(ask(each) for each in {e.device for e in calls}))
+    await asked.await_read(trying, "not every device answered")
     document: FencingTestDocument = {
         "target": _target_document(view, state),
         "trials": [
@@ -122,7 +122,7 @@ def fence(request: Request, state: Replicated, now_wall: float) -> Change:
     action = FenceAction.OFF if arguments.flag("off") else usual
     why = _fencing_obstacle(state, node, action)
     if why:
-        raise RequestRefused(
+        raise RequestRefusedError(
             Fault(
                 code="E-NO-FENCING",
                 text=f"nobody can fence {node}: {why}",
@@ -131,7 +131,7 @@ def fence(request: Request, state: Replicated, now_wall: float) -> Change:
             )
         )
     if "quorum" not in arguments.texts("override"):
-        refuse_minority(node, state)
+        require_quorum_without(node, state)
     start = StartFencing(
         target=node,
         action=action,
@@ -163,15 +163,15 @@ def _fencing_obstacle(state: Replicated, node: NodeName, action: FenceAction) ->
     args="node dry_run? preview? request_id?",
     result=CHANGE_RESULT,
 )
-async def confirm_off(asked: Asked) -> Json:
+async def confirm_off(context: RequestContext) -> Json:
     """Confirm manually that a lost node is powered off, allowing recovery.
 
     With two voters this also works without quorum: this node then continues alone.
     """
-    live, state = asked.door.live(), asked.state()
+    live, state = context.backend.live(), context.state()
     if live.may_decide:
-        return await run_change(asked, build_confirm_off)
-    node = known_node(asked.arguments.text("node"), state)
+        return await run_change(context, build_confirm_off)
+    node = known_node(context.arguments.text("node"), state)
     member = state.member(node)
     if (
         live.removal
@@ -187,14 +187,14 @@ async def confirm_off(asked: Asked) -> Json:
         node=node,
         session=member.session,
         proof=Proof.CONFIRMED,
-        author=asked.request.author,
-        wall=asked.door.now_wall(),
+        author=context.request.author,
+        wall=context.backend.now_wall(),
     )
-    is_dry, index = asked.arguments.flag("dry_run"), state.index
+    is_dry, index = context.arguments.flag("dry_run"), state.index
     if not is_dry:
-        reply = await asked.confirmed(asked.door.propose(released))
+        reply = await context.await_change(context.backend.propose(released))
         if isinstance(reply, Refused):
-            raise refused(reply)
+            raise from_refusal(reply)
         index = reply.index
     return {
         "index": index,
@@ -215,7 +215,7 @@ def build_confirm_off(request: Request, state: Replicated, now_wall: float) -> C
     if member.state is MemberState.OFFLINE:
         return Change(summary=(f"{node} is known to hold nothing already",))
     if member.state is not MemberState.LOST:
-        raise RequestRefused(
+        raise RequestRefusedError(
             Fault(
                 code="E-NOT-SAFE",
                 text=f"{node} is {member.state.value}, not lost:"
@@ -235,9 +235,9 @@ def build_confirm_off(request: Request, state: Replicated, now_wall: float) -> C
     return Change(commands=(release,), summary=(words,))
 
 
-def _fencing_setup(asked: Asked, state: Replicated) -> Wanted:
+def _fencing_setup(context: RequestContext, state: Replicated) -> Wanted:
     nodes = frozenset(each.name for each in state.members)
-    return fencing_of(state.configuration, asked.door.fence_traits(), nodes=nodes)
+    return fencing_of(state.configuration, context.backend.fence_traits(), nodes=nodes)
 
 
 def _device_document(device: Device, state: Replicated) -> FenceDeviceDocument:

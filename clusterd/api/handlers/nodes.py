@@ -4,10 +4,10 @@ from collections.abc import Collection, Iterator
 from dataclasses import asdict
 
 from clusterd.api.arguments import Arguments, known_node
-from clusterd.api.asked import Asked
 from clusterd.api.change import Change, commit_change
-from clusterd.api.faults import RequestRefused, not_safe, usage
-from clusterd.api.homes import refuse_last_home
+from clusterd.api.context import RequestContext
+from clusterd.api.errors import RequestRefusedError, not_safe, usage_error
+from clusterd.api.preconditions import require_other_eligible_node
 from clusterd.api.protocol import Fault, Json, Request
 from clusterd.api.registry import CHANGE_RESULT, MethodGroup
 from clusterd.model.membership import Member, MemberState
@@ -34,10 +34,10 @@ methods = MethodGroup("Nodes")
 
 
 @methods.request("members", Role.READ, result="node has_quorum coordinator members")
-async def list_members(asked: Asked) -> Json:
+async def list_members(context: RequestContext) -> Json:
     """List the members with their states and node IDs, as `crm_node` needs them."""
-    state = asked.state()
-    live = asked.door.live()
+    state = context.state()
+    live = context.backend.live()
     return {
         "node": live.node,
         "has_quorum": live.may_decide,
@@ -54,10 +54,10 @@ async def list_members(asked: Asked) -> Json:
 
 
 @methods.request("links", Role.READ, result="links")
-async def list_links(asked: Asked) -> Json:
+async def list_links(context: RequestContext) -> Json:
     """List the links from this node to its peers, with latency and packet loss."""
-    asked.state()
-    return {"links": [asdict(each) for each in asked.door.live().links]}
+    context.state()
+    return {"links": [asdict(each) for each in context.backend.live().links]}
 
 
 @methods.change(
@@ -73,7 +73,7 @@ def standby(request: Request, state: Replicated, now_wall: float) -> Change:
     nodes = _requested_nodes(arguments, state)
     fresh = [n for n in nodes if _find_hold(HoldKind.STANDBY, n, state) is None]
     if "last-home" not in arguments.texts("override"):
-        refuse_last_home(frozenset(fresh), state)
+        require_other_eligible_node(frozenset(fresh), state)
     commands = [
         SetHold(
             hold=Hold(
@@ -82,7 +82,7 @@ def standby(request: Request, state: Replicated, now_wall: float) -> Change:
                 author=request.author,
                 message=arguments.message(),
                 since_wall=now_wall,
-                until_wall=arguments.until(now_wall),
+                until_wall=arguments.expiry(now_wall),
                 until_reboot=arguments.flag("until_reboot"),
             )
         )
@@ -145,8 +145,8 @@ def online(request: Request, state: Replicated, now_wall: float) -> Change:
     return Change(commands=tuple(commands), summary=tuple(summary))
 
 
-def _configured_standby_error(node: NodeName) -> RequestRefused:
-    return RequestRefused(
+def _configured_standby_error(node: NodeName) -> RequestRefusedError:
+    return RequestRefusedError(
         Fault(
             code="E-CONFIGURED",
             text=f"{node} is in standby by the configuration, not by a command",
@@ -164,7 +164,7 @@ def maintenance(request: Request, state: Replicated, now_wall: float) -> Change:
     node = arguments.node("node", state)
     resource = arguments.resource("resource", state)
     if node is not None and resource is not None:
-        raise usage("maintenance is for a node or for a resource, not for both")
+        raise usage_error("maintenance is for a node or for a resource, not for both")
     where = node or resource or "the whole cluster"
     held = next(
         (
@@ -186,7 +186,7 @@ def maintenance(request: Request, state: Replicated, now_wall: float) -> Change:
         author=request.author,
         message=arguments.message(),
         since_wall=now_wall,
-        until_wall=arguments.until(now_wall),
+        until_wall=arguments.expiry(now_wall),
     )
     words = f"maintenance of {where}: the cluster starts, stops and monitors nothing"
     return Change(commands=(SetHold(hold=hold),), summary=(words,))
@@ -210,7 +210,7 @@ def _end_maintenance(
 def _requested_nodes(arguments: Arguments, state: Replicated) -> tuple[NodeName, ...]:
     names = arguments.texts("nodes")
     if not names:
-        raise usage("`nodes` is missing")
+        raise usage_error("`nodes` is missing")
     return tuple(dict.fromkeys(known_node(each, state) for each in names))
 
 
@@ -264,11 +264,11 @@ def _requested_member(request: Request, state: Replicated) -> Member:
     args="node add? remove? dry_run? preview?",
     result=CHANGE_RESULT,
 )
-async def change_links(asked: Asked) -> Json:
+async def change_links(context: RequestContext) -> Json:
     """Add or remove cluster addresses of a node; at least one must remain."""
-    state = asked.state()
-    wanted = _build_link_change(asked.request, state, asked.door.now_wall())
-    return await commit_change(asked, state, wanted)
+    state = context.state()
+    wanted = _build_link_change(context.request, state, context.backend.now_wall())
+    return await commit_change(context, state, wanted)
 
 
 def _build_link_change(request: Request, state: Replicated, now_wall: float) -> Change:
@@ -277,17 +277,21 @@ def _build_link_change(request: Request, state: Replicated, now_wall: float) -> 
     node = arguments.node("node", state)
     member = state.member(node) if node is not None else None
     if member is None:
-        raise usage("`node` is missing")
+        raise usage_error("`node` is missing")
     known = links_of(member.address)
     added = [_parse_link(each) for each in arguments.texts("add")]
     removed = [_parse_link(each) for each in arguments.texts("remove")]
     unknown = next((each for each in removed if each not in known), None)
     if unknown is not None:
-        raise usage(f"{member.name} has no link {unknown}", f"it has {member.address}")
+        raise usage_error(
+            f"{member.name} has no link {unknown}", f"it has {member.address}"
+        )
     links = dict.fromkeys([*known, *added])
     wanted = [each for each in links if each not in removed]
     if not wanted:
-        raise usage(f"{member.name} would be reached nowhere", "add another link first")
+        raise usage_error(
+            f"{member.name} would be reached nowhere", "add another link first"
+        )
     if tuple(wanted) == known:
         same = f"{member.name} is reached at {member.address} already"
         return Change(summary=(same,))
@@ -300,8 +304,8 @@ def _build_link_change(request: Request, state: Replicated, now_wall: float) -> 
     )
 
 
-def _parse_link(asked: str) -> str:
+def _parse_link(context: str) -> str:
     try:
-        return complete_address(asked)
+        return complete_address(context)
     except NetFault as fault:
-        raise usage(fault.text) from None
+        raise usage_error(fault.text) from None

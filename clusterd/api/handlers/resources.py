@@ -4,13 +4,13 @@ from collections.abc import Iterable
 from typing import cast
 
 from clusterd.api.arguments import Arguments, known_node, known_resource
-from clusterd.api.asked import Asked
+from clusterd.api.authorization import PARAMETER_ROLE
 from clusterd.api.change import Change
-from clusterd.api.faults import RequestRefused, usage
+from clusterd.api.context import RequestContext
+from clusterd.api.errors import RequestRefusedError, usage_error
 from clusterd.api.protocol import Fault, Json, Request
 from clusterd.api.registry import MethodGroup
-from clusterd.api.rights import PARAMETER_ROLE
-from clusterd.api.setting_tables import setting_tables
+from clusterd.api.resource_settings import effective_settings
 from clusterd.api.switchover import promoted_nodes
 from clusterd.model.agent import AgentMetadata
 from clusterd.model.membership import MemberState
@@ -44,18 +44,20 @@ _CLEARED_KINDS = {
 @methods.request(
     "settings", PARAMETER_ROLE, args="resource", result="params meta utilization"
 )
-async def get_settings(asked: Asked) -> Json:
+async def get_settings(context: RequestContext) -> Json:
     """Return the effective settings of a resource, including inherited values."""
-    state, door = asked.state(), asked.door
-    name = known_resource(asked.arguments.text("resource"), state)
-    view = state.view(has_quorum=door.live().may_decide, now_wall=door.now_wall())
-    return cast("Json", setting_tables(name, view))
+    state, backend = context.state(), context.backend
+    name = known_resource(context.arguments.text("resource"), state)
+    view = state.view(has_quorum=backend.live().may_decide, now_wall=backend.now_wall())
+    return cast("Json", effective_settings(name, view))
 
 
 @methods.request("agents", Role.READ, result="agents")
-async def list_agents(asked: Asked) -> Json:
+async def list_agents(context: RequestContext) -> Json:
     """Return the metadata of the agents installed on this node."""
-    found = await asked.within(asked.door.agents(), "the agents were not read")
+    found = await context.await_read(
+        context.backend.agents(), "the agents were not read"
+    )
     return {
         "agents": [_agent_document(each) for each in sorted(found, key=_agent_name)]
     }
@@ -105,7 +107,7 @@ def move(request: Request, state: Replicated, now_wall: float) -> Change:
     arguments = Arguments(request.args)
     name = arguments.resource("resource", state)
     if name is None:
-        raise usage("`resource` is missing")
+        raise usage_error("`resource` is missing")
     resource = state.configuration.top_of(name)
     assert resource is not None, "known_resource found it"
     if isinstance(resource, Clone):
@@ -184,7 +186,7 @@ def _require_unpinned(name: ResourceName, state: Replicated) -> None:
             by = f" by {hold.author}" if hold.author else ""
             text = f"{name} is pinned to {hold.node}{by}"
             hint = f"clusterctl resource unpin {name}"
-            raise RequestRefused(Fault(code="E-NOT-STAY", text=text, hint=hint))
+            raise RequestRefusedError(Fault(code="E-NOT-STAY", text=text, hint=hint))
 
 
 def _require_available(node: NodeName, state: Replicated) -> None:
@@ -192,18 +194,18 @@ def _require_available(node: NodeName, state: Replicated) -> None:
     assert member is not None, "known_node found it"
     if member.state is not MemberState.ONLINE:
         text = f"{node} is {member.state.value}: nothing can run there"
-        raise RequestRefused(
+        raise RequestRefusedError(
             Fault(code="E-NODE", text=text, hint=f"clusterctl node show {node}")
         )
     if in_standby(node, state):
         text = f"{node} is in standby: nothing may run there"
-        raise RequestRefused(
+        raise RequestRefusedError(
             Fault(code="E-NODE", text=text, hint=f"clusterctl online {node}")
         )
 
 
-def _not_movable(text: str, hint: str) -> RequestRefused:
-    return RequestRefused(Fault(code="E-NOT-MOVABLE", text=text, hint=hint))
+def _not_movable(text: str, hint: str) -> RequestRefusedError:
+    return RequestRefusedError(Fault(code="E-NOT-MOVABLE", text=text, hint=hint))
 
 
 @methods.change("cleanup", Role.OPERATE, args="resource? node?")
@@ -255,7 +257,7 @@ def _set_hold(
         author=request.author,
         message=arguments.message(),
         since_wall=now_wall,
-        until_wall=arguments.until(now_wall),
+        until_wall=arguments.expiry(now_wall),
     )
     words = f"{resource} is {_HOLD_PHRASES[kind]} {node}"
     for each in state.status.holds:
@@ -341,7 +343,7 @@ def _restart_or_reload(request: Request, state: Replicated, now_wall: float) -> 
         where = f" on {node}" if node else ""
         text = f"{resource} does not run{where}: there is nothing to {request.verb}"
         hint = f"clusterctl explain {resource}"
-        raise RequestRefused(Fault(code="E-NOT-RUNNING", text=text, hint=hint))
+        raise RequestRefusedError(Fault(code="E-NOT-RUNNING", text=text, hint=hint))
     command = Restart(
         resource=resource,
         node=node,
@@ -362,7 +364,7 @@ def _require_reloadable(resource: ResourceName, state: Replicated) -> None:
         return
     text = f"the agent of {resource} cannot reload it"
     hint = f"clusterctl resource restart {resource}"
-    raise RequestRefused(Fault(code="E-NO-RELOAD", text=text, hint=hint))
+    raise RequestRefusedError(Fault(code="E-NO-RELOAD", text=text, hint=hint))
 
 
 def _active_nodes(resource: ResourceName, state: Replicated) -> list[NodeName]:
@@ -378,35 +380,35 @@ def _active_nodes(resource: ResourceName, state: Replicated) -> list[NodeName]:
 @methods.request(
     "operation-cancel", Role.OPERATE, args="resource node?", result="cancelled"
 )
-async def cancel_operations(asked: Asked) -> Json:
+async def cancel_operations(context: RequestContext) -> Json:
     """Kill the running agents of a resource and wait until the results are recorded."""
-    wanted = _pending_operations(asked, asked.state())
+    wanted = _pending_operations(context, context.state())
     if not wanted:
-        name = asked.arguments.text("resource")
+        name = context.arguments.text("resource")
         text = f"nothing is under way with {name}"
         hint = "clusterctl operation list"
-        raise RequestRefused(Fault(code="E-NOT-RUNNING", text=text, hint=hint))
+        raise RequestRefusedError(Fault(code="E-NOT-RUNNING", text=text, hint=hint))
     ids = {each.operation_id for each in wanted}
 
     def left(state: Replicated) -> list[Operation]:
-        return [e for e in _pending_operations(asked, state) if e.operation_id in ids]
+        return [e for e in _pending_operations(context, state) if e.operation_id in ids]
 
     async def end() -> None:
-        for each in left(asked.state()):
-            await asked.door.end_agent(each.node, each.operation_id)
+        for each in left(context.state()):
+            await context.backend.kill_agent(each.node, each.operation_id)
 
-    await asked.retry_until(
+    await context.retry_until(
         end, lambda state: not left(state), "the agents did not end"
     )
     return {"cancelled": [f"{e.operation} {e.instance} on {e.node}" for e in wanted]}
 
 
-def _pending_operations(asked: Asked, state: Replicated) -> list[Operation]:
+def _pending_operations(context: RequestContext, state: Replicated) -> list[Operation]:
     """Return what is being done with the resource, on one node or on all."""
-    asked.arguments.text("resource")
-    resource = asked.arguments.resource("resource", state)
+    context.arguments.text("resource")
+    resource = context.arguments.resource("resource", state)
     assert resource is not None, "`text` found it"
-    node, names = asked.arguments.node("node", state), parts_of(resource, state)
+    node, names = context.arguments.node("node", state), parts_of(resource, state)
     return [
         each
         for history in state.status.history.values()

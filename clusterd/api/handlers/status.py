@@ -7,11 +7,11 @@ from dataclasses import asdict
 from typing import cast
 
 from clusterd import __version__
-from clusterd.api.asked import Asked
+from clusterd.api.authorization import PARAMETER_ROLE
+from clusterd.api.context import RequestContext
 from clusterd.api.plan_view import plan_data
 from clusterd.api.protocol import PROTOCOL, Json
 from clusterd.api.registry import MethodGroup
-from clusterd.api.rights import PARAMETER_ROLE
 from clusterd.model.user import Role
 from clusterd.state.health_view import health_document, removed_health_document
 from clusterd.state.presence import all_names
@@ -23,20 +23,20 @@ methods = MethodGroup("Status")
 
 
 @methods.request("status", Role.READ, result="StatusDocument")
-async def get_status(asked: Asked) -> Json:
+async def get_status(context: RequestContext) -> Json:
     """Return the status of the cluster, its nodes and its resources."""
-    state = asked.state()
-    door = asked.door
-    return cast("Json", status_document(state, door.live(), door.now_wall()))
+    state = context.state()
+    backend = context.backend
+    return cast("Json", status_document(state, backend.live(), backend.now_wall()))
 
 
 @methods.request("state", PARAMETER_ROLE, result="Replicated")
-async def get_state(asked: Asked) -> Json:
+async def get_state(context: RequestContext) -> Json:
     """Return the complete replicated state, for debugging and `explain`.
 
     Join tokens appear only as digests.
     """
-    return cast("Json", to_data(asked.state(), Replicated))
+    return cast("Json", to_data(context.state(), Replicated))
 
 
 @methods.request(
@@ -45,20 +45,20 @@ async def get_state(asked: Asked) -> Json:
     args="resource?",
     result="index summary actions placements recheck_wall",
 )
-async def get_plan(asked: Asked) -> Json:
+async def get_plan(context: RequestContext) -> Json:
     """Return the transition the scheduler computes now, with scores and reasons."""
-    state = asked.state()
-    resource = asked.arguments.resource("resource", state)
-    return plan_data(await asked.plan(state), resource, state)
+    state = context.state()
+    resource = context.arguments.resource("resource", state)
+    return plan_data(await context.plan(state), resource, state)
 
 
 @methods.request(
     "history", Role.READ, args="since_wall? resource? node? limit?", result="entries"
 )
-async def get_history(asked: Asked) -> Json:
+async def get_history(context: RequestContext) -> Json:
     """Return the event history, oldest first; by default at most 100 entries."""
-    state = asked.state()
-    arguments = asked.arguments
+    state = context.state()
+    arguments = context.arguments
     limit = arguments.integer("limit")
     entries = history_since(
         state,
@@ -71,9 +71,9 @@ async def get_history(asked: Asked) -> Json:
 
 
 @methods.request("names", Role.READ, result="nodes resources")
-async def list_names(asked: Asked) -> Json:
+async def list_names(context: RequestContext) -> Json:
     """List node and resource names for shell completion; empty without a cluster."""
-    state = asked.door.state()
+    state = context.backend.state()
     return {
         "nodes": [str(each.name) for each in state.members],
         "resources": [str(each) for each in all_names(state)],
@@ -81,50 +81,54 @@ async def list_names(asked: Asked) -> Json:
 
 
 @methods.request("version", Role.READ, result="version protocol node cluster")
-async def get_version(asked: Asked) -> Json:
+async def get_version(context: RequestContext) -> Json:
     """Return the daemon and protocol versions; works without a cluster."""
-    state = asked.door.state()
+    state = context.backend.state()
     return {
         "version": __version__,
         "protocol": PROTOCOL,
-        "node": asked.door.live().node,
+        "node": context.backend.live().node,
         "cluster": state.cluster,
     }
 
 
 @methods.request("health", Role.READ, result="HealthDocument")
-async def check_health(asked: Asked) -> Json:
+async def check_health(context: RequestContext) -> Json:
     """Run the health checks on every member, or on this node if it has no cluster."""
-    live = asked.door.live()
+    live = context.backend.live()
     if live.removal:
-        document = removed_health_document(asked.state(), live.node, live.removal)
+        document = removed_health_document(context.state(), live.node, live.removal)
         return cast("Json", document)
-    found = await asked.within(asked.door.examine(), "the nodes were not examined")
-    door = asked.door
-    return cast("Json", health_document(door.state(), found, door.live().timing))
+    found = await context.await_read(
+        context.backend.collect_vitals(), "the nodes were not examined"
+    )
+    backend = context.backend
+    return cast("Json", health_document(backend.state(), found, backend.live().timing))
 
 
 @methods.request("metrics", Role.READ, result="text")
-async def get_metrics(asked: Asked) -> Json:
+async def get_metrics(context: RequestContext) -> Json:
     """Return the Prometheus metrics, even if `--metrics` is not set."""
-    found = await asked.within(asked.door.metrics(), "nothing was measured")
+    found = await context.await_read(context.backend.metrics(), "nothing was measured")
     return {"text": found.decode()}
 
 
 @methods.request("usage", Role.READ, result="usage")
-async def get_usage(asked: Asked) -> Json:
+async def get_usage(context: RequestContext) -> Json:
     """Return the CPU, memory and processes of resources on all reachable nodes."""
-    asked.state()
-    found = await asked.within(asked.door.usage(), "nothing was measured")
+    context.state()
+    found = await context.await_read(context.backend.usage(), "nothing was measured")
     return {"usage": [asdict(each) for each in found]}
 
 
 @methods.request("facts", Role.ADMIN, result="machines")
-async def collect_facts(asked: Asked) -> Json:
+async def collect_facts(context: RequestContext) -> Json:
     """Collect system information from all nodes for `clusterctl report`.
 
     `machines` maps node names to file names to text. It contains no secrets.
     """
-    asked.state()
-    found = await asked.within(asked.door.facts(), "the machines did not answer")
+    context.state()
+    found = await context.await_read(
+        context.backend.facts(), "the machines did not answer"
+    )
     return {"machines": cast("Json", found)}

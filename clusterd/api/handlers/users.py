@@ -1,9 +1,9 @@
 """API methods that manage the users of the remote API."""
 
-from clusterd.api.access import Access, access_text
+from clusterd.api.access_file import Access, format_access_file
 from clusterd.api.arguments import Arguments
-from clusterd.api.asked import Asked
-from clusterd.api.faults import usage
+from clusterd.api.context import RequestContext
+from clusterd.api.errors import usage_error
 from clusterd.api.protocol import Json
 from clusterd.api.registry import MethodGroup
 from clusterd.model.user import Role, User
@@ -21,56 +21,56 @@ VALIDITY_MAX = 10 * VALIDITY
     args="name role? valid_for?",
     result="name role expires_wall author since_wall access",
 )
-async def create_user(asked: Asked) -> Json:
+async def create_user(context: RequestContext) -> Json:
     """Create a user with a new certificate, revoking any earlier one of that name.
 
     `role` is `read` (the default), `operate` or `admin`. `access` is the content of the
     user's access file.
     """
-    state, arguments = asked.state(), asked.arguments
+    state, arguments = context.state(), context.arguments
     name, life = arguments.name("name"), arguments.number("valid_for") or VALIDITY
     if name is None:
-        raise usage("`name` is missing")
+        raise usage_error("`name` is missing")
     if not 0 < life <= VALIDITY_MAX:
-        raise usage("a user is valid for at most ten years")
-    wall = asked.door.now_wall()
-    issued = asked.door.credentials(name, life)
+        raise usage_error("a user is valid for at most ten years")
+    wall = context.backend.now_wall()
+    issued = context.backend.issue_credentials(name, life)
     user = User(
         name=name,
         role=_parse_role(arguments),
         fingerprint=issued.fingerprint,
         expires_wall=wall + life,
-        author=asked.request.author,
+        author=context.request.author,
         since_wall=wall,
     )
-    await asked.commit(SetUser(user=user))
+    await context.commit(SetUser(user=user))
     access = Access(
-        cluster=state.cluster, user=name, doors=issued.doors, pem=issued.pem
+        cluster=state.cluster, user=name, endpoints=issued.endpoints, pem=issued.pem
     )
-    return {**_user_document(user), "access": access_text(access)}
+    return {**_user_document(user), "access": format_access_file(access)}
 
 
 @methods.request("user-remove", Role.ADMIN, args="name", result="index")
-async def remove_user(asked: Asked) -> Json:
+async def remove_user(context: RequestContext) -> Json:
     """Remove a user, which revokes their certificate immediately."""
-    name = asked.arguments.text("name")
-    wall = asked.door.now_wall()
-    command = RemoveUser(name=name, author=asked.request.author, wall=wall)
-    return {"index": (await asked.commit(command)).index}
+    name = context.arguments.text("name")
+    wall = context.backend.now_wall()
+    command = RemoveUser(name=name, author=context.request.author, wall=wall)
+    return {"index": (await context.commit(command)).index}
 
 
 @methods.request("users", Role.ADMIN, result="users")
-async def list_users(asked: Asked) -> Json:
+async def list_users(context: RequestContext) -> Json:
     """List the users, without their certificates."""
-    return {"users": [_user_document(each) for each in asked.state().users]}
+    return {"users": [_user_document(each) for each in context.state().users]}
 
 
 @methods.request("whoami", Role.READ, result="name role origin")
-async def whoami(asked: Asked) -> Json:
+async def whoami(context: RequestContext) -> Json:
     """Return the caller's name, role and origin."""
-    caller = asked.caller
+    caller = context.caller
     return {
-        "name": asked.request.author,
+        "name": context.request.author,
         "role": caller.role.value,
         "origin": caller.origin,
     }
@@ -82,7 +82,7 @@ def _parse_role(arguments: Arguments) -> Role:
         return Role(text)
     except ValueError:
         roles = ", ".join(each.value for each in Role)
-        raise usage(f'no role "{text}"', f"there are: {roles}") from None
+        raise usage_error(f'no role "{text}"', f"there are: {roles}") from None
 
 
 def _user_document(user: User) -> dict[str, Json]:

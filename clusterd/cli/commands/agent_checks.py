@@ -8,7 +8,7 @@ import click
 from clusterd.agents.lint import Finding, Weight
 from clusterd.agents.ocf import CHECK_LEVEL
 from clusterd.agents.validation import mistakes
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.agent_lint import lint_agent
 from clusterd.cli.agent_options import local_options, pairs, parameter_options
@@ -76,7 +76,7 @@ def validate(
         wrong = mistakes(metadata, params)
         if wrong:
             told = "; ".join(each.text for each in wrong)
-            raise AnswerFault(_fault(agent, told))
+            raise ApiError(_fault(agent, told))
         if metadata.supports("validate-all"):
             _ask(agent, params, level)
     if session.is_data:
@@ -104,7 +104,7 @@ def _ask(agent: AgentHere, params: dict[str, str], level: int) -> None:
     if result.outcome is Outcome.DONE and (not result.code or is_mute):
         return
     told = result.reason or _last_words(done) or result.code.name.lower()
-    raise AnswerFault(_fault(agent, f"validate-all says {int(result.code)}: {told}"))
+    raise ApiError(_fault(agent, f"validate-all says {int(result.code)}: {told}"))
 
 
 def _last_words(done: LoneRun) -> str:

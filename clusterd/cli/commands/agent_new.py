@@ -5,7 +5,7 @@ from pathlib import Path
 
 import click
 
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.options import UsageFault
 from clusterd.cli.session import Session
@@ -39,9 +39,7 @@ def new(path: str, language: str) -> int:
         file.chmod(0o755)
     except OSError as fault:
         why = f"{path}: {(fault.strerror or str(fault)).lower()}"
-        raise AnswerFault(
-            Fault(code="E-AGENT", text=why, exit=Exit.CONFLICT)
-        ) from fault
+        raise ApiError(Fault(code="E-AGENT", text=why, exit=Exit.CONFLICT)) from fault
     shown = path if "/" in path else f"./{path}"
     Session().say(f"next: clusterctl agent lint {shown} --lifecycle")
     return int(Exit.DONE)

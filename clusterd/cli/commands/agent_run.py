@@ -7,7 +7,7 @@ import click
 
 from clusterd.agents.fence import TARGET
 from clusterd.agents.ocf import CHECK_LEVEL
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit
 from clusterd.cli.agent_options import (
     limit_option,
@@ -190,7 +190,7 @@ def _advised(agent: AgentHere, action: str) -> float:
         return DEFAULT_LIMIT
     try:
         metadata = metadata_of(agent)
-    except AnswerFault:
+    except ApiError:
         return DEFAULT_LIMIT
     advised = [e.timeout for e in metadata.operations if e.name == action and e.timeout]
     return max(advised, default=DEFAULT_LIMIT)

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.agents_here import AgentHere
 from clusterd.host.agent_files import command_line
@@ -46,7 +46,7 @@ def tracing(agent: AgentHere) -> Iterator[Traced]:
 
 def _command(agent: AgentHere) -> tuple[str, ...]:
     if agent.name.standard != "ocf":
-        raise AnswerFault(_refused(f"`{agent.name}` is no ocf agent"))
+        raise ApiError(_refused(f"`{agent.name}` is no ocf agent"))
     with agent.file.open("rb") as stream:
         first = stream.readline(256).decode(errors="replace")
     words = first.removeprefix("#!").split() if first.startswith("#!") else []
@@ -60,7 +60,7 @@ def _command(agent: AgentHere) -> tuple[str, ...]:
         python = words[0] if python == str(agent.file) else python
         ignore = "--ignore-dir=/usr/lib:/usr/local/lib"
         return (python, "-m", "trace", "--trace", ignore, str(agent.file))
-    raise AnswerFault(_refused(f"{agent.file} is neither a shell nor a Python program"))
+    raise ApiError(_refused(f"{agent.file} is neither a shell nor a Python program"))
 
 
 def _script(words: tuple[str, ...], trace: Path) -> str:

@@ -6,13 +6,13 @@ from typing import TypedDict, Unpack, cast
 
 import click
 
-from clusterd.api.answers import (
+from clusterd.api.client import ApiError
+from clusterd.api.protocol import Exit, Json
+from clusterd.api.responses import (
     ConfigurationAnswer,
     ConfigVersionDocument,
     ValidationAnswer,
 )
-from clusterd.api.client import AnswerFault
-from clusterd.api.protocol import Exit, Json
 from clusterd.cli.config_files import (
     FileOptions,
     data_of_file,
@@ -118,7 +118,7 @@ def _validate_online(session: Session, text: str, name: str) -> ValidationAnswer
     """Return the daemon's answer, or None when there is no daemon."""
     try:
         answer = session.ask("config-validate", {"text": text, "file": name})
-    except AnswerFault as fault:
+    except ApiError as fault:
         if fault.fault.exit in (Exit.UNREACHABLE, Exit.FORBIDDEN):
             return None
         raise

@@ -5,7 +5,7 @@ from typing import TypedDict, Unpack
 import click
 from click.shell_completion import CompletionItem
 
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli import drafts
 from clusterd.cli.drafts import Draft, draft_of, in_use
@@ -70,7 +70,7 @@ def new(session: Session, name: str) -> int:
         hint = f"clusterctl config draft use {name}, or drop {name}"
         text = f"draft {name} is there already"
         fault = Fault(code="E-EXISTS", text=text, hint=hint, exit=Exit.CONFLICT)
-        raise AnswerFault(fault)
+        raise ApiError(fault)
     shown = text_of(session)
     drafts.keep(Draft(name, shown["version"], shown["text"]))
     drafts.use(name)

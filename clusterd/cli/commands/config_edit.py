@@ -5,7 +5,7 @@ from typing import Unpack
 
 import click
 
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit
 from clusterd.cli.drafts import draft_of, folder, in_use, save
 from clusterd.cli.options import UsageFault, session_options
@@ -80,7 +80,7 @@ def _tried(
             code = revise(session, draft_of(draft), text, options)
         else:
             code = submit(session, text, base, options)
-    except AnswerFault as refused:
+    except ApiError as refused:
         session.say(fault_text(refused.fault))
         return None
     except click.Abort:

@@ -7,9 +7,9 @@ from typing import TypedDict, Unpack, cast
 import click
 from click.shell_completion import CompletionItem
 
-from clusterd.api.answers import ConfigVersionDocument
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Json
+from clusterd.api.responses import ConfigVersionDocument
 from clusterd.cli.agent_options import pairs
 from clusterd.cli.listing import text_in_use
 from clusterd.cli.options import (
@@ -72,7 +72,7 @@ def _complete(
 ) -> list[CompletionItem]:
     try:
         found = listed(text_of(completing_session(ctx))["text"])
-    except (AnswerFault, CannotEdit):
+    except (ApiError, CannotEdit):
         return []
     names = [name for each in found for name in each.names]
     return [CompletionItem(name) for name in names if name.startswith(begun)]

@@ -7,7 +7,7 @@ from typing import TypedDict
 import click
 from click.shell_completion import CompletionItem
 
-from clusterd.api.access import AccessFault, parse_access
+from clusterd.api.access_file import AccessFileError, parse_access_file
 from clusterd.api.protocol import Exit
 from clusterd.cli import contexts
 from clusterd.cli.chosen_context import chosen
@@ -58,8 +58,8 @@ def add(session: Session, file: str, name: str | None) -> int:
     """
     text = _read(file)
     try:
-        access = parse_access(text)
-    except AccessFault as fault:
+        access = parse_access_file(text)
+    except AccessFileError as fault:
         hint = "make one on a node: clusterctl user create NAME"
         raise UsageFault(f"{file} is no access: {fault}; {hint}") from None
     name = name or access.cluster
@@ -132,15 +132,15 @@ def remove(session: Session, name: str) -> int:
 
 def _document(name: str, chosen: str) -> ContextDocument:
     try:
-        access = parse_access(contexts.file_of(name).read_text())
-    except (OSError, AccessFault) as fault:
+        access = parse_access_file(contexts.file_of(name).read_text())
+    except (OSError, AccessFileError) as fault:
         raise UsageFault(f"{contexts.file_of(name)}: {fault}") from None
     return ContextDocument(
         name=name,
         cluster=access.cluster,
         user=access.user,
         chosen=name == chosen,
-        doors=[address for _, address in access.doors],
+        doors=[address for _, address in access.endpoints],
     )
 
 

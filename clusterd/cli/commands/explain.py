@@ -7,8 +7,8 @@ from typing import TypedDict, Unpack
 
 import click
 
-from clusterd.api.client import AnswerFault
-from clusterd.api.faults import unknown_node, unknown_resource
+from clusterd.api.client import ApiError
+from clusterd.api.errors import unknown_node, unknown_resource
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.explanation import (
     Answer,
@@ -92,12 +92,12 @@ def _answer(scene: Scene, resource: str, asked: str | None, node: str | None) ->
             fault = Fault(
                 code="E-UNKNOWN-RES", text=text, hint=hint, exit=Exit.NOT_FOUND
             )
-            raise AnswerFault(fault) from None
+            raise ApiError(fault) from None
         unknown = unknown_node if error.what == "node" else unknown_resource
-        raise AnswerFault(unknown(error.name, error.known).fault) from None
+        raise ApiError(unknown(error.name, error.known).fault) from None
     known = {each.node for i in found.explanation.instances for each in i.nodes}
     if node is not None and known and node not in known:
-        raise AnswerFault(unknown_node(node, sorted(known)).fault)
+        raise ApiError(unknown_node(node, sorted(known)).fault)
     return found
 
 

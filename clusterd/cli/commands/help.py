@@ -2,7 +2,7 @@
 
 import click
 
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.error_codes import ERROR_CODES
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.reference import EXIT_MEANINGS
@@ -45,6 +45,6 @@ def _about(context: click.Context, words: tuple[str, ...]) -> str:
             meant = meant_by(" ".join(words))
             hint = f"clusterctl {meant}" if meant else f"{context.command_path} --help"
             fault = Fault(code="E-USAGE", text=text, hint=hint, exit=Exit.USAGE)
-            raise AnswerFault(fault)
+            raise ApiError(fault)
         context = click.Context(inner, info_name=word, parent=context)
     return context.get_help()

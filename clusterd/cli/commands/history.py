@@ -5,7 +5,7 @@ from typing import TypedDict, cast
 
 import click
 
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import TIMEOUT, Exit, Fault, Json
 from clusterd.cli.commands.status import all_names, narrowed
 from clusterd.cli.durations import parse_past
@@ -136,7 +136,7 @@ def show(session: Session, name: str) -> int:
     known = _incidents(session)
     found = next((each for each in known if _is_called(each, name)), None)
     if found is None:
-        raise AnswerFault(_unknown(name, known))
+        raise ApiError(_unknown(name, known))
     if session.is_data:
         session.data(IncidentDocument, found)
     else:

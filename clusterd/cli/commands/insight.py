@@ -6,7 +6,7 @@ from typing import TypedDict, cast
 
 import click
 
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.options import session_options
 from clusterd.cli.session import Session
@@ -53,7 +53,7 @@ def log(since: str | None, pattern: str | None, lines: int, *, follow: bool) -> 
     """
     program = shutil.which("journalctl")
     if program is None:
-        raise AnswerFault(
+        raise ApiError(
             Fault(
                 code="E-NO-JOURNAL",
                 text="this machine has no systemd journal",

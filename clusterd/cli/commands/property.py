@@ -6,8 +6,8 @@ from typing import TypedDict, Unpack
 import click
 from click.shell_completion import CompletionItem
 
-from clusterd.api.client import AnswerFault
-from clusterd.api.nearest import nearest
+from clusterd.api.client import ApiError
+from clusterd.api.close_match import closest_match
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.agent_options import pairs
 from clusterd.cli.listing import text_in_use
@@ -113,9 +113,9 @@ def show(session: Session, name: str) -> int:
     """
     field = field_of(PROPERTIES, name)
     if field is None:
-        near = nearest(name, PROPERTIES.allowed)
+        near = closest_match(name, PROPERTIES.allowed)
         tail = f" Did you mean {near}?" if near else ""
-        raise AnswerFault(
+        raise ApiError(
             Fault(
                 code="E-UNKNOWN",
                 text=f'no property "{name}".{tail}',

@@ -11,7 +11,7 @@ from typing import cast
 import click
 
 from clusterd import __version__
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Json
 from clusterd.cli.options import UsageFault, session_options
 from clusterd.cli.pseudonyms import Pseudonyms
@@ -94,7 +94,7 @@ def _answers(session: Session) -> tuple[dict[str, Json], dict[str, str]]:
     for verb, args in _ASKED.items():
         try:
             answers[verb] = session.client().request(verb, args, SECONDS)
-        except AnswerFault as fault:
+        except ApiError as fault:
             texts[f"{verb}.error"] = f"{fault}\n"
             if fault.fault.code == "E-UNREACHABLE":
                 break
@@ -104,7 +104,7 @@ def _answers(session: Session) -> tuple[dict[str, Json], dict[str, str]]:
 def _agents(session: Session) -> Json:
     try:
         return session.client().request("agents", {}, SECONDS)
-    except AnswerFault:
+    except ApiError:
         return None
 
 
@@ -113,7 +113,7 @@ def _machines(session: Session) -> Iterator[tuple[str, str]]:
     try:
         answer = session.client().request("facts", {}, FACTS_SECONDS)
         found = cast("dict[str, dict[str, dict[str, str]]]", answer)["machines"]
-    except AnswerFault as fault:
+    except ApiError as fault:
         yield "facts.error", f"{fault}\n"
         found = {}
     for node, texts in (found or {"this": machine_facts()}).items():

@@ -4,7 +4,7 @@ from typing import cast
 
 import click
 
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.commands.agent_run import run
 from clusterd.cli.commands.restart import containing
@@ -63,7 +63,7 @@ def _by_hand(ctx: click.Context, session: Session, name: str, action: str) -> in
         text = f"the cluster looks after {name}; by hand there could be a second copy"
         hint = f"clusterctl maintenance on --resource {name}"
         fault = Fault(code="E-NOT-SAFE", text=text, hint=hint, exit=Exit.NOT_SAFE)
-        raise AnswerFault(fault)
+        raise ApiError(fault)
     if action in ("start", "promote"):
         _refuse_second_copy(status, name)
     given = tuple(f"{key}={value}" for key, value in primitive.params.items())
@@ -91,7 +91,7 @@ def _refuse_second_copy(status: StatusDocument, name: str) -> None:
         text = f"{name} runs on {', '.join(others)}: a second copy could do harm"
         hint = f"on {others[0]}: clusterctl resource debug {name} stop"
         fault = Fault(code="E-NOT-SAFE", text=text, hint=hint, exit=Exit.NOT_SAFE)
-        raise AnswerFault(fault)
+        raise ApiError(fault)
 
 
 def _configured(session: Session, name: str) -> Primitive:

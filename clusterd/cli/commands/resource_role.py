@@ -5,7 +5,7 @@ from typing import Unpack
 
 import click
 
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.options import UsageFault, complete_resources, session_options
 from clusterd.cli.render.config import ComparisonDocument
@@ -111,7 +111,7 @@ def stop(
             text = f"this would interrupt {', '.join(others)}, too"
             hint = "--dry-run without --safe shows everything"
             fault = Fault(code="E-NOT-SAFE", text=text, hint=hint, exit=Exit.NOT_SAFE)
-            raise AnswerFault(fault)
+            raise ApiError(fault)
 
     return rewrite(session, edit, options, refuse_others)
 

@@ -7,9 +7,9 @@ from typing import Unpack, cast
 
 import click
 
-from clusterd.api.answers import ChangeAnswer
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault, Json
+from clusterd.api.responses import ChangeAnswer
 from clusterd.cli.changing import MannerOptions, carry_out, manner_of
 from clusterd.cli.options import (
     Duration,
@@ -162,7 +162,7 @@ def _seen(session: Session, name: str) -> ResourceDocument:
         return found
     text = f"{name} does not run: there is nothing to restart"
     hint = f"clusterctl explain {name}"
-    raise AnswerFault(Fault(code="E-NOT-RUNNING", text=text, hint=hint))
+    raise ApiError(Fault(code="E-NOT-RUNNING", text=text, hint=hint))
 
 
 def containing(status: StatusDocument, name: str) -> ResourceDocument | None:

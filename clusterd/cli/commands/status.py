@@ -8,7 +8,7 @@ from typing import cast
 
 import click
 
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.options import FORMATS, Duration, complete_names, session_options
 from clusterd.cli.picture import Picture, line
@@ -91,7 +91,7 @@ def _show(session: Session, document: StatusDocument, look: Look) -> None:
 def _check(session: Session) -> int:
     try:
         document = _ask(session)
-    except AnswerFault as answer:
+    except ApiError as answer:
         session.write(f"CLUSTER UNKNOWN: {answer.fault.text}")
         return UNKNOWN
     text, code = check_line(document)
@@ -103,7 +103,7 @@ def _watch(session: Session, names: tuple[str, ...], seconds: float, look: Look)
     def draw() -> Picture:
         try:
             document = narrowed(_ask(session), names)
-        except AnswerFault as answer:
+        except ApiError as answer:
             return tuple(line(each) for each in fault_text(answer.fault).splitlines())
         return status_picture(document, replace(look, width=session.width))
 
@@ -126,7 +126,7 @@ def narrowed(document: StatusDocument, names: Sequence[str]) -> StatusDocument:
         return document
     for name in names:
         if not any(_is_called(each, name) for each in all_names(document)):
-            raise AnswerFault(_unknown(name, document))
+            raise ApiError(_unknown(name, document))
 
     def fits(name: str) -> bool:
         return any(_is_called(name, pattern) for pattern in names)
@@ -173,9 +173,11 @@ def _flat(resources: Sequence[ResourceDocument]) -> list[ResourceDocument]:
 
 
 def _unknown(name: str, document: StatusDocument) -> Fault:
-    from clusterd.api.nearest import nearest  # noqa: PLC0415  # Only on mistakes.
+    from clusterd.api.close_match import (  # noqa: PLC0415  # Only on mistakes.
+        closest_match,
+    )
 
-    near = nearest(name, all_names(document))
+    near = closest_match(name, all_names(document))
     tail = f" Did you mean {near}?" if near else ""
     return Fault(
         code="E-UNKNOWN",

@@ -5,7 +5,7 @@ from typing import TypedDict, Unpack, cast
 import click
 from click.shell_completion import CompletionItem
 
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit
 from clusterd.cli.changing import Manner, MannerOptions, carry_out
 from clusterd.cli.options import (
@@ -64,7 +64,7 @@ def _complete(
 ) -> list[CompletionItem]:
     try:
         names = [each["name"] for each in _known(completing_session(ctx))]
-    except (AnswerFault, CannotEdit):
+    except (ApiError, CannotEdit):
         return []
     return [CompletionItem(name) for name in names if name.startswith(begun)]
 

@@ -6,7 +6,7 @@ from typing import TypedDict, cast
 import click
 
 from clusterd import __version__
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import PROTOCOL, Exit, Json
 from clusterd.cli.options import WHOLE, session_options
 from clusterd.cli.session import Session
@@ -46,7 +46,7 @@ def version(session: Session) -> int:
     daemon: Json
     try:
         daemon = session.ask("version")
-    except AnswerFault:
+    except ApiError:
         daemon = None  # Not an error: the versions of this program are known.
     if session.is_data:
         own = ProgramDocument(version=__version__, protocol=PROTOCOL)

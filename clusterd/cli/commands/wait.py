@@ -2,8 +2,8 @@
 
 import click
 
-from clusterd.api.answers import Reached
 from clusterd.api.protocol import Exit, Json
+from clusterd.api.responses import Reached
 from clusterd.cli.durations import short_text
 from clusterd.cli.options import (
     Duration,

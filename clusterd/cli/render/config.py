@@ -2,19 +2,19 @@
 
 from typing import NotRequired
 
-from clusterd.api import answers
-from clusterd.api.answers import (
+from clusterd.api import responses
+from clusterd.api.protocol import Json
+from clusterd.api.responses import (
     ConfigVersionDocument,
     DiagnosticDocument,
     DifferenceDocument,
 )
-from clusterd.api.protocol import Json
 from clusterd.cli.durations import Calendar, stamp_text
 from clusterd.cli.picture import EMPTY, Ink, Line, Picture, Span, hung, line, table
 from clusterd.cli.render.outlook import OutlookDocument, breaks_picture
 
 
-class ComparisonDocument(answers.ComparisonDocument):
+class ComparisonDocument(responses.ComparisonDocument):
     """The answer, and what is worked out here when somebody is going to look at it."""
 
     configuration: NotRequired[Json]

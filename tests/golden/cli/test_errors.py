@@ -10,26 +10,26 @@ from pathlib import Path
 
 import pytest
 
+from tests.fakes.api_server import ApiServerThread
+from tests.fakes.backend import FakeBackend
 from tests.fakes.console import console
-from tests.fakes.door import FakeDoor
-from tests.fakes.door_server import DoorServer
 
 CASES = Path(__file__).parent / "cases" / "errors"
 
 
-def _well(_: FakeDoor) -> None:
+def _well(_: FakeBackend) -> None:
     pass
 
 
-def _cut_off(door: FakeDoor) -> None:
+def _cut_off(door: FakeBackend) -> None:
     door.has_quorum, door.freshness = False, 67.0
 
 
-def _lost(door: FakeDoor) -> None:
+def _lost(door: FakeBackend) -> None:
     door.lose("n2")
 
 
-STORIES: dict[str, tuple[Callable[[FakeDoor], None], tuple[str, ...]]] = {
+STORIES: dict[str, tuple[Callable[[FakeBackend], None], tuple[str, ...]]] = {
     "no_quorum": (_cut_off, ("standby n1", "property set batch-limit=5")),
     "unknown": (
         _well,
@@ -70,9 +70,9 @@ STORIES: dict[str, tuple[Callable[[FakeDoor], None], tuple[str, ...]]] = {
 def test_refusals_say_why_and_what_to_do(name: str, tmp_path: Path) -> None:
     """Whoever reads it at three in the morning needs no manual."""
     prepare, lines = STORIES[name]
-    door = FakeDoor.with_nodes("n1", "n2", "n3")
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
     prepare(door)
-    with DoorServer(door, str(tmp_path / "api.sock")).serving() as server:
+    with ApiServerThread(door, str(tmp_path / "api.sock")).serving() as server:
         said = console(server.path, tmp_path, *lines)
 
     shown = "\n".join(

@@ -20,7 +20,7 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.policy.events import NodeChange, NodeEvent
 from clusterd.state.command import SetHold
-from tests.fakes.door import FakeDoor
+from tests.fakes.backend import FakeBackend
 
 CASES = Path(__file__).parent / "cases"
 
@@ -32,16 +32,16 @@ def _is_golden(drawn: str, name: str) -> bool:
     return golden.read_text() == f"{drawn}\n"
 
 
-def _door() -> FakeDoor:
-    return FakeDoor.with_nodes("n1", "n2", "n3")
+def _door() -> FakeBackend:
+    return FakeBackend.with_nodes("n1", "n2", "n3")
 
 
-def _scene(door: FakeDoor) -> LiveScene:
+def _scene(door: FakeBackend) -> LiveScene:
     state = door.state().view(has_quorum=door.has_quorum, now_wall=door.now_wall())
     return LiveScene(title="prod", state=state, history=door.state().history)
 
 
-def _banned(door: FakeDoor) -> None:
+def _banned(door: FakeBackend) -> None:
     ban = Hold(
         kind=HoldKind.BAN,
         resource=ResourceName("vip"),
@@ -53,17 +53,17 @@ def _banned(door: FakeDoor) -> None:
     door.commit(SetHold(hold=ban))
 
 
-def _lost(door: FakeDoor) -> None:
+def _lost(door: FakeBackend) -> None:
     door.lose("n1")
 
 
-def _failed(door: FakeDoor) -> None:
+def _failed(door: FakeBackend) -> None:
     door.failing = {("n2", "vip", "start")}
     door.lose("n1")
     door.settle()
 
 
-def _well(_: FakeDoor) -> None:
+def _well(_: FakeBackend) -> None:
     """Leave it as it is."""
 
 

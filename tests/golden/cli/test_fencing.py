@@ -6,11 +6,11 @@ from dataclasses import replace
 from pathlib import Path
 from typing import cast
 
-from clusterd.api.asked import Asked
-from clusterd.api.config_checks import with_fencing_checked
+from clusterd.api.authorization import Caller
+from clusterd.api.config_checks import check_fencing
+from clusterd.api.context import RequestContext
 from clusterd.api.handlers import METHODS
 from clusterd.api.protocol import Request
-from clusterd.api.rights import Caller
 from clusterd.cli.picture import text_of
 from clusterd.cli.render.fencing import fencing_picture
 from clusterd.config.loader import load
@@ -18,7 +18,7 @@ from clusterd.model.fencing import FenceAction, Fencing, FencingState
 from clusterd.model.names import NodeName
 from clusterd.model.user import Role
 from clusterd.state.fencing_documents import FencingDocument
-from tests.fakes.door import FakeDoor
+from tests.fakes.backend import FakeBackend
 from tests.golden.cli.test_pictures import CASES, _is_golden
 
 PAGE = Path(__file__).parents[3] / "docs/howto/fence-with-ipmi.md"
@@ -43,12 +43,12 @@ fencing-levels:
 """
 
 
-def _drawn(door: FakeDoor) -> str:
+def _drawn(door: FakeBackend) -> str:
     async def ask() -> FencingDocument:
-        asked = Asked(
+        asked = RequestContext(
             request=Request(verb="fencing"),
             caller=Caller(role=Role.ADMIN, origin="here"),
-            door=door,
+            backend=door,
             deadline=asyncio.get_running_loop().time() + 5.0,
         )
         return cast("FencingDocument", await METHODS["fencing"].run(asked, None))
@@ -56,7 +56,7 @@ def _drawn(door: FakeDoor) -> str:
     return text_of(fencing_picture(asyncio.run(ask()), 100))
 
 
-def _fencing(number: int, ended: float, door: FakeDoor) -> Fencing:
+def _fencing(number: int, ended: float, door: FakeBackend) -> Fencing:
     return Fencing(
         number=number,
         target=NodeName("n2"),
@@ -71,7 +71,7 @@ def _fencing(number: int, ended: float, door: FakeDoor) -> Fencing:
 
 def test_a_site_with_levels_a_watchdog_and_a_node_nobody_can_fence() -> None:
     """Who can be fenced, how long each step may take, and why one has to wait."""
-    door = FakeDoor.with_nodes("n1", "n2", "n3", "n4", text=SITE)
+    door = FakeBackend.with_nodes("n1", "n2", "n3", "n4", text=SITE)
     members = [
         replace(each, watchdog=6.0 if each.name == "n3" else 0.0)
         for each in door.replicated.members
@@ -90,9 +90,9 @@ def test_the_page_about_ipmi_shows_what_is_printed() -> None:
     (text,) = re.findall(r"```yaml\n(.*?)```", page, re.DOTALL)
     (shown,) = re.findall(r"```text\n(.*?)```", page, re.DOTALL)
     nodes = frozenset(map(NodeName, ("node1", "node2", "node3")))
-    door = FakeDoor.with_nodes(*sorted(nodes), text=text)
+    door = FakeBackend.with_nodes(*sorted(nodes), text=text)
 
-    assert with_fencing_checked(
+    assert check_fencing(
         load(text, file="page", metadata=None), text, "page", {}, nodes
     ).configuration
     assert _drawn(door).startswith(shown.rstrip())

@@ -28,7 +28,7 @@ from clusterd.state.command import SetHold
 from clusterd.state.documents import StatusDocument
 from clusterd.state.health_view import health_document
 from clusterd.state.views import history_since, status_document
-from tests.fakes.door import FakeDoor
+from tests.fakes.backend import FakeBackend
 
 CASES = Path(__file__).parent / "cases"
 PAGE = Path(__file__).parents[3] / "docs" / "reference" / "cli.md"
@@ -56,23 +56,23 @@ def test_hand_made_documents(case: Path) -> None:
     assert _is_golden(drawn, case.with_suffix(".txt"))
 
 
-def _all_well(door: FakeDoor) -> None:
+def _all_well(door: FakeBackend) -> None:
     door.wall += 3600
 
 
-def _node_lost(door: FakeDoor) -> None:
+def _node_lost(door: FakeBackend) -> None:
     door.wall += 60
     door.lose("n2")
     door.wall += 3
 
 
-def _recovered_elsewhere(door: FakeDoor) -> None:
+def _recovered_elsewhere(door: FakeBackend) -> None:
     door.lose("n1")
     door.settle()
     door.wall += 30
 
 
-def _held(door: FakeDoor) -> None:
+def _held(door: FakeBackend) -> None:
     standby = Hold(
         kind=HoldKind.STANDBY,
         node=NodeName("n3"),
@@ -93,7 +93,7 @@ def _held(door: FakeDoor) -> None:
     door.wall += 600
 
 
-def _start_failed_everywhere(door: FakeDoor) -> None:
+def _start_failed_everywhere(door: FakeBackend) -> None:
     names = [each.name for each in door.replicated.members]
     door.failing = {(name, "vip", "start") for name in names}
     door.lose("n1")
@@ -101,7 +101,7 @@ def _start_failed_everywhere(door: FakeDoor) -> None:
     door.wall += 5
 
 
-def _no_quorum(door: FakeDoor) -> None:
+def _no_quorum(door: FakeBackend) -> None:
     door.has_quorum = False
     door.freshness = 71.0
     door.wall += 71
@@ -120,7 +120,7 @@ STORIES = {
 @pytest.mark.parametrize("name", STORIES)
 def test_stories_of_a_real_state(name: str) -> None:
     """What the log holds, seen through the views and drawn."""
-    door = FakeDoor.with_nodes("n1", "n2", "n3")
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
     STORIES[name](door)
 
     document = status_document(door.state(), door.live(), door.now_wall())
@@ -132,7 +132,7 @@ def test_stories_of_a_real_state(name: str) -> None:
 @pytest.mark.parametrize("by", GROUPINGS)
 def test_nothing_is_wider_than_the_terminal(name: str, by: Grouping) -> None:
     """80 columns are enough for every story, however it is grouped."""
-    door = FakeDoor.with_nodes("n1", "n2", "n3")
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
     STORIES[name](door)
     document = status_document(door.state(), door.live(), door.now_wall())
 
@@ -143,7 +143,7 @@ def test_nothing_is_wider_than_the_terminal(name: str, by: Grouping) -> None:
 
 def test_wide_and_history() -> None:
     """The wide picture shows copies and nodes in full; history tells the tale."""
-    door = FakeDoor.with_nodes("n1", "n2", "n3")
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
     document = status_document(door.state(), door.live(), door.now_wall() + 90)
 
     wide = status_picture(document, Look(calendar=time.gmtime, width=120, is_wide=True))
@@ -156,15 +156,15 @@ def test_wide_and_history() -> None:
 
 def test_health_with_and_without_findings() -> None:
     """Every check in a line; below a finding what to do about it."""
-    door = FakeDoor.with_nodes("n1", "n2", "n3")
-    well = asyncio.run(door.examine())
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
+    well = asyncio.run(door.collect_vitals())
     sick = door.vitals(NodeName("n2"))
     assert sick is not None
     door.unfit["n2"] = replace(
         sick, links={NodeName("n1"): "connection refused"}, is_synchronised=False
     )
     door.unfit["n3"] = None
-    found = [well, asyncio.run(door.examine())]
+    found = [well, asyncio.run(door.collect_vitals())]
 
     pictures = [
         text_of(health_picture(health_document(door.state(), each), 80))

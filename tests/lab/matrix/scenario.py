@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import clusterd
-from clusterd.api.client import AnswerFault, LocalClient
+from clusterd.api.client import ApiError, LocalClient
 from tests.lab.host import LabFault
 from tests.lab.matrix import observer
 from tests.lab.matrix.kinds import CLEAN_DATABASE, COMMON_FILES, UNITS
@@ -310,7 +310,7 @@ class Scenario:
         """Return what keeps the cluster from being whole and at rest."""
         try:
             status, resources = self._status(), self._resources()
-        except AnswerFault as error:
+        except ApiError as error:
             return [f"no status: {error}"]
         states = {node["name"]: node["state"] for node in status["nodes"]}
         return [
@@ -334,7 +334,7 @@ class Scenario:
             self.outcome.cluster_problems.append(f"{when}: {self._unsettled()}")
 
     def _save_status(self, when):
-        with contextlib.suppress(AnswerFault):
+        with contextlib.suppress(ApiError):
             text = json.dumps(self._status(), indent=1)
             (self.rack.folder / f"status-{when}.json").write_text(text)
 

@@ -4,7 +4,7 @@ import itertools
 import threading
 from typing import cast
 
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.api.protocol import Json
 from clusterd.state.documents import AttributeDocument
 from tests.lab.cluster import Cluster
@@ -60,7 +60,7 @@ class Ledger:
             name = f"{PREFIX}{next(numbers)}"
             try:
                 self._set(name, "done")
-            except AnswerFault:
+            except ApiError:
                 continue  # It may have been done or not.
             self._unaudited.append(name)
             self.acknowledged += 1

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from clusterd.api.config_checks import with_addresses_checked
+from clusterd.api.config_checks import check_addresses
 from clusterd.config.diagnostic import Code
 from clusterd.config.loader import load
 from clusterd.daemon.member_addresses import MemberAddresses
@@ -21,9 +21,7 @@ def check(agent, params):
     resource = f"{{agent: '{agent}', params: {{{params}}}}}"
     text = f"cluster: {{name: c}}\nresources:\n  a: {resource}\n"
     loaded = load(text, file="x", metadata=None)
-    return with_addresses_checked(
-        loaded, text, "x", MEMBERS, {"two.example": {"192.0.2.2"}}
-    )
+    return check_addresses(loaded, text, "x", MEMBERS, {"two.example": {"192.0.2.2"}})
 
 
 @pytest.mark.parametrize(
@@ -62,7 +60,7 @@ def test_daemon_reserves_the_links_of_current_members(tmp_path):
     async def update():
         addresses.update({"n1": MEMBERS[0].address, "n2": "localhost:7447"})
         at_once = reserved.read()
-        await asyncio.gather(*asyncio.all_tasks() - {asyncio.current_task()})
+        await asyncio.feed_batched(*asyncio.all_tasks() - {asyncio.current_task()})
         return at_once
 
     assert asyncio.run(update()) == {"192.0.2.1", "2001:db8::1", "192.0.2.99"}

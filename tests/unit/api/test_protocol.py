@@ -10,12 +10,12 @@ from clusterd.api.protocol import (
     Event,
     Exit,
     Fault,
-    ProtocolFault,
+    ProtocolError,
     Request,
-    decode_answer,
     decode_request,
-    encode_answer,
+    decode_response,
     encode_request,
+    encode_response,
 )
 
 JSON = st.recursive(
@@ -40,7 +40,7 @@ def test_a_request_survives_the_line(args: dict[str, object], author: str) -> No
 def test_an_answer_survives_the_line(data: object) -> None:
     """Events and answers carry any JSON."""
     for answer in (Done(data=data), Event(data=data)):  # type: ignore[arg-type]
-        assert decode_answer(encode_answer(answer)) == answer
+        assert decode_response(encode_response(answer)) == answer
 
 
 @pytest.mark.parametrize("is_unknown", [True, False])
@@ -50,14 +50,14 @@ def test_a_fault_survives_the_line(is_unknown: bool) -> None:  # noqa: FBT001
         code="E-X", text="t", hint="h", exit=Exit.CONFLICT, is_unknown=is_unknown
     )
 
-    assert decode_answer(encode_answer(fault)) == fault
+    assert decode_response(encode_response(fault)) == fault
 
 
 def test_output_that_is_no_utf8_survives_the_line() -> None:
     """Agents print bytes; they reach the user as surrogate escapes."""
     answer = Done(data={"reason": b"\xff".decode("utf-8", "surrogateescape")})
 
-    assert decode_answer(encode_answer(answer)) == answer
+    assert decode_response(encode_response(answer)) == answer
 
 
 @pytest.mark.parametrize(
@@ -77,13 +77,13 @@ def test_output_that_is_no_utf8_survives_the_line() -> None:
 )
 def test_rubbish_is_refused_with_its_reason(line: bytes, words: str) -> None:
     """Scripts in other languages speak this protocol, too."""
-    with pytest.raises(ProtocolFault, match=words.replace("(", r"\(")):
+    with pytest.raises(ProtocolError, match=words.replace("(", r"\(")):
         decode_request(line)
 
 
 def test_an_unknown_exit_code_of_a_newer_daemon_is_a_refusal() -> None:
     """Neighbouring versions talk to each other."""
-    answer = decode_answer(b'{"error": {"code": "E-NEW", "text": "t", "exit": 77}}')
+    answer = decode_response(b'{"error": {"code": "E-NEW", "text": "t", "exit": 77}}')
 
     assert isinstance(answer, Fault)
     assert answer.exit is Exit.REFUSED
@@ -93,5 +93,5 @@ def test_a_request_beyond_the_bound_is_not_sent() -> None:
     """The daemon would only hang up in the middle of it."""
     request = Request(verb="v", args={"text": "x" * REQUEST_BYTES})
 
-    with pytest.raises(ProtocolFault, match="at most"):
+    with pytest.raises(ProtocolError, match="at most"):
         encode_request(request)

@@ -6,15 +6,15 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.api.client import AnswerFault
+from clusterd.api.authorization import Caller
+from clusterd.api.client import ApiError
 from clusterd.api.handlers import GROUPS, METHODS
 from clusterd.api.reference import reference_page
 from clusterd.api.registry import index_methods
-from clusterd.api.rights import Caller
-from clusterd.api.service import LocalService
+from clusterd.api.server import LocalServer
 from clusterd.model.user import Role
-from tests.fakes.door import FakeDoor
-from tests.unit.api.test_service import Served
+from tests.fakes.backend import FakeBackend
+from tests.unit.api.test_server import Served
 
 ROOT = Path(__file__).parents[3]
 ROLES = {
@@ -40,12 +40,12 @@ ROLES = {
 def _serve_as(role, directory):
     """Return a server that gives every caller `role`, and its audit log."""
 
-    class FixedRole(LocalService):
+    class FixedRole(LocalServer):
         def _caller(self, writer):
             return Caller(name="eve", role=role, origin="test")
 
-    served, audit = Served(FakeDoor.with_nodes("n1", "n2"), directory), []
-    served.service = FixedRole(served.door, tell=audit.append)
+    served, audit = Served(FakeBackend.with_nodes("n1", "n2"), directory), []
+    served.service = FixedRole(served.backend, log=audit.append)
     return served, audit
 
 
@@ -65,7 +65,7 @@ def test_server_refuses_and_audits_methods_of_higher_roles(role, higher, tmp_pat
 
     async def call_all():
         for name in names:
-            with pytest.raises(AnswerFault, match="E-FORBIDDEN"):
+            with pytest.raises(ApiError, match="E-FORBIDDEN"):
                 await served.ask(name)
 
     served.run(call_all())

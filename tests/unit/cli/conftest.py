@@ -5,14 +5,14 @@ from pathlib import Path
 
 import pytest
 
-from tests.fakes.door import FakeDoor
-from tests.fakes.door_server import DoorServer
+from tests.fakes.api_server import ApiServerThread
+from tests.fakes.backend import FakeBackend
 
 
 @pytest.fixture
-def server(tmp_path: Path) -> Iterator[DoorServer]:
+def server(tmp_path: Path) -> Iterator[ApiServerThread]:
     """Serve a settled cluster of three nodes behind a socket."""
-    door = FakeDoor.with_nodes("n1", "n2", "n3")
-    with DoorServer(door, str(tmp_path / "api.sock")).serving() as serving:
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
+    with ApiServerThread(door, str(tmp_path / "api.sock")).serving() as serving:
         yield serving
     assert serving.faults == []

@@ -2,34 +2,36 @@
 
 from pathlib import Path
 
+from tests.fakes.api_server import ApiServerThread
 from tests.fakes.console import console
-from tests.fakes.door_server import DoorServer
 
 
 def test_a_rolling_restart_goes_on_only_while_all_is_well(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """n2 fails: n3 keeps the old copy, and somebody is told."""
     (whole,) = console(
         server.path, tmp_path, "resource restart haproxy-clone --rolling"
     )
-    server.on_loop(lambda: server.door.failing.add(("n2", "haproxy", "start")))
-    before = server.door.replicated.index
+    server.on_loop(lambda: server.backend.failing.add(("n2", "haproxy", "start")))
+    before = server.backend.replicated.index
     (half,) = console(server.path, tmp_path, "resource restart haproxy-clone --rolling")
 
     assert (whole.code, half.code) == (0, 1), whole.stderr
     assert "was restarted on n1, n2, n3" in whole.stdout
     assert "Not touched: n3" in half.stderr
-    later = [e for e in server.door.replicated.history if e.index > before]
+    later = [e for e in server.backend.replicated.history if e.index > before]
     assert not [each for each in later if each.node == "n3"]
 
 
 def test_by_hand_only_while_the_cluster_looks_away(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """And never a second copy of what may run only once."""
-    home = next(node for node, name in server.door.running if name == "vip")
-    server.on_loop(lambda: setattr(server.door, "node", "n2" if home != "n2" else "n1"))
+    home = next(node for node, name in server.backend.running if name == "vip")
+    server.on_loop(
+        lambda: setattr(server.backend, "node", "n2" if home != "n2" else "n1")
+    )
 
     refused, _, second, _, inner = console(
         server.path,
@@ -48,7 +50,7 @@ def test_by_hand_only_while_the_cluster_looks_away(
 
 
 def test_what_is_asked_again_is_not_done_twice(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """Whoever got no answer repeats the line; a second restart would hurt."""
     restart = "resource restart vip --request-id CHG1"
@@ -62,16 +64,16 @@ def test_what_is_asked_again_is_not_done_twice(
 
     assert (first.code, again.code, two.code, rest.code) == (0, 0, 0, 0)
     assert "done before, as entry" in again.stdout
-    kinds = [each.kind for each in server.door.replicated.history]
+    kinds = [each.kind for each in server.backend.replicated.history]
     assert kinds.count("restart") == 1
     assert kinds.count("standby") == 2
 
 
 def test_a_plan_says_who_is_interrupted_by_a_command(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """Nobody has to guess what a move or an empty node costs."""
-    home = next(node for node, name in server.door.running if name == "vip")
+    home = next(node for node, name in server.backend.running if name == "vip")
     moved, emptied, done = console(
         server.path,
         tmp_path,
@@ -86,10 +88,10 @@ def test_a_plan_says_who_is_interrupted_by_a_command(
 
 
 def test_a_change_that_failed_is_not_called_done(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """The cluster went on and found another place; the user wanted this one."""
-    server.on_loop(lambda: server.door.failing.add(("n3", "vip", "start")))
+    server.on_loop(lambda: server.backend.failing.add(("n3", "vip", "start")))
 
     (moved,) = console(server.path, tmp_path, "move vip n3 --wait")
 
@@ -98,10 +100,10 @@ def test_a_change_that_failed_is_not_called_done(
 
 
 def test_the_last_of_a_dead_cluster_can_leave(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """Only by that name: a majority may be there, and merely not be heard."""
-    server.on_loop(lambda: setattr(server.door, "has_quorum", False))
+    server.on_loop(lambda: setattr(server.backend, "has_quorum", False))
 
     refused, left = console(
         server.path,
@@ -115,7 +117,7 @@ def test_the_last_of_a_dead_cluster_can_leave(
 
 
 def test_everything_stops_and_stays_so_until_it_may_start(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """A power cut is prepared with one command, and ended with one."""
     stopped, status, started = console(
@@ -128,17 +130,17 @@ def test_everything_stops_and_stays_so_until_it_may_start(
     (renamed,) = console(server.path, tmp_path, "cluster rename spare")
 
     assert (stopped.code, started.code) == (0, 0), stopped.stderr + started.stderr
-    assert "power cut" in server.door.replicated.versions[1].message
-    assert (renamed.code, server.door.replicated.cluster) == (0, "spare")
+    assert "power cut" in server.backend.replicated.versions[1].message
+    assert (renamed.code, server.backend.replicated.cluster) == (0, "spare")
     assert "clusterctl cluster start" in status.stdout
-    assert server.door.running
+    assert server.backend.running
 
 
 def test_a_cluster_of_dead_nodes_is_recovered_only_by_a_clear_word(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """If the others come back, everything runs twice."""
-    server.on_loop(lambda: setattr(server.door, "has_quorum", False))
+    server.on_loop(lambda: setattr(server.backend, "has_quorum", False))
 
     asked, done = console(
         server.path, tmp_path, "cluster recover", "cluster recover --yes"
@@ -150,7 +152,7 @@ def test_a_cluster_of_dead_nodes_is_recovered_only_by_a_clear_word(
 
 
 def test_a_server_behind_all_load_balancers_is_drained_by_one_command(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """Each node's HAProxy has an opinion of its own; nobody logs in to three."""
     listed, drained, shown, wrong = console(
@@ -170,7 +172,7 @@ def test_a_server_behind_all_load_balancers_is_drained_by_one_command(
 
 
 def test_what_needs_a_ticket_runs_only_where_it_is_granted(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """Granted at one site by hand, and taken back in good order."""
     needed, gone, granted, back, rested, listed = console(
@@ -193,19 +195,19 @@ def test_what_needs_a_ticket_runs_only_where_it_is_granted(
 
 
 def test_a_secret_goes_to_all_nodes_and_says_which_it_missed(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """One of them would fail to start what needs it, at the worst moment."""
-    server.on_loop(lambda: server.door.lose("n3"))
+    server.on_loop(lambda: server.backend.lose("n3"))
 
     (forgotten,) = console(server.path, tmp_path, "secret delete ipmi")
 
-    assert (forgotten.code, server.door.secrets) == (1, {"ipmi": None})
+    assert (forgotten.code, server.backend.secrets) == (1, {"ipmi": None})
     assert forgotten.stdout == "ipmi is forgotten by all nodes but n3\n"
 
 
 def test_a_resource_is_pinned_to_one_node_at_a_time(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """The newest pin counts; to stop safely what is stopped is no fault."""
     first, second, stop, again = console(
@@ -224,10 +226,10 @@ def test_a_resource_is_pinned_to_one_node_at_a_time(
 
 
 def test_what_ran_on_a_machine_that_went_down_waits_for_it(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """If that is wanted, and until somebody says otherwise or it is back."""
-    door = server.door
+    door = server.backend
     home = next(node for node, name in door.running if name == "vip")
 
     _, down = console(
@@ -263,7 +265,7 @@ def _states(text: str) -> set[tuple[str, ...]]:
 
 
 def test_a_node_without_a_vote_is_shown_as_one(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """Two votes are left, and both are needed."""
     taken, again, shown = console(

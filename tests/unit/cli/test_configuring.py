@@ -7,19 +7,19 @@ import pytest
 from clusterd.cli.recreating import commands
 from clusterd.config.diff import diff
 from clusterd.config.loader import load
+from tests.fakes.api_server import ApiServerThread
+from tests.fakes.backend import CONFIGURATION, FakeBackend
 from tests.fakes.console import console
-from tests.fakes.door import CONFIGURATION, FakeDoor
-from tests.fakes.door_server import DoorServer
 
 EXAMPLES = Path(__file__).parents[3] / "examples"
 
 
-def _text(server: DoorServer) -> str:
-    return server.door.replicated.versions[-1].text
+def _text(server: ApiServerThread) -> str:
+    return server.backend.replicated.versions[-1].text
 
 
 def test_a_resource_is_created_once_and_deleted_with_all_about_it(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """Automation may repeat itself; what is there otherwise is a conflict."""
     create = "resource create db clusterd:Dummy state=/x --op monitor interval=5s"
@@ -46,7 +46,7 @@ def test_a_resource_is_created_once_and_deleted_with_all_about_it(
 
 
 def test_a_plan_says_who_is_interrupted_and_safe_refuses_it(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """The address is only where HAProxy runs; nothing depends on the address."""
     planned, refused, stopped, started = console(
@@ -66,7 +66,7 @@ def test_a_plan_says_who_is_interrupted_and_safe_refuses_it(
 
 
 def test_writers_who_change_different_things_do_not_disturb_each_other(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """Both based their change on v1; the third one wants what the first one took."""
     file = tmp_path / "site.yaml"
@@ -90,7 +90,7 @@ def test_writers_who_change_different_things_do_not_disturb_each_other(
 
 
 def test_a_draft_is_prepared_in_peace_and_committed(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """Nothing reaches the cluster before `commit`; what others do is kept."""
     begun, created, difference, back, other, committed, none = console(
@@ -114,7 +114,7 @@ def test_a_draft_is_prepared_in_peace_and_committed(
     assert none.stdout == ""
 
 
-def test_a_rollback_is_a_new_version(server: DoorServer, tmp_path: Path) -> None:
+def test_a_rollback_is_a_new_version(server: ApiServerThread, tmp_path: Path) -> None:
     """History is never rewritten."""
     changed, undone = console(
         server.path, tmp_path, "resource update vip nic=eth1", "config rollback 1"
@@ -123,10 +123,12 @@ def test_a_rollback_is_a_new_version(server: DoorServer, tmp_path: Path) -> None
     assert "To undo: clusterctl config rollback 1" in changed.stderr
     assert undone.code == 0
     assert _text(server) == CONFIGURATION
-    assert server.door.replicated.versions[-1].message == "back to v1"
+    assert server.backend.replicated.versions[-1].message == "back to v1"
 
 
-def test_every_noun_writes_the_same_file(server: DoorServer, tmp_path: Path) -> None:
+def test_every_noun_writes_the_same_file(
+    server: ApiServerThread, tmp_path: Path
+) -> None:
     """Groups, clones, tags, constraints, properties, labels; and each takes it back."""
     said = console(
         server.path,
@@ -182,10 +184,10 @@ def test_commands_make_the_same_configuration_again(
     """What `export -o commands` prints is the whole configuration."""
     wanted = load(example.read_text(), file=str(example), metadata=None).configuration
     assert wanted is not None
-    door = FakeDoor.with_nodes("node1", "node2", "node3", text="")
+    door = FakeBackend.with_nodes("node1", "node2", "node3", text="")
     lines = [each.removeprefix("clusterctl ") for each in commands(example.read_text())]
 
-    with DoorServer(door, str(tmp_path / "api.sock")).serving() as serving:
+    with ApiServerThread(door, str(tmp_path / "api.sock")).serving() as serving:
         said = console(serving.path, tmp_path, *lines)
 
     assert [each.stderr for each in said if each.code] == []
@@ -193,7 +195,9 @@ def test_commands_make_the_same_configuration_again(
     assert diff(made, wanted) == ()
 
 
-def test_relations_are_told_from_both_sides(server: DoorServer, tmp_path: Path) -> None:
+def test_relations_are_told_from_both_sides(
+    server: ApiServerThread, tmp_path: Path
+) -> None:
     """What draws what along is the question before every stop."""
     vip, haproxy = console(
         server.path, tmp_path, "resource relations vip", "resource relations haproxy"
@@ -203,7 +207,7 @@ def test_relations_are_told_from_both_sides(server: DoorServer, tmp_path: Path) 
     assert "draws along  vip" in haproxy.stdout
 
 
-def test_environments_share_a_file(server: DoorServer, tmp_path: Path) -> None:
+def test_environments_share_a_file(server: ApiServerThread, tmp_path: Path) -> None:
     """`include` and `--var`; what is in force is the whole text."""
     (tmp_path / "common.yaml").write_text(
         CONFIGURATION.replace("203.0.113.10", "${vip}")
@@ -228,7 +232,7 @@ def test_environments_share_a_file(server: DoorServer, tmp_path: Path) -> None:
 
 
 def test_the_log_names_the_command_but_no_value(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """Whoever reads it next week knows what was done; a password stays secret."""
     told = console(
@@ -245,7 +249,7 @@ def test_the_log_names_the_command_but_no_value(
 
 
 def test_patterns_mean_resources_but_not_what_is_in_them(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """`hap*` is the clone; its primitive would be stopped twice."""
     stopped, restarted, nothing = console(
@@ -264,7 +268,7 @@ def test_patterns_mean_resources_but_not_what_is_in_them(
 
 
 def test_what_a_resource_needs_is_configured_with_it(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """An empty value takes it back."""
     console(server.path, tmp_path, "resource utilization vip cpu=4 memory=16")
@@ -275,7 +279,7 @@ def test_what_a_resource_needs_is_configured_with_it(
 
 
 def test_a_place_can_be_named_by_what_nodes_are(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """Labels outlive machines; several conditions stand side by side."""
     _, moved, banned, again = console(
@@ -293,7 +297,7 @@ def test_a_place_can_be_named_by_what_nodes_are(
 
 
 def test_many_resources_share_one_constraint(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """Sets are written as the file has them; a set without a member is a slip."""
     made, again, listed, slip = console(
@@ -313,7 +317,7 @@ def test_many_resources_share_one_constraint(
 
 
 def test_a_bundle_without_a_resource_inside_runs(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """Under the name that constraints and people call it by."""
     site = tmp_path / "site.yaml"
@@ -333,7 +337,7 @@ def test_a_bundle_without_a_resource_inside_runs(
 
 
 def test_levels_of_fencing_are_added_one_behind_the_other(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """Management board first, then both power supplies together."""
     for name in ("ipmi", "pdu-a", "pdu-b"):
@@ -361,10 +365,10 @@ def test_levels_of_fencing_are_added_one_behind_the_other(
 
 
 def test_what_no_live_cluster_does_is_told_and_sends_nothing_astray(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """A remote node would else be thought to be a place for others."""
-    home = [each for each in server.door.running if each[1] == "vip"]
+    home = [each for each in server.backend.running if each[1] == "vip"]
 
     remote, bundle, many = console(
         server.path,
@@ -378,12 +382,12 @@ def test_what_no_live_cluster_does_is_told_and_sends_nothing_astray(
     assert "`r`: remote and guest nodes are not used yet" in remote.stderr
     assert "`b` is not run yet" in bundle.stderr
     assert "of `max-per-node` copies one runs" in many.stderr
-    assert [each for each in server.door.running if each[1] == "vip"] == home
-    assert not [each for each in server.door.running if each[0] == "r"]
+    assert [each for each in server.backend.running if each[1] == "vip"] == home
+    assert not [each for each in server.backend.running if each[0] == "r"]
 
 
 def test_small_words_may_be_left_out_and_no_typing_error_is_a_node(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """`with` and `then` are there to be read."""
     _, near, order, alone, label, node = console(

@@ -10,7 +10,7 @@ from clusterd.cli.documents_schema import documents_schema
 from clusterd.cli.kinds import listed, versioned
 from clusterd.state.documents import NodeDocument, StatusDocument
 from clusterd.state.views import status_document
-from tests.fakes.door import FakeDoor
+from tests.fakes.backend import FakeBackend
 
 SCHEMA = documents_schema()
 
@@ -21,7 +21,7 @@ def _fits(document: object) -> bool:
 
 
 def _status() -> StatusDocument:
-    door = FakeDoor.with_nodes("n1", "n2", "n3")
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
     door.lose("n1")
     return status_document(door.state(), door.live(), door.now_wall())
 

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+from tests.fakes.api_server import ApiServerThread
 from tests.fakes.console import console
-from tests.fakes.door_server import DoorServer
 
 WHOLE = ("quorum", "version", "cluster health", "cluster info", "fencing status")
 LISTS = (
@@ -23,7 +23,7 @@ LISTS = (
 
 
 @pytest.fixture
-def lines(server: DoorServer, tmp_path: Path) -> dict[str, dict[str, str]]:
+def lines(server: ApiServerThread, tmp_path: Path) -> dict[str, dict[str, str]]:
     """Return what each command prints in each form."""
     forms = ("table", "wide", "json", "yaml")
     asked = [(each, form) for each in (*WHOLE, *LISTS) for form in forms]

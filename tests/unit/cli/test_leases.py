@@ -8,7 +8,7 @@ from clusterd.cli.leases import lease_waits
 from clusterd.model.fencing import FenceAction, Fencing, FencingState
 from clusterd.model.names import NodeName
 from clusterd.state.replicated import Replicated
-from tests.fakes.door import CONFIGURATION, FakeDoor
+from tests.fakes.backend import CONFIGURATION, FakeBackend
 
 FENCED = CONFIGURATION.replace(
     "resources:\n", "resources:\n  ipmi: {agent: 'fence:ipmilan'}\n"
@@ -24,7 +24,7 @@ def _wait(state: Replicated) -> float | None:
 
 def _after_fencing(seconds: float, text: str = FENCED) -> Replicated:
     """Return a cluster whose nodes were all fenced before, each so quickly."""
-    state = FakeDoor.with_nodes("n1", "n2", text=text).replicated
+    state = FakeBackend.with_nodes("n1", "n2", text=text).replicated
     fencings = tuple(
         Fencing(
             number=number,
@@ -53,5 +53,5 @@ def test_nobody_knows_how_long_a_fencing_takes_that_never_was() -> None:
     """Where no lease frees the resource."""
     text = FENCED.replace("release: kernel", "release: fence")
 
-    assert _wait(FakeDoor.with_nodes("n1", "n2", text=text).replicated) is None
+    assert _wait(FakeBackend.with_nodes("n1", "n2", text=text).replicated) is None
     assert _wait(_after_fencing(9.0, text)) == pytest.approx(9.6)

@@ -5,17 +5,17 @@ from pathlib import Path
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.status import Operation
 from clusterd.state.command import Intend
+from tests.fakes.api_server import ApiServerThread
+from tests.fakes.backend import CONFIGURATION
 from tests.fakes.console import console
-from tests.fakes.door import CONFIGURATION
-from tests.fakes.door_server import DoorServer
 
 
-def _text(server: DoorServer) -> str:
-    return server.door.replicated.versions[-1].text
+def _text(server: ApiServerThread) -> str:
+    return server.backend.replicated.versions[-1].text
 
 
 def test_a_resource_is_renamed_wherever_it_is_spoken_of(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """Every other character stays, so the way back leads to the same text."""
     done, copied, taken, unknown, *back = console(
@@ -36,7 +36,9 @@ def test_a_resource_is_renamed_wherever_it_is_spoken_of(
     assert _text(server) == CONFIGURATION
 
 
-def test_a_trace_is_asked_for_and_ended(server: DoorServer, tmp_path: Path) -> None:
+def test_a_trace_is_asked_for_and_ended(
+    server: ApiServerThread, tmp_path: Path
+) -> None:
     """The monitor begins anew, the service goes on; a start means a restart."""
     on, start, off, again = console(
         server.path,
@@ -56,7 +58,7 @@ def test_a_trace_is_asked_for_and_ended(server: DoorServer, tmp_path: Path) -> N
 
 
 def test_a_container_is_configured_by_command(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """As the file would have it."""
     web = "bundle create web localhost/httpd replicas=2"
@@ -82,10 +84,10 @@ def test_a_container_is_configured_by_command(
 
 
 def test_what_is_under_way_is_told_with_its_reason(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """By name, or by the ID that data have."""
-    door = server.door
+    door = server.backend
     member = door.replicated.members[0]
     hanging = Operation(
         operation_id="7.1", node=NodeName("n1"), session=member.session,

@@ -8,8 +8,8 @@ from click.testing import CliRunner, Result
 
 from clusterd.api.protocol import Exit
 from clusterd.cli.main import clusterctl, run
+from tests.fakes.api_server import ApiServerThread
 from tests.fakes.console import console
-from tests.fakes.door_server import DoorServer
 
 CIB = """\
 <cib validate-with="pacemaker-3.9" epoch="1" num_updates="0" admin_epoch="0"
@@ -224,7 +224,7 @@ def test_without_a_file_it_is_about_the_live_cluster(tmp_path: Path) -> None:
 
 
 def test_a_partition_is_seen_from_its_majority(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """Two halves of four would have none, and a part of two of three goes on."""
     parted, halved = console(
@@ -240,7 +240,7 @@ def test_a_partition_is_seen_from_its_majority(
 
 
 def test_a_file_is_tried_with_the_node_that_will_fail(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """Before it is applied; one that cannot be says why."""
     (site := tmp_path / "site.yaml").write_text("resources: {db: {agent: test:Db}}\n")

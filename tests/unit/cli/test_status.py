@@ -4,17 +4,17 @@ import time
 
 import pytest
 
-from clusterd.api.client import AnswerFault
+from clusterd.api.client import ApiError
 from clusterd.cli.commands.status import narrowed
 from clusterd.cli.picture import text_of
 from clusterd.cli.render.status import Look, status_picture
 from clusterd.state.documents import StatusDocument
 from clusterd.state.views import status_document
-from tests.fakes.door import FakeDoor
+from tests.fakes.backend import FakeBackend
 
 
 def _document() -> StatusDocument:
-    door = FakeDoor.with_nodes("n1", "n2", "n3")
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
     door.lose("n3")
     return status_document(door.state(), door.live(), door.now_wall())
 
@@ -42,7 +42,7 @@ def test_patterns_and_copies_can_be_named(name: str) -> None:
 
 def test_an_unknown_name_is_refused_with_a_near_one() -> None:
     """A typo must not look like an empty cluster."""
-    with pytest.raises(AnswerFault, match=r"Did you mean vip\?"):
+    with pytest.raises(ApiError, match=r"Did you mean vip\?"):
         narrowed(_document(), ["vpi"])
 
 

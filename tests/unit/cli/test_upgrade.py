@@ -9,8 +9,8 @@ from clusterd.model.agent import AgentMetadata, AgentName, Parameter
 from clusterd.model.resource import Clone
 from clusterd.state.formats import FORMAT, readable
 from clusterd.wire.codec import encode
+from tests.fakes.api_server import ApiServerThread
 from tests.fakes.console import console
-from tests.fakes.door_server import DoorServer
 
 VIP = AgentMetadata(
     name=AgentName("ocf", "test", "VIP"),
@@ -56,10 +56,10 @@ def test_copies_with_names_run_when_no_older_version_is_left() -> None:
 
 
 def test_an_upgrade_is_finalized_when_every_node_has_it(
-    server: DoorServer, tmp_path: Path
+    server: ApiServerThread, tmp_path: Path
 ) -> None:
     """Once; who lags behind, or is silent, is named."""
-    door = server.door
+    door = server.backend
     door.replicated = replace(door.replicated, format=0)
     door.unfit = {"n3": None}
     told, refused = console(

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from clusterd.daemon.identity import (
-    BrokenIdentity,
+    IdentityFileError,
     NodeIdentity,
     load_identity,
     save_identity,
@@ -68,7 +68,7 @@ def test_a_broken_file_says_what_is_wrong_and_what_to_do(
         del content["name"]
     file.write_text(json.dumps(content))
 
-    with pytest.raises(BrokenIdentity, match=complaint) as caught:
+    with pytest.raises(IdentityFileError, match=complaint) as caught:
         load_identity(file)
 
     assert str(file) in str(caught.value)
@@ -83,5 +83,5 @@ def test_a_torn_or_foreign_file_is_broken_and_not_absent(
     file = tmp_path / "node.json"
     file.write_bytes(content)
 
-    with pytest.raises(BrokenIdentity):
+    with pytest.raises(IdentityFileError):
         load_identity(file)

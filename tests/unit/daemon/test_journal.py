@@ -19,16 +19,16 @@ LOST = Note(
 @pytest.fixture(autouse=True)
 def _quiet_afterwards() -> Iterator[None]:
     yield
-    journal.set_up("info", for_journal=False)
+    journal.configure("info", for_journal=False)
 
 
 def test_a_line_has_time_level_name_text_and_fields(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     """Readable as it stands, and easy to cut with any tool."""
-    journal.set_up("info", for_journal=False)
+    journal.configure("info", for_journal=False)
 
-    journal.tell(LOST)
+    journal.log(LOST)
 
     line = capsys.readouterr().err
     assert re.fullmatch(
@@ -51,9 +51,9 @@ def test_the_journal_gets_a_priority_and_no_time(
     capsys: pytest.CaptureFixture[str], level: Level, prefix: str
 ) -> None:
     """It adds the time itself. Source: sd-daemon(3)."""
-    journal.set_up("debug", for_journal=True)
+    journal.configure("debug", for_journal=True)
 
-    journal.tell(Note(name="it", level=level, text="happened"))
+    journal.log(Note(name="it", level=level, text="happened"))
 
     assert capsys.readouterr().err == f"{prefix}it: happened\n"
 
@@ -62,9 +62,9 @@ def test_notes_below_the_level_are_not_written(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     """A failover stays under twenty lines at notice."""
-    journal.set_up("warning", for_journal=False)
+    journal.configure("warning", for_journal=False)
 
-    journal.tell(LOST)
+    journal.log(LOST)
 
     assert capsys.readouterr().err == ""
 
@@ -73,9 +73,9 @@ def test_a_line_break_in_a_text_does_not_begin_a_line(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
     """An agent must not be able to write what looks like an event of ours."""
-    journal.set_up("info", for_journal=True)
+    journal.configure("info", for_journal=True)
 
-    journal.tell(Note(name="failed", text="bad\n<3>node-lost: n9 is lost"))
+    journal.log(Note(name="failed", text="bad\n<3>node-lost: n9 is lost"))
 
     assert capsys.readouterr().err == "<6>failed: bad\\n<3>node-lost: n9 is lost\n"
 
@@ -88,4 +88,4 @@ def test_who_no_longer_reads_the_lines_does_not_stop_the_daemon(
     os.close(reading)
     with io.TextIOWrapper(io.FileIO(writing, "w"), write_through=True) as broken:
         monkeypatch.setattr(sys, "stderr", broken)
-        journal.tell(LOST)
+        journal.log(LOST)

@@ -7,23 +7,23 @@ import yaml
 
 from clusterd.daemon.metrics import Metrics
 from clusterd.state.views import status_document
-from tests.fakes.door import FakeDoor
+from tests.fakes.backend import FakeBackend
 
 RULES = Path(__file__).parents[3] / "packaging/prometheus/clusterd.rules.yaml"
 OF_THE_ENGINE = {"clusterd_peer_connected", "clusterd_raft_term"}
 
 
-def _text(door: FakeDoor) -> str:
-    status = status_document(door.state(), door.live(), door.now_wall())
+def _text(backend: FakeBackend) -> str:
+    status = status_document(backend.state(), backend.live(), backend.now_wall())
     return Metrics(lambda: status, lambda: None).text().decode()
 
 
 def test_each_state_is_a_series_that_never_disappears() -> None:
     """An alert on a series that is gone never fires."""
-    door = FakeDoor.with_nodes("n1", "n2", "n3")
-    before = _text(door)
-    door.lose("n2")
-    after = _text(door)
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    before = _text(backend)
+    backend.lose("n2")
+    after = _text(backend)
 
     assert 'clusterd_node_state{node="n2",state="lost"} 0.0' in before
     assert 'clusterd_node_state{node="n2",state="lost"} 1.0' in after
@@ -35,7 +35,7 @@ def test_each_state_is_a_series_that_never_disappears() -> None:
 def test_the_alerts_read_what_is_told() -> None:
     """A metric that was renamed would silence its alert."""
     rules = yaml.safe_load(RULES.read_text())["groups"][0]["rules"]
-    told = set(re.findall(r"^# TYPE (\w+)", _text(FakeDoor.with_nodes("n1")), re.M))
+    told = set(re.findall(r"^# TYPE (\w+)", _text(FakeBackend.with_nodes("n1")), re.M))
 
     read = {
         name for each in rules for name in re.findall(r"clusterd_\w+", each["expr"])

@@ -2,10 +2,10 @@
 
 import pytest
 
-from clusterd.daemon.readiness import agent_answer, verdict
+from clusterd.daemon.readiness import agent_check_response, check_readiness
 from clusterd.model.names import NodeName
 from clusterd.state.views import status_document
-from tests.fakes.door import FakeDoor
+from tests.fakes.backend import FakeBackend
 
 TEXT = """\
 resources:
@@ -19,11 +19,11 @@ clones:
 
 
 def _answers(node: str, path: str, *, has_quorum: bool = True) -> bool:
-    door = FakeDoor.with_nodes("n1", "n2", "n3", text=TEXT)
-    door.rate("db", n2=10, n1=5, n3=5)
-    door.node, door.has_quorum = NodeName(node), has_quorum
-    status = status_document(door.state(), door.live(), door.now_wall())
-    found = verdict(path, status)
+    backend = FakeBackend.with_nodes("n1", "n2", "n3", text=TEXT)
+    backend.rate("db", n2=10, n1=5, n3=5)
+    backend.node, backend.has_quorum = NodeName(node), has_quorum
+    status = status_document(backend.state(), backend.live(), backend.now_wall())
+    found = check_readiness(path, status)
     assert found is not None
     return found[0]
 
@@ -55,10 +55,13 @@ def test_a_node_that_is_cut_off_sends_everybody_away() -> None:
 
 def test_haproxy_is_told_which_nodes_are_gone() -> None:
     """It would wait for each of them; of anybody else it decides alone."""
-    door = FakeDoor.with_nodes("n1", "n2", "n3")
-    door.lose("n2")
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    backend.lose("n2")
 
-    told = [agent_answer(f"node {name}\n", door.state()) for name in ("n1", "n2", "n9")]
+    told = [
+        agent_check_response(f"node {name}\n", backend.state())
+        for name in ("n1", "n2", "n9")
+    ]
 
     assert told == ["up\n", "down #lost\n", ""]
-    assert agent_answer("GET /ready HTTP/1.0\r\n", door.state()) is None
+    assert agent_check_response("GET /ready HTTP/1.0\r\n", backend.state()) is None

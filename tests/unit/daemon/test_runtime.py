@@ -119,9 +119,9 @@ def test_what_is_asked_in_one_round_of_the_loop_is_taken_in_together() -> None:
         runtime = daemon.runtime()
         runtime.start()
         for what in (SAVED, Tick()):
-            runtime.gather(what)
+            runtime.feed_batched(what)
         await asyncio.sleep(0)
-        runtime.gather(SAVED)
+        runtime.feed_batched(SAVED)
         await asyncio.sleep(0)
         runtime.stop()
 

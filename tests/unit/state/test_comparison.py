@@ -5,16 +5,16 @@ from clusterd.model.names import NodeName
 from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import SetHold
 from clusterd.state.comparison import differences
-from tests.fakes.door import FakeDoor
+from tests.fakes.backend import FakeBackend
 
 
-def _moment(door: FakeDoor) -> ClusterState:
+def _moment(door: FakeBackend) -> ClusterState:
     return door.state().view(has_quorum=door.has_quorum, now_wall=door.wall)
 
 
 def test_a_failover_is_told_by_node_and_resource() -> None:
     """Enough to see why the second decision was another one."""
-    door = FakeDoor.with_nodes("n1", "n2", "n3")
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
     before = _moment(door)
     door.lose("n1")
     door.settle()
@@ -28,7 +28,7 @@ def test_a_failover_is_told_by_node_and_resource() -> None:
 
 def test_holds_come_and_go_and_nothing_else_is_told() -> None:
     """Time passes and monitors run: no difference for the policy."""
-    door = FakeDoor.with_nodes("n1", "n2")
+    door = FakeBackend.with_nodes("n1", "n2")
     before = _moment(door)
     door.wall += 60
     assert differences(before, _moment(door)) == []

@@ -11,8 +11,8 @@ from clusterd.state.command import Destroy, IssueToken, Proposal
 from clusterd.state.destruction import DESTROYED
 from clusterd.state.formats import FORMAT_1, FORMAT_2
 from clusterd.state.reply import Accepted, Refusal
-from tests.fakes.door import CONFIGURATION, FakeDoor
-from tests.unit.api.test_service import Served
+from tests.fakes.backend import CONFIGURATION, FakeBackend
+from tests.unit.api.test_server import Served
 
 N1 = NodeName("n1")
 DESTROY = Destroy(node=N1, author="alice")
@@ -23,7 +23,7 @@ STOPPED = CONFIGURATION.replace(
 
 @pytest.fixture
 def served(tmp_path):
-    door = FakeDoor.with_nodes("n1", "n2", "n3")
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
     door.replicated = replace(door.replicated, format=FORMAT_2)
     return Served(door, tmp_path)
 

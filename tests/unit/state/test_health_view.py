@@ -9,7 +9,7 @@ from clusterd.state.documents import HealthCheckDocument
 from clusterd.state.health_view import health_document
 from clusterd.state.replicated import Replicated
 from clusterd.state.vitals import Examined, Vitals
-from tests.fakes.door import CONFIGURATION, START_WALL, FakeDoor
+from tests.fakes.backend import CONFIGURATION, START_WALL, FakeBackend
 
 N1, N2, N3 = map(NodeName, ("n1", "n2", "n3"))
 WELL = Vitals(
@@ -25,7 +25,7 @@ def _findings(
     found: Examined, text: str = CONFIGURATION, *others: str
 ) -> list[HealthCheckDocument]:
     """Return what is found when n1 is well and n2 is as given."""
-    state = FakeDoor.with_nodes("n1", "n2", *(others or ("n3",)), text=text).state()
+    state = FakeBackend.with_nodes("n1", "n2", *(others or ("n3",)), text=text).state()
     well = Examined(node=N1, vitals=replace(WELL, node=N1))
     checks = health_document(state, [well, found])["checks"]
     return [each for each in checks if each["verdict"] != "ok"]
@@ -33,7 +33,7 @@ def _findings(
 
 def test_a_cluster_that_is_well_has_one_line_for_each_check() -> None:
     """Whoever reads it sees what was looked at, not only what was found."""
-    state = FakeDoor.with_nodes("n1", "n2", "n3").state()
+    state = FakeBackend.with_nodes("n1", "n2", "n3").state()
 
     document = health_document(state, [Examined(node=N2, vitals=WELL)])
 

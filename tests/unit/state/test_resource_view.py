@@ -6,7 +6,7 @@ import pytest
 
 from clusterd.model.names import ResourceName
 from clusterd.state.resource_view import resource_document
-from tests.fakes.door import CONFIGURATION, FakeDoor
+from tests.fakes.backend import CONFIGURATION, FakeBackend
 
 
 @pytest.mark.parametrize(
@@ -23,7 +23,7 @@ def test_the_release_class_says_who_ends_it(
 ) -> None:
     """CONSENSUS 2.4: `node` is the watchdog, fed only while the lease holds."""
     text = CONFIGURATION.replace("release: kernel", meta)
-    state = FakeDoor.with_nodes("n1", "n2", text=text).state()
+    state = FakeBackend.with_nodes("n1", "n2", text=text).state()
     pairs = zip(state.members, watchdogs, strict=True)
     state = replace(state, members=tuple(replace(m, watchdog=w) for m, w in pairs))
     vip = state.configuration.resource(ResourceName("vip"))

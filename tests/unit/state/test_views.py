@@ -21,15 +21,15 @@ from clusterd.state.live import Live
 from clusterd.state.presence import Presence, presence
 from clusterd.state.replicated import Replicated
 from clusterd.state.views import history_since, status_document
-from tests.fakes.door import FakeDoor
+from tests.fakes.backend import FakeBackend
 
 N1, N2 = NodeName("n1"), NodeName("n2")
 VIP = ResourceName("vip")
 NOW = 1_700_000_100.0
 
 
-def _door() -> FakeDoor:
-    return FakeDoor.with_nodes("n1", "n2", "n3")
+def _door() -> FakeBackend:
+    return FakeBackend.with_nodes("n1", "n2", "n3")
 
 
 def _history(**fields: object) -> NodeHistory:
@@ -201,7 +201,7 @@ def test_between_two_coordinators_nothing_is_lost() -> None:
 def test_one_of_two_that_runs_on_says_that_and_the_way_out() -> None:
     """It gave nothing up, and a human word lets it decide again."""
     text = "cluster: {properties: {no-quorum-policy: freeze}}"
-    door = FakeDoor.with_nodes("n1", "n2", text=text)
+    door = FakeBackend.with_nodes("n1", "n2", text=text)
     door.has_quorum = False
 
     lost, kept = status_document(door.state(), door.live(), NOW)["problems"]
@@ -217,7 +217,7 @@ def test_what_a_lost_node_does_to_many_clones_is_said_once() -> None:
     text += "".join(f"  {name}: {{agent: 'clusterd:Dummy'}}\n" for name in clones)
     text += "clones:\n"
     text += "".join(f"  {name}s: {each}\n" for name, each in clones.items())
-    door = FakeDoor.with_nodes("n1", "n2", "n3", text=text)
+    door = FakeBackend.with_nodes("n1", "n2", "n3", text=text)
     door.lose("n3")
     member = door.state().member(NodeName("n3"))
     assert member is not None

@@ -6,8 +6,8 @@ from pathlib import Path
 from clusterd.api.client import LocalClient
 from clusterd.state.command import Configure
 from clusterd.tools.alerts import Follower, variables
-from tests.fakes.door import FakeDoor
-from tests.fakes.door_server import DoorServer
+from tests.fakes.api_server import ApiServerThread
+from tests.fakes.backend import FakeBackend
 from tests.waiting import wait_until
 
 KINDS = frozenset({"configured"})
@@ -20,18 +20,18 @@ EVENT = {
 }
 
 
-def _configure(server: DoorServer) -> None:
+def _configure(server: ApiServerThread) -> None:
     """Make a version more, which is an event."""
-    door = server.door
+    door = server.backend
     change = Configure(text="t", configuration=door.replicated.configuration)
     server.on_loop(lambda: door.commit(change))
 
 
 def test_an_event_is_told_once_although_nobody_can_remember_it(tmp_path: Path) -> None:
     """Without a majority the log takes no word of how far this has come."""
-    door = FakeDoor.with_nodes("n1", "n2", "n3")
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
     path = str(tmp_path / "api.sock")
-    with DoorServer(door, path).serving() as server, ThreadPoolExecutor() as pool:
+    with ApiServerThread(door, path).serving() as server, ThreadPoolExecutor() as pool:
         events = Follower(LocalClient(path, "agent a"), "alerts-a").events(KINDS)
         first = pool.submit(next, events)
         wait_until(

@@ -7,22 +7,22 @@ from pathlib import Path
 import pytest
 
 from clusterd.agents.cluster_commands import CLUSTER_COMMANDS
-from clusterd.api.service import LocalService
+from clusterd.api.server import LocalServer
 from clusterd.host.tool_folder import write_tool_folder
 from clusterd.model.status import HoldKind
 from clusterd.tools.program import TOOLS, run
-from tests.fakes.door import FakeDoor
+from tests.fakes.backend import FakeBackend
 
 Ended = tuple[int, str, str]
 NAMED = 'name="x" host="n2" value="5"\n'
 AGENT = {"OCF_RESOURCE_INSTANCE": "db:1", "OCF_RESKEY_CRM_meta_on_node": "n2"}
 
 
-def call(folder: Path, *lines: str, door: FakeDoor | None = None) -> Ended:
+def call(folder: Path, *lines: str, door: FakeBackend | None = None) -> Ended:
     """Call tools one after another, as an agent on n2; return how the last ended."""
     path = str(folder / "api.sock")
-    service = LocalService(
-        door or FakeDoor.with_nodes("n1", "n2", "n3"), uids=[os.geteuid()]
+    service = LocalServer(
+        door or FakeBackend.with_nodes("n1", "n2", "n3"), uids=[os.geteuid()]
     )
 
     async def serving() -> Ended:
@@ -160,7 +160,7 @@ def test_tools_answer_as_in_the_field(
 
 def test_standby_is_a_hold_whoever_asks_for_it(tmp_path: Path) -> None:
     """Else people would see an empty node and no reason."""
-    door = FakeDoor.with_nodes("n1", "n2", "n3")
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
 
     call(tmp_path, "crm_attribute -N n1 -l reboot -n standby -v true", door=door)
     (hold,) = door.replicated.status.holds
@@ -224,7 +224,7 @@ def test_a_value_that_is_not_set_is_no_failure(tmp_path: Path) -> None:
 
 def test_a_simulation_says_what_is_still_to_be_done(tmp_path: Path) -> None:
     """Agents of clouds wait for an empty summary before they let go of a machine."""
-    door = FakeDoor.with_nodes("n1", "n2", "n3")
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
     _, settled, _ = call(tmp_path, "crm_simulate -Ls", door=door)
     door.is_working = False
     ban = "crm_resource -r vip -B -N n1"
@@ -244,7 +244,7 @@ def test_an_option_of_the_cluster_is_not_for_agents_to_change(tmp_path: Path) ->
 
 def test_without_quorum_nothing_is_set(tmp_path: Path) -> None:
     """And the agent is told so at once."""
-    door = FakeDoor.with_nodes("n1", "n2", "n3")
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
     door.has_quorum = False
 
     assert call(tmp_path, "crm_attribute -p -v 7", door=door)[0] == 106

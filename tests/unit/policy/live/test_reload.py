@@ -14,7 +14,7 @@ from clusterd.model.agent import (
 )
 from clusterd.policy.plan import plan
 from clusterd.state.command import Configure
-from tests.fakes.door import FakeDoor
+from tests.fakes.backend import FakeBackend
 
 PROXY = AgentMetadata(
     name=AgentName("ocf", "test", "Proxy"),
@@ -40,7 +40,7 @@ def _change(port: int, limit: int) -> Configure:
     return Configure(text=text, configuration=loaded.configuration)
 
 
-def _configure(door: FakeDoor, port: int, limit: int) -> list[str]:
+def _configure(door: FakeBackend, port: int, limit: int) -> list[str]:
     """Put parameters in force; return what was done to which resource."""
     before = door.replicated.index
     door.commit(_change(port, limit))
@@ -50,21 +50,21 @@ def _configure(door: FakeDoor, port: int, limit: int) -> list[str]:
 
 
 @pytest.fixture
-def door() -> FakeDoor:
+def door() -> FakeBackend:
     """Return a cluster that runs both."""
-    door = FakeDoor.with_nodes("n1", text="")
+    door = FakeBackend.with_nodes("n1", text="")
     _configure(door, port=80, limit=1)
     return door
 
 
-def test_what_the_agent_takes_over_restarts_nothing(door: FakeDoor) -> None:
+def test_what_the_agent_takes_over_restarts_nothing(door: FakeBackend) -> None:
     """Neither the resource nor what depends on it; and it is done once."""
     assert _configure(door, port=80, limit=2) == ["proxy reloaded"]
     assert _configure(door, port=80, limit=2) == []
     assert _configure(door, port=80, limit=1) == ["proxy reloaded"]
 
 
-def test_the_plan_says_that_it_is_only_reloaded(door: FakeDoor) -> None:
+def test_the_plan_says_that_it_is_only_reloaded(door: FakeBackend) -> None:
     """Nobody waits for the night to raise a limit."""
     door.commit(_change(port=80, limit=2))
     view = door.replicated.view(has_quorum=True, now_wall=door.wall)
@@ -74,7 +74,7 @@ def test_the_plan_says_that_it_is_only_reloaded(door: FakeDoor) -> None:
     assert told == "reload proxy on n1: its definition changed"
 
 
-def test_another_parameter_means_a_restart(door: FakeDoor) -> None:
+def test_another_parameter_means_a_restart(door: FakeBackend) -> None:
     """Also together with one that could be taken over."""
     done = ["vip stopped", "proxy stopped", "proxy started", "vip started"]
 
@@ -82,7 +82,7 @@ def test_another_parameter_means_a_restart(door: FakeDoor) -> None:
     assert _configure(door, port=81, limit=3) == ["proxy reloaded"]
 
 
-def test_a_failed_reload_is_recovered_from(door: FakeDoor) -> None:
+def test_a_failed_reload_is_recovered_from(door: FakeBackend) -> None:
     """Whatever state it left behind: a restart brings the new parameters."""
     door.failing.add(("n1", "proxy", "reload-agent"))
 
@@ -93,7 +93,7 @@ def test_a_failed_reload_is_recovered_from(door: FakeDoor) -> None:
     assert _configure(door, port=80, limit=2) == []
 
 
-def test_a_reload_that_is_asked_for_is_done_once(door: FakeDoor) -> None:
+def test_a_reload_that_is_asked_for_is_done_once(door: FakeBackend) -> None:
     """Another file than yesterday, the same parameters: only a person knows."""
     before = door.replicated.index
     request = Request(verb="reload", args={"resource": "proxy"}, author="alice")

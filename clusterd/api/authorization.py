@@ -1,0 +1,62 @@
+"""Who may do what."""
+
+from dataclasses import dataclass
+
+from clusterd.api.errors import forbidden
+from clusterd.api.protocol import Done, Fault, Request
+from clusterd.model.note import Level, Note
+from clusterd.model.user import Role
+
+PARAMETER_ROLE = Role.OPERATE
+"""The lowest role that may see agent parameters, which can contain passwords."""
+
+_AUDITED_ARGUMENTS = (
+    *("node", "nodes", "resource", "name", "server", "state"),
+    *("if_version", "dry_run", "message", "request_id"),
+)
+"""Arguments that stand in the journal; others may be long, or secret."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Caller:
+    """Who asks, and from where. `name` empty: as the request says."""
+
+    name: str = ""
+    role: Role
+    origin: str
+
+
+def may_see_parameters(caller: Caller) -> bool:
+    """Return whether the caller may see the values of agent parameters."""
+    return caller.role.includes(PARAMETER_ROLE)
+
+
+def require_role(caller: Caller, verb: str, needed: Role) -> None:
+    """Raise RequestRefused if the caller may not ask for this."""
+    if caller.role.includes(needed):
+        return
+    raise forbidden(
+        f"{caller.name} may {caller.role.value}; `{verb}` is for those who may"
+        f" {needed.value}",
+        f"on a node: clusterctl user create {caller.name} --role {needed.value}",
+    )
+
+
+def audit_note(caller: Caller, request: Request, answer: Done | Fault) -> Note:
+    """Return the line that says who asked for a change, and what came of it."""
+    said = [
+        f"{key}={request.args[key]}"
+        for key in _AUDITED_ARGUMENTS
+        if request.args.get(key)
+    ]
+    author = request.author or "somebody"
+    return Note(
+        name="audit",
+        # Agents set attributes in each of their monitors.
+        level=Level.DEBUG if request.args.get("agent") else Level.NOTICE,
+        text=" ".join([f"{author} asked: {request.verb}", *said]),
+        fields={
+            "origin": caller.origin,
+            "outcome": answer.code if isinstance(answer, Fault) else "done",
+        },
+    )

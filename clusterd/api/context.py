@@ -1,0 +1,124 @@
+"""One request on its way through the service."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from typing import TypeVar
+
+from clusterd.api.arguments import Arguments
+from clusterd.api.authorization import Caller
+from clusterd.api.backend import Backend
+from clusterd.api.errors import (
+    from_refusal,
+    no_cluster,
+    no_quorum,
+    not_confirmed,
+    timed_out,
+)
+from clusterd.api.protocol import Request
+from clusterd.model.transition import Transition
+from clusterd.state.command import Command
+from clusterd.state.replicated import Replicated
+from clusterd.state.reply import Accepted, Refused
+from clusterd.state.requests import named, told
+
+T = TypeVar("T")
+
+RETRY_INTERVAL = 1.0
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RequestContext:
+    """A request, whose it is, through which door, and when (loop time) it must end."""
+
+    request: Request
+    caller: Caller
+    backend: Backend
+    deadline: float
+
+    @property
+    def arguments(self) -> Arguments:
+        """The arguments, to be read with checks."""
+        return Arguments(self.request.args)
+
+    def state(self) -> Replicated:
+        """Return the state of the cluster. Raises RequestRefused without one."""
+        state = self.backend.state()
+        if not state.cluster:
+            raise no_cluster()
+        return state
+
+    def previous_reply(self) -> Accepted | None:
+        """Return what this request was answered when it was made before, by its id."""
+        name = self.arguments.name("request_id")
+        reply = told(self.state(), named(name, left=1)) if name else None
+        return reply if isinstance(reply, Accepted) else None
+
+    def require_quorum(self) -> None:
+        """Raise RequestRefused where nothing can be agreed on.
+
+        Between two coordinators it can: whoever asks then only waits a little longer.
+        """
+        live = self.backend.live()
+        if not live.may_decide:
+            raise no_quorum(live)
+
+    async def commit(self, command: Command, left: int = 1) -> Accepted:
+        """Propose a command and wait until it is applied. Raises RequestRefused.
+
+        `left`: how many commands of this request are to come, this one included.
+        """
+        self.require_quorum()
+        name = self.arguments.name("request_id")
+        request = named(name, left) if name else ""
+        reply = await self.await_change(self.backend.propose(command, request))
+        if isinstance(reply, Refused):
+            raise from_refusal(reply)
+        return reply
+
+    async def await_change(self, change: Awaitable[T]) -> T:
+        """Wait for a change that may happen even if nobody waits any more."""
+        try:
+            async with asyncio.timeout_at(self.deadline):
+                return await change
+        except TimeoutError:
+            live = self.backend.live()
+            if not live.has_quorum:
+                raise no_quorum(live, is_unknown=True) from None
+            raise not_confirmed(self.request.timeout) from None
+
+    async def plan(self, state: Replicated) -> Transition:
+        """Plan a state, real or imagined. Raises RequestRefused when it takes long."""
+        has_quorum = self.backend.live().may_decide
+        view = state.view(has_quorum=has_quorum, now_wall=self.backend.now_wall())
+        return await self.await_read(self.backend.plan(view), "nothing was planned")
+
+    async def await_read(self, work: Awaitable[T], failed: str) -> T:
+        """Wait for something that changes nothing."""
+        try:
+            async with asyncio.timeout_at(self.deadline):
+                return await work
+        except TimeoutError:
+            raise timed_out(failed, self.request.timeout) from None
+
+    async def retry_until(
+        self,
+        attempt: Callable[[], Awaitable[None]],
+        is_done: Callable[[Replicated], bool],
+        failed: str,
+    ) -> None:
+        """Repeat a best-effort peer request until the replicated state reflects it.
+
+        Raises RequestRefused with the text `failed` at the deadline.
+        """
+        while not is_done(self.state()):
+            left = self.deadline - asyncio.get_running_loop().time()
+            if left <= 0:
+                raise timed_out(failed, self.request.timeout)
+            await attempt()
+            try:
+                async with asyncio.timeout(min(left, RETRY_INTERVAL)):
+                    while not is_done(state := self.state()):
+                        await self.backend.changed(state.index)
+            except TimeoutError:
+                continue

@@ -1,0 +1,197 @@
+"""The words of refusals: code, what, why, what to do. Documented in docs/reference."""
+
+from collections.abc import Collection, Iterable
+from typing import assert_never
+
+from clusterd.api.close_match import closest_match
+from clusterd.api.protocol import Exit, Fault
+from clusterd.model.names import NodeName
+from clusterd.state.live import REMOVED_HINT, Live, removed_text
+from clusterd.state.reply import Refusal, Refused
+
+
+class RequestRefusedError(Exception):
+    """A request is not carried out; `fault` says why, in words for the user."""
+
+    def __init__(self, fault: Fault) -> None:
+        super().__init__(f"{fault.code}: {fault.text}")
+        self.fault = fault
+
+
+def usage_error(text: str, hint: str = "") -> RequestRefusedError:
+    """Return the refusal of a request that makes no sense as it stands."""
+    return RequestRefusedError(
+        Fault(code="E-USAGE", text=text, hint=hint, exit=Exit.USAGE)
+    )
+
+
+def forbidden(text: str, hint: str = "") -> RequestRefusedError:
+    """Return the refusal of somebody who may not ask, or not for this."""
+    return RequestRefusedError(
+        Fault(code="E-FORBIDDEN", text=text, hint=hint, exit=Exit.FORBIDDEN)
+    )
+
+
+def not_safe(text: str, hint: str = "") -> RequestRefusedError:
+    """Return the error for a request that could endanger resources or the log."""
+    return RequestRefusedError(
+        Fault(code="E-NOT-SAFE", text=text, hint=hint, exit=Exit.NOT_SAFE)
+    )
+
+
+def unknown_method(verb: str, known: Collection[str]) -> RequestRefusedError:
+    """Return the refusal of a verb this daemon does not have."""
+    near = closest_match(verb, known)
+    hint = f"did you mean {near}?" if near else "the daemon may be older than you"
+    return RequestRefusedError(
+        Fault(code="E-VERB", text=f'no verb "{verb}"', hint=hint, exit=Exit.USAGE)
+    )
+
+
+def unknown_resource(name: str, known: Iterable[str]) -> RequestRefusedError:
+    """Return the refusal of a name that no resource has."""
+    return _unknown("E-UNKNOWN-RES", "resource", name, known)
+
+
+def unknown_node(name: str, known: Iterable[str]) -> RequestRefusedError:
+    """Return the refusal of a name that no member has."""
+    return _unknown("E-UNKNOWN-NODE", "node", name, known)
+
+
+def swapped_arguments(code: str, text: str) -> RequestRefusedError:
+    """Return the refusal of a node where a resource belongs, or the reverse."""
+    hint = "the resource comes first, then the node"
+    return RequestRefusedError(
+        Fault(code=code, text=text, hint=hint, exit=Exit.NOT_FOUND)
+    )
+
+
+def _unknown(
+    code: str, noun: str, name: str, known: Iterable[str]
+) -> RequestRefusedError:
+    names = list(known)
+    near = closest_match(name, names)
+    text = f'no {noun} "{name}".'
+    if near:
+        text = f"{text} Did you mean {near}?"
+    hint = "" if near or not names else f"there are: {', '.join(names[:12])}"
+    return RequestRefusedError(
+        Fault(code=code, text=text, hint=hint, exit=Exit.NOT_FOUND)
+    )
+
+
+def no_cluster() -> RequestRefusedError:
+    """Return the refusal of a node that belongs to no cluster yet."""
+    return RequestRefusedError(
+        Fault(
+            code="E-NO-CLUSTER",
+            text="this node belongs to no cluster",
+            hint="clusterctl cluster init, or clusterctl cluster join TOKEN",
+        )
+    )
+
+
+def already_member(cluster: str) -> RequestRefusedError:
+    """Return the refusal to found or join a second time."""
+    return RequestRefusedError(
+        Fault(
+            code="E-IN-CLUSTER",
+            text=f'this node is a member of cluster "{cluster}" already',
+            hint="clusterctl cluster leave",
+            exit=Exit.CONFLICT,
+        )
+    )
+
+
+def no_quorum(live: Live, *, is_unknown: bool = False) -> RequestRefusedError:
+    """Return the refusal of a change that no majority can agree on now."""
+    if live.removal:
+        return RequestRefusedError(
+            Fault(
+                code="E-NO-QUORUM",
+                text=f"{removed_text(live.node)} and cannot change it",
+                hint=REMOVED_HINT,
+                exit=Exit.NOT_SAFE,
+                is_unknown=is_unknown,
+            )
+        )
+    seen = live.reachable_voters()
+    unseen = sorted(set(live.voters) - set(seen))
+    away = (
+        f" {', '.join(unseen)} unreachable{_silence_duration(live, unseen)}."
+        if unseen
+        else ""
+    )
+    outcome = "may still be done" if is_unknown else "not changed"
+    age = "" if live.freshness is None else f" (data is {live.freshness:.0f} s old)"
+    return RequestRefusedError(
+        Fault(
+            code="E-NO-QUORUM",
+            text=f"{outcome}. This node sees {len(seen)} of {len(live.voters)} votes"
+            f" ({', '.join(seen)}).{away}",
+            hint=f"reading works{age}. To see the nodes: clusterctl node list",
+            exit=Exit.NOT_SAFE,
+            is_unknown=is_unknown,
+        )
+    )
+
+
+def _silence_duration(live: Live, unseen: list[NodeName]) -> str:
+    ages = [live.heard[each] for each in unseen if each in live.heard]
+    return f" for {min(ages):.0f} s" if len(ages) == len(unseen) else ""
+
+
+def not_confirmed(seconds: float) -> RequestRefusedError:
+    """Return the refusal when a proposal was made and nobody confirmed it in time."""
+    return RequestRefusedError(
+        Fault(
+            code="E-TIMEOUT",
+            text=f"not confirmed within {seconds:g} s; it may still be done",
+            hint="clusterctl history",
+            exit=Exit.TIMEOUT,
+            is_unknown=True,
+        )
+    )
+
+
+def timed_out(what: str, seconds: float) -> RequestRefusedError:
+    """Return the refusal when something took longer than the user grants."""
+    return RequestRefusedError(
+        Fault(
+            code="E-TIMEOUT",
+            text=f"{what} within {seconds:g} s (the cluster goes on)",
+            hint="clusterctl status",
+            exit=Exit.TIMEOUT,
+        )
+    )
+
+
+def from_refusal(reply: Refused) -> RequestRefusedError:
+    """Return what the replicated state said no to, in the API's words."""
+    return RequestRefusedError(
+        Fault(
+            code=reply.why.value,
+            text=reply.text,
+            hint=reply.hint,
+            exit=_exit_code(reply.why),
+        )
+    )
+
+
+def _exit_code(why: Refusal) -> Exit:
+    match why:
+        case Refusal.CONFLICT | Refusal.NAME_TAKEN:
+            return Exit.CONFLICT
+        case (
+            Refusal.UNKNOWN_NODE
+            | Refusal.UNKNOWN_RESOURCE
+            | Refusal.UNKNOWN_HOLD
+            | Refusal.UNKNOWN_USER
+        ):
+            return Exit.NOT_FOUND
+        case Refusal.NOT_SAFE | Refusal.NO_QUORUM:
+            return Exit.NOT_SAFE
+        case Refusal.BAD_TOKEN | Refusal.BUSY | Refusal.STOPPING | Refusal.DEFECT:
+            return Exit.REFUSED
+        case _:
+            assert_never(why)

@@ -1,0 +1,74 @@
+"""The door for users elsewhere: the same requests, over mutual TLS.
+
+The certificate says who it is; what they may do stands in the log, so that a role
+changes, or ends, at once and everywhere.
+"""
+
+import asyncio
+import hashlib
+import socket
+import ssl
+
+from clusterd.api.authorization import Caller
+from clusterd.api.errors import forbidden
+from clusterd.api.protocol import REQUEST_BYTES
+from clusterd.api.server import ApiServer
+from clusterd.net.listener import Listener
+
+HANDSHAKE_SECONDS = 5.0
+HANDSHAKES_MAX = 32
+"""Concurrent TLS handshakes, which anybody can start; they run in the event loop."""
+ACCEPT_INTERVAL = 0.005
+SHUTDOWN_SECONDS = 1.0
+
+
+class RemoteServer(ApiServer):
+    """Serves users with a certificate of the cluster's authority."""
+
+    _listener: Listener | None = None
+
+    async def start(self, host: str, port: int, context: ssl.SSLContext) -> None:
+        """Listen. `context` must demand a certificate. Raises OSError."""
+        assert context.verify_mode is ssl.CERT_REQUIRED, "nobody comes in unnamed"
+
+        def protocol() -> asyncio.StreamReaderProtocol:
+            reader = asyncio.StreamReader(limit=REQUEST_BYTES)
+            return asyncio.StreamReaderProtocol(reader, self._on_connection)
+
+        async def handshake(connection: socket.socket) -> None:
+            await asyncio.get_running_loop().connect_accepted_socket(
+                protocol,
+                connection,
+                ssl=context,
+                ssl_handshake_timeout=HANDSHAKE_SECONDS,
+                ssl_shutdown_timeout=SHUTDOWN_SECONDS,
+            )
+
+        listener = Listener(handshake, limit=HANDSHAKES_MAX, interval=ACCEPT_INTERVAL)
+        await listener.start(host, port)
+        self._listener = listener
+
+    async def stop_listening(self) -> None:
+        """Accept no more connections; open requests are still answered."""
+        if self._listener is not None:
+            await self._listener.close()
+
+    @property
+    def port(self) -> int:
+        """The port in use; of interest when 0 was asked for."""
+        assert self._listener is not None, "it listens"
+        return self._listener.port
+
+    def _caller(self, writer: asyncio.StreamWriter) -> Caller:
+        session = writer.get_extra_info("ssl_object")
+        if session is None:
+            raise ConnectionResetError
+        shown = session.getpeercert(binary_form=True)
+        user = self._backend.state().user(hashlib.sha256(shown).hexdigest())
+        origin, *_ = writer.get_extra_info("peername")
+        if user is None:
+            raise forbidden(
+                "this certificate belongs to no user of the cluster (any more)",
+                "on a node: clusterctl user create NAME",
+            )
+        return Caller(name=user.name, role=user.role, origin=str(origin))

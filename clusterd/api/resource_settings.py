@@ -1,0 +1,63 @@
+"""What counts for a resource: its own values, and what it inherits. Pure."""
+
+from collections.abc import Iterable, Iterator
+from itertools import chain
+
+from clusterd.model.cib import (
+    Block,
+    CibBundle,
+    CibClone,
+    CibGroup,
+    CibPrimitive,
+    CibResource,
+)
+from clusterd.model.cluster import ClusterState
+from clusterd.policy.live.configured import defaults, resources
+
+Table = dict[str, str]
+
+
+def effective_settings(name: str, state: ClusterState) -> dict[str, Table]:
+    """Return `params`, `meta` and `utilization` of a resource, as a CIB names them.
+
+    The innermost value counts. What counts only while a rule holds is not there.
+    """
+    lines = (_ancestry(each, name) for each in resources(state))
+    line = next((each for each in lines if each), ())
+    own = line[0] if line else None
+    return {
+        "params": _merge_blocks(chain.from_iterable(each.params for each in line)),
+        "meta": _merge_blocks(
+            chain(chain.from_iterable(each.meta for each in line), defaults(state))
+        ),
+        "utilization": _merge_blocks(
+            own.utilization if isinstance(own, CibPrimitive) else ()
+        ),
+    }
+
+
+def _ancestry(resource: CibResource, name: str) -> tuple[CibResource, ...]:
+    """Return the resource called `name` and what it is in, from the inside out."""
+    if resource.id == name:
+        return (resource,)
+    for each in _children(resource):
+        if found := _ancestry(each, name):
+            return (*found, resource)
+    return ()
+
+
+def _children(resource: CibResource) -> Iterator[CibResource]:
+    match resource:
+        case CibGroup(members=members):
+            yield from members
+        case CibClone(child=child) | CibBundle(child=child) if child is not None:
+            yield child
+
+
+def _merge_blocks(blocks: Iterable[Block]) -> Table:
+    found: Table = {}
+    for block in blocks:
+        if not block.rules:
+            for name, value in block.pairs:
+                found.setdefault(name, value)
+    return found

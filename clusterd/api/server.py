@@ -1,0 +1,362 @@
+"""The servers behind the doors. Thin: frames, rights, time limits.
+
+A request that fails in an unforeseen way is answered with E-INTERNAL and told to
+`on_fault`; it never takes the daemon with it. Every change that is asked for leaves
+a line for the journal, whatever became of it.
+"""
+
+import asyncio
+import contextlib
+import errno
+import os
+import socket
+import struct
+import sys
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Collection, Coroutine
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, NoReturn
+
+from clusterd.api.authorization import Caller, audit_note, require_role
+from clusterd.api.backend import Backend
+from clusterd.api.context import RequestContext
+from clusterd.api.errors import (
+    RequestRefusedError,
+    forbidden,
+    timed_out,
+    unknown_method,
+    usage_error,
+)
+from clusterd.api.handlers import METHODS
+from clusterd.api.protocol import (
+    REQUEST_BYTES,
+    Done,
+    Event,
+    Exit,
+    Fault,
+    Json,
+    ProtocolError,
+    Request,
+    Response,
+    decode_request,
+    encode_response,
+)
+from clusterd.model.note import Note
+from clusterd.model.user import Role
+
+REQUEST_SECONDS = 5.0
+"""A client that connects must have sent its request by then."""
+REQUESTS_MAX = 100
+"""Open connections; a client that needs more is a loop gone wild."""
+LINGER_SECONDS = 0.5
+"""A client that read its answer hangs up at once; a broken one is not waited for."""
+TIMEOUT_GRACE = 0.5
+"""Seconds beyond a request's timeout for its own words about it."""
+REAUTHORIZE_SECONDS = 1.0
+"""Rights are checked on every commit, and this often in case the log has ended."""
+_CREDENTIALS = struct.Struct("3i")  # struct ucred: pid, uid, gid (unix(7)).
+
+
+class ApiServer(ABC):
+    """Answers requests; who is asking, and where, its kinds know."""
+
+    def __init__(
+        self,
+        backend: Backend,
+        on_error: Callable[[str, BaseException], None] | None = None,
+        log: Callable[[Note], None] | None = None,
+    ) -> None:
+        self._backend = backend
+        self._on_error = on_error
+        self._log = log
+        self._open: set[asyncio.Task[None]] = set()
+
+    @abstractmethod
+    def _caller(self, writer: asyncio.StreamWriter) -> Caller:
+        """Return who is at the other end. Raises RequestRefused."""
+
+    @abstractmethod
+    async def stop_listening(self) -> None:
+        """Accept no more connections; open requests are still answered."""
+
+    @property
+    def open_requests(self) -> int:
+        """The number of connections being served, for metrics."""
+        return len(self._open)
+
+    async def close(self) -> None:
+        """Stop listening and hang up on everybody."""
+        await self.stop_listening()
+        for task in tuple(self._open):
+            task.cancel()
+        if self._open:
+            await asyncio.wait(tuple(self._open), timeout=1.0)
+
+    async def _on_connection(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> None:
+        task = asyncio.current_task()
+        assert task is not None, "a connection is served by a task"
+        self._open.add(task)
+        try:
+            answer = await self._handle_connection(reader, writer)
+            await _send(writer, answer)
+            await _linger(reader, writer)
+        except (OSError, asyncio.CancelledError):
+            pass  # The client is gone, or the daemon goes.
+        finally:
+            self._open.discard(task)
+            writer.close()
+            with contextlib.suppress(OSError, asyncio.CancelledError):
+                await writer.wait_closed()
+
+    async def _handle_connection(
+        self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
+    ) -> Response:
+        try:
+            self._caller(writer)  # Read nothing from a stranger.
+            self._check_request_limit()
+            request = await _read_request(reader)
+            caller = self._caller(writer)  # Its rights may have changed meanwhile.
+        except RequestRefusedError as refusal:
+            return refusal.fault
+        except ProtocolError as fault:
+            return Fault(code="E-PROTOCOL", text=str(fault), exit=Exit.USAGE)
+        if caller.name:
+            request = replace(request, author=caller.name)
+        answer = await self._handle_request(caller, request, reader, writer)
+        if self._log is not None and _required_role(request) is not Role.READ:
+            self._log(audit_note(caller, request, answer))
+        return answer
+
+    async def _handle_request(
+        self,
+        caller: Caller,
+        request: Request,
+        reader: asyncio.StreamReader,
+        writer: asyncio.StreamWriter,
+    ) -> Done | Fault:
+        try:
+            require_role(caller, request.verb, _required_role(request))
+            return Done(data=await self._dispatch(caller, request, reader, writer))
+        except RequestRefusedError as refusal:
+            return refusal.fault
+        except (ConnectionError, asyncio.CancelledError):
+            raise
+        except Exception as error:  # noqa: BLE001  # One request, not the daemon.
+            return self._internal_error(error)
+
+    def _internal_error(self, error: Exception) -> Fault:
+        if self._on_error is not None:
+            self._on_error("a request failed", error)
+        return Fault(
+            code="E-INTERNAL",
+            text=f"the daemon failed on this request ({type(error).__name__}: {error})",
+            hint="this is a defect; the journal of clusterd has the details",
+        )
+
+    def _check_request_limit(self) -> None:
+        if len(self._open) > REQUESTS_MAX:
+            raise RequestRefusedError(
+                Fault(
+                    code="E-BUSY",
+                    text=f"{REQUESTS_MAX} requests are open",
+                    hint="look for a client in a loop: ss -xp",
+                )
+            )
+
+    async def _dispatch(
+        self,
+        caller: Caller,
+        request: Request,
+        reader: asyncio.StreamReader,
+        writer: asyncio.StreamWriter,
+    ) -> Json:
+        method = METHODS.get(request.verb)
+        if method is None:
+            raise unknown_method(request.verb, METHODS)
+        now = asyncio.get_running_loop().time()
+        deadline = now + request.timeout
+        context = RequestContext(
+            request=request, caller=caller, backend=self._backend, deadline=deadline
+        )
+
+        async def emit(data: Json) -> None:
+            self._reauthorize(caller, writer)
+            await _send(writer, Event(data=data))
+
+        limit = None if method.is_endless(context) else deadline + TIMEOUT_GRACE
+        try:
+            async with asyncio.timeout_at(limit):
+                if method.is_streaming:
+                    return await _first_of(
+                        self._watch_role(caller, writer),
+                        method.run(context, emit),
+                        _raise_on_hangup(reader),
+                    )
+                return await method.run(context, emit)
+        except TimeoutError:
+            raise timed_out("no answer", request.timeout) from None
+
+    def _reauthorize(self, caller: Caller, writer: asyncio.StreamWriter) -> None:
+        """Raise RequestRefused if the user was removed or has another role now."""
+        role = self._caller(writer).role
+        if role is not caller.role:
+            raise forbidden(
+                f"the role of user {caller.name} changed to `{role.value}`",
+                "repeat the command",
+            )
+
+    async def _watch_role(
+        self, caller: Caller, writer: asyncio.StreamWriter
+    ) -> NoReturn:
+        """End a stream when its caller's rights change, even if it has no events."""
+        while True:
+            self._reauthorize(caller, writer)
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(REAUTHORIZE_SECONDS):
+                    await self._backend.changed(self._backend.state().index)
+
+
+_KEEP_SOCKET: dict[str, Any] = (
+    {"cleanup_socket": False} if sys.version_info >= (3, 13) else {}
+)
+"""A successor goes on with the same socket; a dead one is removed at the next start."""
+
+
+class LocalServer(ApiServer):
+    """Serves the unix socket. `uids`: who may come in, beside root."""
+
+    def __init__(
+        self,
+        backend: Backend,
+        uids: Collection[int] = (),
+        on_error: Callable[[str, BaseException], None] | None = None,
+        log: Callable[[Note], None] | None = None,
+    ) -> None:
+        super().__init__(backend, on_error, log)
+        self._uids = frozenset({0, *uids})
+        self._server: asyncio.Server | None = None
+
+    @property
+    def descriptor(self) -> int:
+        """The descriptor on which it listens."""
+        assert self._server is not None, "it has been started"
+        return self._server.sockets[0].fileno()
+
+    async def start(self, path: str, listening: socket.socket | None = None) -> None:
+        """Listen on `path`; a dead socket there is replaced, a live one is not.
+
+        `listening`: a socket that does already. Raises OSError when another process
+        answers there.
+        """
+        listening = listening or _listen(path)
+        self._server = await asyncio.start_unix_server(
+            self._on_connection, sock=listening, limit=REQUEST_BYTES, **_KEEP_SOCKET
+        )
+
+    async def stop_listening(self) -> None:
+        """Accept no more connections; open requests are still answered."""
+        if self._server is not None:
+            self._server.close()
+
+    def _caller(self, writer: asyncio.StreamWriter) -> Caller:
+        if writer.is_closing():
+            raise ConnectionResetError
+        uid = _peer_uid(writer)
+        if uid not in self._uids:
+            raise forbidden(f"user id {uid} may not ask this daemon", "run it as root")
+        return Caller(role=Role.ADMIN, origin=f"user id {uid}")
+
+
+def _required_role(request: Request) -> Role:
+    """Return the role of the request's method; `admin` if there is no such method."""
+    method = METHODS.get(request.verb)
+    return Role.ADMIN if method is None else method.role
+
+
+async def _first_of(*coroutines: Coroutine[None, None, Json]) -> Json:
+    """Return or raise the outcome of the first to end; the earlier one wins a tie."""
+    tasks = [asyncio.create_task(each) for each in coroutines]
+    try:
+        await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        return next(each for each in tasks if each.done()).result()
+    finally:
+        for task in tasks:
+            task.cancel()
+        await asyncio.feed_batched(*tasks, return_exceptions=True)
+
+
+async def _raise_on_hangup(reader: asyncio.StreamReader) -> NoReturn:
+    await reader.read(1)
+    raise ConnectionResetError
+
+
+async def _read_request(reader: asyncio.StreamReader) -> Request:
+    try:
+        async with asyncio.timeout(REQUEST_SECONDS):
+            line = await reader.readuntil(b"\n")
+    except asyncio.LimitOverrunError:
+        raise usage_error(f"a request may have at most {REQUEST_BYTES} bytes") from None
+    except asyncio.IncompleteReadError:
+        raise ConnectionResetError from None
+    except TimeoutError:
+        raise usage_error(f"no request came within {REQUEST_SECONDS:g} s") from None
+    return decode_request(line)
+
+
+async def _linger(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    """Let the client read the answer before the connection goes.
+
+    Closing while some of its request is unread would reset the connection and
+    throw the answer away: a refusal comes before the request was read.
+    """
+    if writer.can_write_eof():  # TLS cannot close one side alone.
+        writer.write_eof()
+    try:
+        async with asyncio.timeout(LINGER_SECONDS):
+            while await reader.read(REQUEST_BYTES):
+                pass
+    except TimeoutError:
+        return
+
+
+async def _send(writer: asyncio.StreamWriter, answer: Response) -> None:
+    writer.write(encode_response(answer))
+    await writer.drain()
+
+
+def _peer_uid(writer: asyncio.StreamWriter) -> int:
+    peer: socket.socket = writer.get_extra_info("socket")
+    raw = peer.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size)
+    _, uid, _ = _CREDENTIALS.unpack(raw)
+    return int(uid)
+
+
+def _listen(path: str) -> socket.socket:
+    _remove_stale_socket(path)
+    listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+    mask = os.umask(0o177)  # Nobody else may knock, not even for a moment.
+    try:
+        listening.bind(path)
+    except OSError:
+        listening.close()
+        raise
+    finally:
+        os.umask(mask)
+    return listening
+
+
+def _remove_stale_socket(path: str) -> None:
+    """Remove a socket nobody listens on any more. Raises OSError if one does."""
+    if not Path(path).is_socket():
+        return
+    with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as probe:
+        probe.settimeout(1.0)
+        try:
+            probe.connect(path)
+        except (ConnectionRefusedError, FileNotFoundError):
+            Path(path).unlink(missing_ok=True)
+            return
+    raise OSError(errno.EADDRINUSE, f"another daemon answers on {path}")

@@ -1,0 +1,58 @@
+"""Which address the other members shall use for this node."""
+
+import ipaddress
+import socket
+
+from clusterd.host.netlink import Addresses
+from clusterd.net.addresses import PEER_PORT, complete_address, join_address
+from clusterd.net.faults import NetFault
+
+
+class AddressError(Exception):
+    """No usable address; the text says what to give."""
+
+
+def advertised_address(asked: str, towards: str | None) -> str:
+    """Return `host:port`: as asked, else the one used to reach `towards`.
+
+    Several, with commas, are several links.
+
+    `towards` (`host:port` of a member) None: the address of the default route.
+    """
+    if asked:
+        try:
+            return complete_address(asked)
+        except NetFault as fault:
+            raise AddressError(fault.text) from None
+    target = towards.rpartition(":")[0].strip("[]") if towards else "192.0.2.1"
+    family = socket.AF_INET6 if ":" in target else socket.AF_INET
+    try:
+        with socket.socket(family, socket.SOCK_DGRAM) as probe:
+            probe.connect((target, 9))  # Nothing is sent: only the route is asked.
+            found = probe.getsockname()[0]
+    except OSError:
+        found = _only_address()
+    if ipaddress.ip_address(found).is_loopback:
+        raise AddressError("only a loopback address was found; give --address HOST")
+    return join_address(found, PEER_PORT)
+
+
+def _only_address() -> str:
+    """Return this machine's address if it has but one that others could reach."""
+    addresses = Addresses()
+    try:
+        found = [each.address.ip for each in addresses.all()]
+    finally:
+        addresses.close()
+    usable = [ip for ip in found if _is_reachable(ipaddress.ip_address(ip))]
+    if len(usable) == 1:
+        return usable[0]
+    known = f" (there are {', '.join(usable)})" if usable else ""
+    raise AddressError(
+        f"no route tells which address the others shall use{known}; give it with "
+        "--address HOST[:PORT]"
+    )
+
+
+def _is_reachable(ip: ipaddress.IPv4Address | ipaddress.IPv6Address) -> bool:
+    return not (ip.is_loopback or ip.is_link_local)

@@ -1,0 +1,134 @@
+"""What the agents of this node say of themselves, asked through the runner.
+
+The daemon never forks: `meta-data` is one more run of an agent.
+"""
+
+import asyncio
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from clusterd.agents import fence
+from clusterd.agents.metadata import MetadataError, parse_metadata
+from clusterd.agents.ocf import OCF_ROOT, interpret, not_started
+from clusterd.daemon.agent_calls import AgentCalls
+from clusterd.executor.effects import RunAgent
+from clusterd.executor.inputs import AgentExited
+from clusterd.host.agent_descriptions import described_by_file
+from clusterd.host.agent_files import AgentUnreadable, find_agent, list_agents
+from clusterd.model.agent import AgentMetadata, AgentName
+from clusterd.model.names import InstanceName
+from clusterd.model.result import ExitCode
+
+METADATA_TIMEOUT = 4.0
+"""Seconds all agents that are asked together have to say what they are.
+
+Those who wait for it are given five.
+"""
+_CONCURRENCY = 16
+"""Agents that run at the same time: some may hang without costing others their turn."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MetadataResult:
+    """What agents said, by their full name, and why others said nothing usable.
+
+    An agent that is not there is in neither.
+    """
+
+    agents: Mapping[str, AgentMetadata]
+    unusable: Mapping[str, str]
+
+
+class MetadataCache:
+    """Asks agents for their metadata; remembers it as long as the file is the same."""
+
+    def __init__(self, directories: Sequence[Path], agent_calls: AgentCalls) -> None:
+        """`folders` are for `ocf` agents."""
+        self._directories = directories
+        self._agent_calls = agent_calls
+        self._cache: dict[AgentName, tuple[float, AgentMetadata]] = {}
+        self._gate = asyncio.Semaphore(_CONCURRENCY)
+
+    def installed(self) -> tuple[AgentName, ...]:
+        """Return every agent on this node, sorted."""
+        return list_agents(self._directories)
+
+    async def read(self, names: Iterable[AgentName]) -> MetadataResult:
+        """Ask these agents, all within `LIMIT`; what cannot be read is explained."""
+        until = asyncio.get_running_loop().time() + METADATA_TIMEOUT
+        asked = tuple(names)
+        found = await asyncio.feed_batched(*(self._read(name, until) for name in asked))
+        pairs = tuple(zip(map(str, asked), found, strict=True))
+        return MetadataResult(
+            agents={n: each for n, each in pairs if isinstance(each, AgentMetadata)},
+            unusable={n: each for n, each in pairs if isinstance(each, str)},
+        )
+
+    async def read_usable(
+        self, names: Iterable[AgentName]
+    ) -> tuple[AgentMetadata, ...]:
+        """Return what those say that can be read."""
+        return tuple((await self.read(names)).agents.values())
+
+    async def _read(self, name: AgentName, until: float) -> AgentMetadata | str | None:
+        """Return the metadata, or why there is none; None for no such agent."""
+        file = find_agent(name, self._directories)
+        if file is None or name.standard not in ("ocf", "fence"):
+            return None if file is None else _service_metadata(name, file)
+        changed_at = file.stat().st_mtime
+        known = self._cache.get(name)
+        if known is not None and known[0] == changed_at:
+            return known[1]
+        try:
+            async with asyncio.timeout_at(until), self._gate:
+                exited = await self._run(name)
+        except TimeoutError:
+            return f"{file} did not answer `meta-data` within {METADATA_TIMEOUT:g} s"
+        trouble = _error_text(exited, file)
+        if trouble:
+            return trouble
+        try:
+            metadata = parse_metadata(exited.stdout, name)
+        except MetadataError as fault:
+            return f"what {file} answers to `meta-data` makes no sense: {fault.message}"
+        if name.is_fence:
+            metadata = fence.understood(metadata)
+        self._cache[name] = (changed_at, metadata)
+        return metadata
+
+    async def _run(self, name: AgentName) -> AgentExited:
+        order = RunAgent(
+            run="",
+            agent=str(name),
+            action="meta-data",
+            instance=InstanceName(f"meta-data-{name.type}"),
+            # Some agents look for their library.
+            environment=fence.SURROUNDINGS if name.is_fence else {"OCF_ROOT": OCF_ROOT},
+            stdin=fence.METADATA if name.is_fence else "",
+            timeout=METADATA_TIMEOUT,
+        )
+        return await self._agent_calls.run(order)
+
+
+def _service_metadata(name: AgentName, file: Path) -> AgentMetadata | str:
+    """Return what the file of a service says; nothing has to be run for it."""
+    try:
+        return described_by_file(name, file)
+    except AgentUnreadable as fault:
+        return str(fault)
+
+
+def _error_text(exited: AgentExited, file: Path) -> str:
+    """Say why this run told nothing; empty when it did."""
+    if exited.errno is not None:
+        return not_started(exited.errno, str(file)).reason
+    if exited.timed_out:
+        return f"{file} did not answer `meta-data` within {METADATA_TIMEOUT:g} s"
+    status = -exited.signal if exited.signal is not None else exited.status
+    if status == ExitCode.SUCCESS:
+        return ""
+    if status is None:
+        return f"{file} could not be asked: {exited.error}"
+    why = interpret(status, exited.stderr).reason or f"exit status {status}"
+    return f"{file} fails at `meta-data`: {why}"

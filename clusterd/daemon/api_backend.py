@@ -1,0 +1,265 @@
+"""What the API asks of this daemon, answered from the engine."""
+
+import asyncio
+from collections.abc import Mapping
+from dataclasses import replace
+
+from clusterd import __version__
+from clusterd.api.backend import (
+    BootstrapOptions,
+    ClusterMembership,
+    IssuedToken,
+    JoinOptions,
+    UserCredentials,
+)
+from clusterd.config.containers import runnable
+from clusterd.config.loader import Loaded, load
+from clusterd.daemon import peer_commands
+from clusterd.daemon.balancers import Wanted, query_balancers
+from clusterd.daemon.engine import Engine
+from clusterd.daemon.health import enabled_unit_warnings
+from clusterd.daemon.lifecycle import Lifecycle
+from clusterd.daemon.machine_facts import collect_facts
+from clusterd.daemon.metrics import Metrics
+from clusterd.daemon.usage import collect_usage
+from clusterd.fencing.effects import CallAgent
+from clusterd.fencing.traits import AgentTraits
+from clusterd.fencing.verdict import Answer
+from clusterd.host.clock import boot_time, wall_time
+from clusterd.model.agent import AgentMetadata, AgentName
+from clusterd.model.cluster import ClusterState
+from clusterd.model.membership import Member
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.transition import Transition
+from clusterd.net.statistics import LinkStatistics
+from clusterd.node.facts import Facts
+from clusterd.safety.timing import timing_named
+from clusterd.state.balancers import Balancer
+from clusterd.state.command import Command
+from clusterd.state.documents import StatusDocument
+from clusterd.state.live import Link, Live
+from clusterd.state.replicated import Replicated
+from clusterd.state.reply import Refusal, Refused, Reply
+from clusterd.state.usage import Usage
+from clusterd.state.views import status_document
+from clusterd.state.vitals import Examined
+
+
+def _enforcement(facts: Facts, own: Member | None) -> str:
+    how = "nft" if own is not None and facts.has_filter else "kernel"
+    return f"{how}, watchdog" if own is not None and own.watchdog else how
+
+
+def _link(found: LinkStatistics) -> Link:
+    state = "up" if found.is_connected else "down"
+    return Link(
+        peer=found.peer,
+        address=found.address,
+        state="flapping" if found.is_flapping else state,
+        rtt=found.rtt,
+        loss=found.loss,
+        trouble=found.trouble,
+    )
+
+
+class DaemonBackend:
+    """Fulfils `api.door.Door`."""
+
+    def __init__(self, lifecycle: Lifecycle) -> None:
+        """Begin; the lifecycle knows whether there is an engine at all."""
+        self._lifecycle = lifecycle
+        self._metrics = Metrics(self.status, lambda: lifecycle.engine)
+
+    @property
+    def _engine(self) -> Engine | None:
+        return self._lifecycle.engine
+
+    def state(self) -> Replicated:
+        """Return the newest state this node has applied; empty outside a cluster."""
+        return self._engine.state() if self._engine is not None else Replicated()
+
+    def live(self) -> Live:
+        """Return what this node knows beside the log, as of now."""
+        engine = self._engine
+        if engine is None:
+            node = NodeName("")
+            return Live(node=node, has_quorum=False, version=__version__)
+        facts = engine.machine.facts(boot_time())
+        members = engine.state().members
+        timing = timing_named(engine.identity.timing)
+        own = engine.local_member()
+        removal = engine.removal()
+        return Live(
+            node=engine.identity.name,
+            removal=removal,
+            has_quorum=facts.leader is not None and not removal,
+            freshness=facts.leader_age,
+            heard=facts.heard_ages,
+            voters=frozenset(each.name for each in members if each.has_vote),
+            lease_valid=facts.lease_valid,
+            is_releasing=facts.is_releasing,
+            unreleased=() if facts.lease_valid else engine.unreleased(),
+            enforcement=_enforcement(facts, own),
+            transition="" if facts.settled or not facts.in_charge else "recovering",
+            version=__version__,
+            timing=timing.name,
+            silence=timing.loss,
+            links=tuple(map(_link, engine.network.links())),
+            dampened=engine.machine.dampened,
+        )
+
+    def now_wall(self) -> float:
+        """Return the wall clock in seconds since 1970."""
+        return wall_time()
+
+    async def changed(self, since: int) -> None:
+        """Return as soon as `state().index` is greater than `since`."""
+        engine = self._engine
+        if engine is None:
+            await asyncio.Event().wait()  # Until the request's own time limit.
+            return
+        await engine.runtime.changed(since)
+
+    async def propose(self, command: Command, request: str = "") -> Reply:
+        """Commit the command and return what applying it here answered."""
+        engine = self._engine
+        if engine is None:
+            return Refused(why=Refusal.NO_QUORUM, text="this node has no cluster")
+        return await engine.propose(command, request)
+
+    async def plan(self, state: ClusterState) -> Transition:
+        """Plan this state, real or imagined, without carrying anything out."""
+        assert self._engine is not None, "the service asks only inside a cluster"
+        return await self._engine.planner.plan(state)
+
+    async def load_configuration(self, text: str, file: str) -> Loaded:
+        """Read a configuration with the metadata of the agents of this node.
+
+        What only the scheduler knows is in the form that agents carry out.
+        """
+        loaded = await self._load(text, file)
+        if loaded.configuration is None:
+            return loaded
+        warnings = await enabled_unit_warnings(loaded.configuration, text, file)
+        return replace(
+            loaded,
+            configuration=runnable(loaded.configuration),
+            diagnostics=(*loaded.diagnostics, *warnings),
+        )
+
+    async def _load(self, text: str, file: str) -> Loaded:
+        engine = self._engine
+        if engine is None:
+            return load(text, file=file, metadata=None)
+        plain = await engine.planner.load(text, file)
+        described = await engine.agents.read(plain.agents)
+        return await engine.planner.load(
+            text,
+            file,
+            metadata=described.agents,
+            installed=map(str, engine.agents.installed()),
+            unusable=described.unusable,
+        )
+
+    async def agents(self) -> tuple[AgentMetadata, ...]:
+        """Return the metadata of the agents installed on this node."""
+        engine = self._engine
+        if engine is None:
+            return ()
+        found = (await engine.agents.read(engine.agents.installed())).agents
+        return tuple(found[name] for name in sorted(found))
+
+    async def metrics(self) -> bytes:
+        """Return the metrics in the text format of Prometheus."""
+        usage = () if self._engine is None else await self._engine.usage()
+        return self._metrics.text(usage)
+
+    def status(self) -> StatusDocument | None:
+        """Return what `clusterctl status` shows; None outside a cluster."""
+        state = self.state()
+        if not state.cluster:
+            return None
+        return status_document(state, self.live(), self.now_wall())
+
+    async def collect_vitals(self) -> tuple[Examined, ...]:
+        """Ask every member how it is doing; this node comes first."""
+        return await self._lifecycle.collect_vitals()
+
+    async def usage(self) -> tuple[Usage, ...]:
+        """Return what resources use on every node that answers."""
+        return () if self._engine is None else await collect_usage(self._engine)
+
+    async def facts(self) -> dict[str, dict[str, str]]:
+        """Return what each machine says of itself: texts by node and name of a file."""
+        return {} if self._engine is None else await collect_facts(self._engine)
+
+    async def balancers(
+        self, resources: tuple[ResourceName, ...], server: str = "", state: str = ""
+    ) -> tuple[Balancer, ...]:
+        """Return what load balancers say, or tell them a server's state."""
+        if self._engine is None:
+            return ()
+        wanted = Wanted(resources=resources, server=server, state=state)
+        return await query_balancers(self._engine, wanted)
+
+    def resolved_hosts(self) -> Mapping[str, frozenset[str]]:
+        """Return the IP addresses of the host names in members' addresses."""
+        return self._engine.member_addresses.resolved if self._engine else {}
+
+    def fence_traits(self) -> Mapping[AgentName, AgentTraits]:
+        """Return what the configured fence agents can do, as far as they told."""
+        return self._engine.fencing.traits if self._engine is not None else {}
+
+    async def call_fence_agent(self, call: CallAgent) -> Answer:
+        """Call a fence agent on the node that `call` names."""
+        assert self._engine is not None, "the service asks only inside a cluster"
+        return await self._engine.fencing.call(call)
+
+    async def cluster_init(self, founding: BootstrapOptions) -> ClusterMembership:
+        """Found a cluster with this node as its first member."""
+        return await self._lifecycle.bootstrap(founding)
+
+    async def cluster_join(self, joining: JoinOptions) -> ClusterMembership:
+        """Join the cluster that issued the token."""
+        return await self._lifecycle.join(joining)
+
+    async def cluster_recover(self, author: str) -> Reply:
+        """Go on without all other members, which are gone for good."""
+        assert self._engine is not None, "the service asks only inside a cluster"
+        return await self._engine.force_single_member(author)
+
+    async def cluster_destroy(self, author: str) -> tuple[NodeName, ...]:
+        """Destroy the cluster; return the members that did not confirm."""
+        return await self._lifecycle.destroy(author)
+
+    async def cluster_leave(self, author: str, *, is_alone: bool) -> Reply:
+        """Release everything, leave the voters, and forget the cluster."""
+        return await self._lifecycle.leave(author, is_alone=is_alone)
+
+    async def transfer_leadership(self, node: NodeName) -> None:
+        """Ask a member to coordinate."""
+        assert self._engine is not None, "the service asks only inside a cluster"
+        await peer_commands.send(self._engine, node, peer_commands.CAMPAIGN)
+
+    async def kill_agent(self, node: NodeName, operation: str) -> None:
+        """Kill the agent that carries out an operation on this node."""
+        assert self._engine is not None, "the service asks only inside a cluster"
+        await peer_commands.send(
+            self._engine, node, peer_commands.CANCEL + operation.encode()
+        )
+
+    async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
+        """Have every member keep a secret; return whom it missed."""
+        return await self._lifecycle.set_secret(name, value)
+
+    async def rotate_ca(self) -> str:
+        """Give the cluster a new authority; return its fingerprint."""
+        return await self._lifecycle.rotate_ca()
+
+    async def issue_token(self, valid_for: float, author: str) -> IssuedToken:
+        """Make a token that admits one machine within `valid_for` seconds."""
+        return await self._lifecycle.issue_token(valid_for, author)
+
+    def issue_credentials(self, user: str, valid_for: float) -> UserCredentials:
+        """Make a certificate for a user; only the log makes it worth anything."""
+        return self._lifecycle.issue_credentials(user, valid_for)

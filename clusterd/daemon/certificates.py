@@ -1,0 +1,189 @@
+"""A member's certificates: renewed in time, the authority exchanged by command.
+
+An exchange has four stages, each done by every member before the next begins: believe
+the new authority too; show a certificate of the new one; dial everybody anew with it;
+believe only that, and hang up on whoever came in by the old one.
+Everybody believes everybody all the while, and what was interrupted can be done again.
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
+from datetime import timedelta
+from enum import Enum
+from pathlib import Path
+
+from clusterd.api.errors import RequestRefusedError
+from clusterd.api.protocol import Fault
+from clusterd.daemon.engine import Engine
+from clusterd.host.clock import boot_time, wall_time
+from clusterd.model.names import NodeName
+from clusterd.model.note import Level, Note
+from clusterd.net import tls
+from clusterd.net.faults import CertificateFault, PeerUnreachable
+from clusterd.net.keyring import (
+    load_authority,
+    load_credentials,
+    save_authority_key,
+    save_credentials,
+)
+from clusterd.net.trust import believing, believing_only, is_due
+from clusterd.wire.codec import decode, encode
+
+PREFIX = b"keys:"
+DONE = b"done"
+STAGE_TIMEOUT = 5.0
+"""Seconds each member has for a stage."""
+ROTATION_LOCKOUT = 30.0
+"""Seconds in which no other exchange may begin: longer than one can take."""
+RENEWAL_CHECK_INTERVAL = 86_400.0
+RENEW_BEFORE = tls.NODE_LIFE / 2
+
+
+class Stage(Enum):
+    """What a member is asked to do."""
+
+    BELIEVE = "believe"
+    SHOW = "show"
+    MEET = "meet"
+    FORGET = "forget"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Exchange:
+    """One stage, with the new authority as PEM."""
+
+    stage: Stage
+    certificate: str
+    key: str
+
+
+class CertificateManager:
+    """What this member shows and believes, on disk and in use."""
+
+    def __init__(
+        self, directory: Path, addresses: Sequence[str], log: Callable[[Note], None]
+    ) -> None:
+        """`addresses`: where this node is reached."""
+        self._directory = directory
+        self._log = log
+        self._addresses = addresses
+        self._listeners: tuple[Callable[[tls.Credentials], None], ...] = ()
+        self._reconnect: Callable[[], Awaitable[None]] | None = None
+        self._rotation = ("", 0.0)
+
+    def subscribe(
+        self,
+        *users: Callable[[tls.Credentials], None],
+        meet: Callable[[], Awaitable[None]],
+    ) -> None:
+        """Name who shall know each change; `meet` dials all others anew."""
+        self._listeners, self._reconnect = users, meet
+
+    async def renew_periodically(self) -> None:
+        """Renew the certificate whenever it is time, until cancelled."""
+        while True:
+            await asyncio.sleep(RENEWAL_CHECK_INTERVAL)
+            try:
+                self.renew()
+            except (OSError, CertificateFault) as fault:
+                text = f"the certificate is not renewed: {fault}"
+                self._log(Note(name="not-renewed", level=Level.ERROR, text=text))
+
+    def renew(self, before: timedelta = RENEW_BEFORE) -> None:
+        """Take a new certificate if the old one ends soon, or has not begun."""
+        credentials, authority = load_credentials(self._directory), self.authority
+        now = wall_time()
+        if is_due(credentials, authority, now, before):
+            self._install(tls.renewed(credentials, authority, self._addresses, now))
+
+    @property
+    def authority(self) -> tls.Authority:
+        """The authority that signs now."""
+        return load_authority(self._directory)
+
+    async def serve(self, sender: NodeName, question: bytes) -> bytes:
+        """Do one stage that another member asks for; return DONE, or why not."""
+        exchange = decode(Exchange, question.removeprefix(PREFIX))
+        refusal = await self._run_stage(exchange)
+        if not refusal:
+            stage = exchange.stage.value
+            text = f"CA rotation: stage `{stage}` done at the request of {sender}"
+            self._log(Note(name="audit", level=Level.NOTICE, text=text))
+        return refusal.encode() or DONE
+
+    async def _run_stage(self, exchange: Exchange) -> str:
+        """Do one stage; return why not, or nothing."""
+        new = exchange.certificate.encode()
+        credentials = load_credentials(self._directory)
+        match exchange.stage:
+            case Stage.BELIEVE:
+                other, at = self._rotation
+                is_same = other in ("", exchange.certificate)
+                if not is_same and boot_time() - at < ROTATION_LOCKOUT:
+                    return (
+                        f"another exchange began less than {ROTATION_LOCKOUT:.0f} s ago"
+                    )
+                self._rotation = (exchange.certificate, boot_time())
+                self._install(believing(credentials, new))
+            case Stage.SHOW:
+                authority = tls.Authority(certificate=new, key=exchange.key.encode())
+                save_authority_key(self._directory, authority)
+                both, now = believing(credentials, new), wall_time()
+                self._install(tls.renewed(both, authority, self._addresses, now))
+            case Stage.MEET:
+                assert self._reconnect is not None, "it came with the engine"
+                await self._reconnect()
+            case Stage.FORGET:
+                self._install(believing_only(credentials, new))
+                self._rotation = ("", 0.0)
+        return ""
+
+    def _install(self, credentials: tls.Credentials) -> None:
+        save_credentials(self._directory, credentials)
+        for show in self._listeners:
+            show(credentials)
+
+    async def rotate_ca(self, engine: Engine) -> str:
+        """Give the cluster a new authority; return its fingerprint."""
+        made = tls.create_authority(engine.identity.cluster, wall_time())
+        for stage in Stage:
+            wanted = Exchange(
+                stage=stage,
+                certificate=made.certificate.decode(),
+                key=made.key.decode() if stage is Stage.SHOW else "",
+            )
+            await self._run_stage_everywhere(engine, wanted)
+        return tls.fingerprint(made.certificate)
+
+    async def _run_stage_everywhere(self, engine: Engine, exchange: Exchange) -> None:
+        """Have a stage done by every member. Raises RequestRefused."""
+        question = PREFIX + encode(exchange, Exchange)
+        own = engine.identity.name
+        others = [m.name for m in engine.state().members if m.name != own]
+        whys = await asyncio.feed_batched(
+            *(_request_stage(engine, e, question) for e in others)
+        )
+        done = [(own, await self._run_stage(exchange)), *zip(others, whys, strict=True)]
+        told = [f"{node}: {why}" for node, why in done if why]
+        if told:
+            raise _rotation_error(exchange.stage, told)
+
+
+async def _request_stage(engine: Engine, node: NodeName, question: bytes) -> str:
+    """Have a member do a stage; return why it did not, or nothing."""
+    try:
+        answer = await engine.network.ask(node, question, STAGE_TIMEOUT)
+    except PeerUnreachable as fault:
+        return fault.cause
+    if answer == b"{}":
+        return "its version cannot do that"
+    return "" if answer == DONE else answer.decode()
+
+
+def _rotation_error(stage: Stage, told: list[str]) -> RequestRefusedError:
+    is_harmless = stage is Stage.BELIEVE
+    state = "the keys are as they were" if is_harmless else "old and new keys are good"
+    hint = "when every member answers, do it again; dead ones: clusterctl node remove"
+    text = f"{state}: {'; '.join(told)}"
+    return RequestRefusedError(Fault(code="E-KEYS", text=text, hint=hint))

@@ -1,0 +1,167 @@
+"""Examines this node and asks the others to examine themselves."""
+
+import asyncio
+import contextlib
+import os
+import shutil
+import socket
+from dataclasses import replace
+
+from clusterd import __version__
+from clusterd.api.config_checks import locate_diagnostic
+from clusterd.config.diagnostic import Code, Diagnostic, Severity
+from clusterd.daemon.engine import Engine
+from clusterd.daemon.paths import Paths
+from clusterd.host.agent_files import find_agent
+from clusterd.host.clock import boot_time, is_synchronised, wall_time
+from clusterd.host.echo import NoEcho, lost_size
+from clusterd.host.secret_files import missing_secrets
+from clusterd.host.unit_boot import enabled_units
+from clusterd.model.configuration import Configuration
+from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName
+from clusterd.net.addresses import links_of, split_address
+from clusterd.net.faults import PeerUnreachable
+from clusterd.net.keyring import load_credentials
+from clusterd.net.statistics import PeerStatistics
+from clusterd.net.tls import load_certificate
+from clusterd.state.formats import FORMAT_2
+from clusterd.state.vitals import Examined, Vitals
+from clusterd.wire.codec import decode, encode
+from clusterd.wire.faults import DecodeFault
+
+PREFIX = b"vitals"
+PEER_TIMEOUT = 1.0
+"""Seconds another node has to answer, its own echo requests included."""
+ECHO_TIMEOUT = 0.3
+
+
+async def collect_vitals(engine: Engine | None, paths: Paths) -> tuple[Examined, ...]:
+    """Return the vitals of all members, this node's first; alone: of this one."""
+    if engine is None:
+        node = NodeName(socket.gethostname().partition(".")[0])
+        return (Examined(node=node, vitals=_machine_vitals(node, paths)),)
+    names = [m.name for m in engine.state().members if m.name != engine.identity.name]
+    own, *others = await asyncio.feed_batched(
+        _query_local(engine, paths), *(_query_peer(engine, name) for name in names)
+    )
+    return (own, *others)
+
+
+async def _query_local(engine: Engine, paths: Paths) -> Examined:
+    return Examined(
+        node=engine.identity.name, vitals=await _member_vitals(engine, paths)
+    )
+
+
+async def serve(engine: Engine, paths: Paths, question: bytes) -> bytes:
+    """Answer another member; nothing to a question that only newer versions know."""
+    if question != PREFIX:
+        return b"{}"
+    vitals = await _member_vitals(engine, paths)
+    if engine.state().format < FORMAT_2:  # An older member rejects unknown fields.
+        vitals = replace(vitals, enabled_units={}, outdated=())
+    return encode(vitals, Vitals)
+
+
+async def enabled_unit_warnings(
+    configuration: Configuration, text: str, file: str
+) -> list[Diagnostic]:
+    """Return a warning for each exclusive resource with a unit enabled here."""
+    enabled = await asyncio.to_thread(enabled_units, configuration)
+    return [
+        replace(
+            locate_diagnostic(
+                f"`{resource}` may start outside the cluster's control:"
+                f" systemd has {', '.join(units)} enabled on this node",
+                text,
+                file,
+            ),
+            code=Code.ENABLED_UNIT,
+            severity=Severity.WARNING,
+            hint=f"run `systemctl disable {' '.join(units)}`;"
+            " `clusterctl cluster health` checks every node",
+        )
+        for resource, units in enabled.items()
+    ]
+
+
+def _machine_vitals(node: NodeName, paths: Paths) -> Vitals:
+    """Return what can be said of any machine, member or not."""
+    disk = shutil.disk_usage(paths.data)
+    return Vitals(
+        node=node,
+        version=__version__,
+        wall=wall_time(),
+        is_synchronised=is_synchronised(),
+        disk_free=disk.free,
+        disk_size=disk.total,
+        is_punctual=os.sched_getscheduler(0) == os.SCHED_RR,
+    )
+
+
+async def _member_vitals(engine: Engine, paths: Paths) -> Vitals:
+    certificate = load_certificate(load_credentials(paths.keys).certificate)
+    state = engine.state()
+    peers = {m.name: m.address for m in state.members if m.name != engine.identity.name}
+    known = engine.network.statistics()
+    sizes = await asyncio.feed_batched(*map(_lost_size, peers.values()))
+    missing = {
+        str(each.agent)
+        for each in state.configuration.primitives()
+        if find_agent(each.agent, paths.agents) is None
+    }
+    return replace(
+        _machine_vitals(engine.identity.name, paths),
+        certificate_ends_wall=certificate.not_valid_after_utc.timestamp(),
+        has_filter=engine.machine.facts(boot_time()).has_filter,
+        links={name: _link_error(known.get(name)) for name in peers},
+        lost_sizes={
+            name: size for name, size in zip(peers, sizes, strict=True) if size
+        },
+        outdated=engine.outdated_helpers(),
+        enabled_units=await asyncio.to_thread(enabled_units, state.configuration),
+        missing_agents=tuple(sorted(missing)),
+        missing_secrets=missing_secrets(
+            paths.secrets,
+            (v for e in state.configuration.primitives() for v in e.params.values()),
+        ),
+    )
+
+
+def _link_error(known: PeerStatistics | None) -> str:
+    if known is None:
+        return "it was never dialled"
+    return "" if known.connected else known.trouble or "not connected yet"
+
+
+async def _lost_size(address: str) -> int | None:
+    """Return the size that gets lost on one of the links there; None: none does."""
+    for each in links_of(address):
+        host, _ = split_address(each)
+        with contextlib.suppress(NoEcho):
+            lost = await lost_size(host, ECHO_TIMEOUT)
+            if lost is not None:
+                return lost
+    return None
+
+
+async def _query_peer(engine: Engine, node: NodeName) -> Examined:
+    member = engine.state().member(node)
+    if member is not None and member.state is not MemberState.ONLINE:
+        return Examined(node=node, trouble=f"it is {member.state.value}")
+    asked = wall_time()
+    try:
+        answer = await engine.network.ask(node, PREFIX, PEER_TIMEOUT)
+        vitals = decode(Vitals, answer)
+    except PeerUnreachable as fault:
+        return Examined(node=node, trouble=fault.cause)
+    except DecodeFault:
+        return Examined(node=node, trouble="its version does not know this question")
+    now = wall_time()
+    return Examined(
+        node=node,
+        vitals=vitals,
+        ahead=vitals.wall - (asked + now) / 2,
+        doubt=(now - asked) / 2,
+    )

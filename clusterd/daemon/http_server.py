@@ -1,0 +1,141 @@
+"""Serve metrics and readiness over HTTP, and HAProxy's agent checks; read only.
+
+The port has no authentication and shares the event loop with the heartbeats, so the
+size, duration and number of requests and the CPU time spent on them are all bounded.
+"""
+
+import asyncio
+import socket
+import time
+from collections.abc import Awaitable, Callable
+from typing import Generic, TypeVar
+
+from prometheus_client.exposition import CONTENT_TYPE_LATEST
+
+from clusterd.daemon.readiness import agent_check_response, check_readiness
+from clusterd.net.listener import Listener
+from clusterd.state.documents import StatusDocument
+from clusterd.state.replicated import Replicated
+
+REQUEST_BYTES = 8192
+"""Limit for the request line and all headers together."""
+REQUEST_SECONDS = 5.0
+CONNECTIONS_MAX = 128
+ACCEPT_INTERVAL = 0.001
+PAUSE_FACTOR = 4
+"""After a page was computed, the next waits this many times the CPU time it took."""
+_PAGES = b"GET /metrics, /ready or /lb/RESOURCE\n"
+
+T = TypeVar("T")
+
+
+class _Coalesced(Generic[T]):
+    """Shares one computation among all waiting callers, and limits its CPU share.
+
+    Nothing is cached: a caller gets a result whose computation began after its call.
+    """
+
+    def __init__(self, compute: Callable[[], Awaitable[T]]) -> None:
+        self._compute = compute
+        self._turn = asyncio.Lock()
+        self._next: asyncio.Task[T] | None = None
+        self._not_before = 0.0
+
+    async def get(self) -> T:
+        """Return the result of the next computation."""
+        if self._next is None:
+            self._next = asyncio.create_task(self._run())
+        return await asyncio.shield(self._next)
+
+    async def _run(self) -> T:
+        loop = asyncio.get_running_loop()
+        async with self._turn:
+            await asyncio.sleep(self._not_before - loop.time())
+            self._next = None
+            started = time.thread_time()
+            try:
+                async with asyncio.timeout(REQUEST_SECONDS):
+                    return await self._compute()
+            finally:
+                used = time.thread_time() - started
+                self._not_before = loop.time() + PAUSE_FACTOR * used
+
+
+class HttpServer:
+    """A tiny HTTP server in the daemon's own loop; nothing listens before `start`."""
+
+    def __init__(
+        self,
+        metrics: Callable[[], Awaitable[bytes]],
+        status: Callable[[], StatusDocument | None],
+        state: Callable[[], Replicated],
+    ) -> None:
+        """`status` returns None outside a cluster."""
+
+        async def compute_status() -> StatusDocument | None:
+            return status()
+
+        self._metrics = _Coalesced(metrics)
+        self._status = _Coalesced(compute_status)
+        self._state = state
+        self._listener = Listener(
+            self._serve, limit=CONNECTIONS_MAX, interval=ACCEPT_INTERVAL
+        )
+
+    async def start(self, address: str) -> None:
+        """Listen on `host:port`. Raises OSError."""
+        host, _, port = address.rpartition(":")
+        await self._listener.start(host or None, int(port))
+
+    async def close(self) -> None:
+        """Stop listening."""
+        await self._listener.close()
+
+    async def _serve(self, connection: socket.socket) -> None:
+        with connection:
+            async with asyncio.timeout(REQUEST_SECONDS):
+                response = await self._respond(connection)
+                await asyncio.get_running_loop().sock_sendall(connection, response)
+
+    async def _respond(self, connection: socket.socket) -> bytes:
+        """Read a request and return the response; empty if the client hung up."""
+        loop, head = asyncio.get_running_loop(), b""
+        while len(head) < REQUEST_BYTES:
+            data = await loop.sock_recv(connection, REQUEST_BYTES - len(head))
+            if not data:
+                return b""
+            head += data
+            line, newline, _ = head.partition(b"\n")
+            if newline:
+                told = agent_check_response(line.decode("latin-1"), self._state())
+                if told is not None:
+                    return told.encode()
+            if b"\r\n\r\n" in head:
+                return await self._route(head)
+            await asyncio.sleep(0)  # `sock_recv` does not yield while data is ready.
+        return _page("431 Request Header Fields Too Large", "text/plain", b"")
+
+    async def _route(self, head: bytes) -> bytes:
+        words = head.split(b" ", 2)
+        path = words[1].decode("latin-1") if len(words) > 1 else ""
+        if words[0] == b"GET" and path == "/metrics":
+            return _page("200 OK", CONTENT_TYPE_LATEST, await self._metrics.get())
+        found = (
+            check_readiness(path, await self._status.get())
+            if words[0] == b"GET"
+            else None
+        )
+        if found is None:
+            return _page("404 Not Found", "text/plain", _PAGES)
+        code = "200 OK" if found[0] else "503 Service Unavailable"
+        return _page(code, "text/plain", f"{found[1]}\n".encode())
+
+
+def _page(status: str, kind: str, body: bytes) -> bytes:
+    lines = (
+        f"HTTP/1.1 {status}",
+        f"Content-Type: {kind}",
+        f"Content-Length: {len(body)}",
+        "Connection: close",
+    )
+    return "\r\n".join((*lines, "", "")).encode() + body

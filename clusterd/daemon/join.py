@@ -1,0 +1,109 @@
+"""Letting a machine in: check the token, sign its certificate, add the member."""
+
+import asyncio
+import contextlib
+from pathlib import Path
+
+from clusterd.daemon.engine import Engine
+from clusterd.host.clock import boot_time, wall_time
+from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName
+from clusterd.net import tls
+from clusterd.net.addresses import links_of
+from clusterd.net.keyring import load_authority, load_credentials
+from clusterd.net.token import secret_digest
+from clusterd.state.command import AddMember
+from clusterd.state.replicated import Replicated
+from clusterd.state.reply import Refused
+from clusterd.wire.enrol import (
+    JoinAnswer,
+    JoinRefused,
+    JoinReply,
+    JoinRequest,
+    Neighbour,
+)
+
+TOKEN_WAIT = 0.5
+"""Seconds to wait for an unknown token: another member may have just issued it."""
+
+
+class JoinHandler:
+    """Answers requests to join on behalf of the cluster."""
+
+    def __init__(self, engine: Engine, keys: Path) -> None:
+        """Begin; the authority in `keys` signs, but the log decides whom to let in."""
+        self._engine = engine
+        self._keys = keys
+
+    async def on_join(self, request: JoinRequest) -> JoinAnswer:
+        """Add the member, or say why not. Safe to be asked twice."""
+        if self._engine.machine.facts(boot_time()).leader is None:
+            # Asking the log now would let the machine in once it has given up.
+            name = self._engine.identity.name
+            return JoinRefused(
+                reason=f"{name} reaches no majority of the cluster, which decides",
+                hint="look at `clusterctl status` there; the token stays good",
+            )
+        digest = secret_digest(request.secret)
+        await self._wait_for_token(digest)
+        now = wall_time()
+        # Checked before proposing, so that strangers cannot cause log writes.
+        if reason := token_refusal(self._engine.state(), digest, request.node, now):
+            hint = "make a new one on a member: clusterctl cluster token"
+            return JoinRefused(reason=reason, hint=hint)
+        reply = await self._engine.propose(
+            AddMember(
+                token_digest=digest,
+                node=request.node,
+                address=request.address,
+                version=request.version,
+                is_witness=request.is_witness,
+                wall=now,
+            )
+        )
+        if isinstance(reply, Refused):
+            return JoinRefused(reason=reply.text, hint=reply.hint)
+        authority = load_authority(self._keys)
+        certificate = tls.issue(
+            authority,
+            request.request,
+            request.node,
+            links_of(request.address),
+            now,
+        )
+        members = self._engine.state().members
+        return JoinReply(
+            cluster=self._engine.identity.cluster,
+            timing=self._engine.identity.timing,
+            raft_id=reply.detail,
+            certificate=certificate,
+            authority_certificate=load_credentials(self._keys).authority,
+            authority_key=authority.key,
+            members=tuple(
+                Neighbour(node=m.name, raft_id=m.raft_id, address=m.address)
+                for m in members
+            ),
+        )
+
+    async def _wait_for_token(self, digest: str) -> None:
+        engine = self._engine
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(TOKEN_WAIT):
+                while all(each.digest != digest for each in engine.state().tokens):
+                    await engine.runtime.changed(engine.state().index)
+
+
+def token_refusal(state: Replicated, digest: str, node: NodeName, now: float) -> str:
+    """Return why the token with this digest does not admit `node`, or "".
+
+    A used token only repeats a join whose answer was lost. It does not readmit a
+    removed node, and does not hand out the identity of a member that has run.
+    """
+    token = next((each for each in state.tokens if each.digest == digest), None)
+    if token is None or token.expires_wall < now:
+        return "this token is unknown or has expired"
+    member = state.member(node)
+    is_retry = member is not None and member.state is MemberState.PENDING
+    if token.used_by and not (token.used_by == node and is_retry):
+        return f"this token was used by {token.used_by}"
+    return ""

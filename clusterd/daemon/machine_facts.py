@@ -1,0 +1,61 @@
+"""Asks every machine of the cluster what it says of itself, for `clusterctl report`."""
+
+import asyncio
+import json
+import subprocess
+import sys
+import zlib
+
+from clusterd.daemon.engine import Engine
+from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName
+from clusterd.net.faults import PeerUnreachable
+
+PREFIX = b"report"
+PEER_TIMEOUT = 8.0
+"""Seconds a machine has for its answer; its programs are stopped before."""
+RESPONSE_BYTES = 3_000_000
+"""Of one machine, compressed: what the wire between members carries at once."""
+_COMMAND = (sys.executable, "-m", "clusterd.host.machine_facts")
+
+Facts = dict[str, str]
+"""Texts by the name of a file."""
+
+
+async def collect_facts(engine: Engine) -> dict[str, Facts]:
+    """Return the facts of all machines; why there are none, where there are none."""
+    own = engine.identity.name
+    others = [
+        each.name
+        for each in engine.state().members
+        if each.state is not MemberState.OFFLINE and each.name != own
+    ]
+    found = await asyncio.feed_batched(
+        serve(engine, PREFIX), *(_query_peer(engine, name) for name in others)
+    )
+    return {
+        name: json.loads(zlib.decompress(said)) if isinstance(said, bytes) else said
+        for name, said in zip((own, *others), found, strict=True)
+    }
+
+
+async def serve(_: Engine, __: bytes) -> bytes:
+    """Return the facts of this machine as they travel."""
+    done = await asyncio.to_thread(
+        subprocess.run,
+        _COMMAND,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        check=False,
+    )
+    said = zlib.compress(done.stdout or json.dumps({"error.txt": str(done)}).encode())
+    if len(said) > RESPONSE_BYTES:
+        return zlib.compress(b'{"error.txt": "the facts are too long"}')
+    return said
+
+
+async def _query_peer(engine: Engine, node: NodeName) -> bytes | Facts:
+    try:
+        return await engine.network.ask(node, PREFIX, PEER_TIMEOUT)
+    except PeerUnreachable as fault:
+        return {"error.txt": f"{node} did not answer: {fault.cause}\n"}

@@ -1,0 +1,107 @@
+"""Dispatch requests from other members (the `Ask` RPC) by their prefix.
+
+`net.authorization` has already established that the sender is a member. A node
+without a leader may not know that the sender was removed, so it serves only the
+requests that must work without quorum; a new kind of request needs a leader by default.
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+
+from clusterd.daemon import (
+    balancers,
+    certificates,
+    destroy,
+    fence_calls,
+    health,
+    machine_facts,
+    peer_commands,
+    usage,
+)
+from clusterd.daemon.certificates import CertificateManager
+from clusterd.daemon.destroy import DestroyProtocol
+from clusterd.daemon.engine import Engine
+from clusterd.daemon.paths import Paths
+from clusterd.host.clock import boot_time
+from clusterd.host.secret_files import write_secret
+from clusterd.model.names import NodeName
+from clusterd.model.note import Level, Note
+from clusterd.wire.codec import decode
+
+Handler = Callable[[NodeName, bytes], Awaitable[bytes]]
+
+_SERVED_WITHOUT_LEADER = (
+    usage.PREFIX,
+    machine_facts.PREFIX,
+    health.PREFIX,
+    balancers.PREFIX,
+    destroy.APPLIED,
+    peer_commands.CAMPAIGN,
+    # Recovery must not wait until the node that runs an agent has caught up.
+    peer_commands.CANCEL,
+    fence_calls.PREFIX,
+)
+_UNKNOWN_REQUEST = b"{}"
+_LEADER_WAIT = 0.4
+"""Seconds; shorter than any sender waits for its answer."""
+_POLL_INTERVAL = 0.02
+
+
+class PeerRpcDispatcher:
+    """Answers the requests of other members."""
+
+    def __init__(
+        self,
+        engine: Engine,
+        paths: Paths,
+        own: CertificateManager,
+        destroying: DestroyProtocol,
+        log: Callable[[Note], None],
+    ) -> None:
+        self._engine = engine
+        self._paths = paths
+        self._log = log
+        self._handlers: dict[bytes, Handler] = {
+            usage.PREFIX: lambda _, body: usage.serve(engine, body),
+            machine_facts.PREFIX: lambda _, body: machine_facts.serve(engine, body),
+            health.PREFIX: lambda _, body: health.serve(engine, paths, body),
+            balancers.PREFIX: lambda _, body: balancers.serve(engine, body),
+            fence_calls.PREFIX: lambda _, body: engine.fencing.serve(body),
+            peer_commands.CAMPAIGN: lambda _, body: peer_commands.serve(engine, body),
+            peer_commands.CANCEL: lambda _, body: peer_commands.serve(engine, body),
+            peer_commands.SECRET: self._store_secret,
+            peer_commands.LEGACY_DESTROY: destroying.serve_legacy_destroy,
+            destroy.APPLIED: lambda sender, _: destroying.serve_applied(sender),
+            certificates.PREFIX: own.serve,
+        }
+
+    async def serve(self, sender: NodeName, question: bytes) -> bytes:
+        """Answer a member; `{}` for a request that only newer versions know."""
+        prefix = next((e for e in self._handlers if question.startswith(e)), None)
+        if prefix is None:
+            return _UNKNOWN_REQUEST
+        if prefix not in _SERVED_WITHOUT_LEADER and not await self._has_leader():
+            kind = prefix.decode().strip(" :")
+            text = f"refused `{kind}` from {sender}: this node has no quorum"
+            self._log(Note(name="peer-refused", level=Level.WARNING, text=text))
+            return b"it has no quorum"
+        return await self._handlers[prefix](sender, question)
+
+    async def _has_leader(self) -> bool:
+        """Return whether a leader is known; wait briefly for an election to end."""
+        deadline = boot_time() + _LEADER_WAIT
+        while self._engine.machine.facts(boot_time()).leader is None:
+            if boot_time() > deadline:
+                return False
+            await asyncio.sleep(_POLL_INTERVAL)
+        return True
+
+    async def _store_secret(self, sender: NodeName, question: bytes) -> bytes:
+        secret = decode(
+            peer_commands.Secret, question.removeprefix(peer_commands.SECRET)
+        )
+        write_secret(self._paths.secrets, secret.name, secret.value)
+        done = "deleted" if secret.value is None else "set"
+        text = f"secret {secret.name} {done} at the request of {sender}"
+        self._log(Note(name="audit", level=Level.NOTICE, text=text))
+        return peer_commands.DONE

@@ -1,0 +1,542 @@
+"""A daemon for the service, without network, disk and agents.
+
+State and planning are the real ones (`state.apply`, `policy.plan`); the world is
+a set of what runs where. A proposal is committed at once, then a coordinator made
+of one loop plans and carries out until nothing is left to do.
+"""
+
+import asyncio
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+
+from clusterd.api.backend import (
+    BootstrapOptions,
+    ClusterMembership,
+    IssuedToken,
+    JoinOptions,
+    UserCredentials,
+)
+from clusterd.api.errors import RequestRefusedError
+from clusterd.api.protocol import Exit, Fault
+from clusterd.config.containers import runnable
+from clusterd.config.loader import Loaded, load
+from clusterd.fencing.effects import CallAgent
+from clusterd.fencing.traits import AgentTraits
+from clusterd.fencing.verdict import Answer
+from clusterd.host.clock import wall_time
+from clusterd.model.agent import AgentMetadata, AgentName, OperationAdvice, Parameter
+from clusterd.model.attribute import AttributeChange, AttributeKind
+from clusterd.model.cluster import ClusterState
+from clusterd.model.membership import MemberState, Proof
+from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
+from clusterd.model.result import ExitCode, OperationResult
+from clusterd.model.status import Operation
+from clusterd.model.transition import Action, ActionKind, Transition
+from clusterd.net.tls import Authority, create_authority, fingerprint, issue_to_user
+from clusterd.node.recovery import without_others
+from clusterd.policy.plan import plan
+from clusterd.state.apply import apply
+from clusterd.state.balancers import Balancer, Server
+from clusterd.state.command import (
+    AddMember,
+    Admit,
+    Command,
+    Configure,
+    Destroy,
+    Evict,
+    Forget,
+    Found,
+    Intend,
+    IssueToken,
+    Proposal,
+    Record,
+    Release,
+    RemoveMember,
+    SetAttributes,
+    TakeOver,
+)
+from clusterd.state.formats import FORMAT
+from clusterd.state.live import Live
+from clusterd.state.replicated import Replicated
+from clusterd.state.reply import Accepted, Reply
+from clusterd.state.usage import Usage
+from clusterd.state.vitals import Examined, Vitals
+
+START_WALL = 1_700_000_000.0
+ROUNDS_MAX = 100
+FIRST = NodeName("n1")
+
+CONFIGURATION = """\
+cluster:
+  name: prod
+resources:
+  vip:
+    agent: clusterd:VIP
+    params: {ip: 203.0.113.10}
+    operations:
+      monitor: {interval: 10s}
+    meta: {release: kernel}
+  haproxy:
+    agent: clusterd:HAProxy
+    operations:
+      monitor: {interval: 10s}
+    meta: {on-doubt: keep}
+clones:
+  haproxy-clone:
+    resource: haproxy
+constraints:
+  colocation:
+    - {resource: vip, with: haproxy-clone, score: mandatory}
+"""
+
+VIP = AgentMetadata(
+    name=AgentName("ocf", "clusterd", "VIP"),
+    version="1.0",
+    summary="An address",
+    parameters=(Parameter(name="ip", required=True, summary="The address"),),
+    operations=(
+        OperationAdvice(name="start", timeout=20.0),
+        OperationAdvice(name="monitor", timeout=20.0, interval=10.0),
+    ),
+)
+
+
+@dataclass
+class FakeBackend:
+    """Keeps the contract of `api.door.Door`; the fields steer it."""
+
+    node: NodeName = FIRST
+    has_quorum: bool = True
+    is_electing: bool = False
+    """A majority is there, and nobody coordinates yet."""
+    freshness: float | None = 0.0
+    wall: float = START_WALL
+    is_working: bool = True
+    """The coordinator carries out; False: it plans nothing by itself."""
+    is_committing: bool = True
+    """A majority answers; False: proposals are never confirmed."""
+    is_planning: bool = True
+    """The planner answers; False: it hangs."""
+    failing: set[tuple[str, str, str]] = field(default_factory=set)
+    """(node, primitive, operation) that fail."""
+    running: set[tuple[str, str]] = field(default_factory=set)
+    """(node, primitive): the truth that agents find."""
+    authority: Authority = field(
+        default_factory=lambda: create_authority("prod", wall_time())
+    )
+    remote: tuple[tuple[str, str], ...] = (("n1", "192.0.2.1:7702"),)
+    """Where users elsewhere are told to ask."""
+    unfit: dict[str, Vitals | None] = field(default_factory=dict)
+    """How nodes are doing that are not well; None: they do not answer."""
+    fence_calls: list[CallAgent] = field(default_factory=list)
+    """Calls of fence agents."""
+    secrets: dict[str, str | None] = field(default_factory=dict)
+    """What every node was given to keep."""
+    drained: dict[str, str] = field(default_factory=dict)
+    """What load balancers were told of their servers."""
+    candidates: list[NodeName] = field(default_factory=list)
+    """Who was asked to coordinate."""
+    replicated: Replicated = field(default_factory=Replicated)
+    _changed: asyncio.Event = field(default_factory=asyncio.Event)
+    _numbers: int = 0
+
+    @classmethod
+    def with_nodes(cls, *names: str, text: str = CONFIGURATION) -> "FakeBackend":
+        """Return the door of the first node of a settled cluster."""
+        backend = cls(node=NodeName(names[0]))
+        for command in _bootstrap_commands(*names):
+            backend.commit(command)
+        if text:
+            loaded = load(text, file="test.yaml", metadata=None)
+            assert loaded.configuration is not None, loaded.diagnostics
+            configured = Configure(
+                text=text,
+                configuration=runnable(loaded.configuration),
+                author="alice",
+                wall=backend.wall,
+            )
+            backend.commit(configured)
+            backend.settle()
+        return backend
+
+    def lose(self, node: str) -> None:
+        """Evict a node, as the coordinator does after silence."""
+        member = self.replicated.member(NodeName(node))
+        assert member is not None, node
+        lost = Evict(
+            node=member.name, session=member.session, reason="silent", wall=self.wall
+        )
+        self.commit(lost)
+
+    def come_back(self, node: str) -> None:
+        """Let a machine that was lost boot and be admitted, when it is released."""
+        self.settle()
+        self.running = {each for each in self.running if each[0] != node}
+        name, boot = NodeName(node), f"b{self.replicated.index}"
+        self.commit(Admit(node=name, boot=boot, wall=self.wall, version="0.1.0"))
+        self.settle()
+
+    def rate(self, resource: str, **scores: int) -> None:
+        """Let agents set the promotion scores of a resource, by node."""
+        rated = tuple(
+            AttributeChange(
+                node=NodeName(node),
+                name=f"master-{resource}",
+                kind=AttributeKind.TRANSIENT,
+                value=str(score),
+            )
+            for node, score in scores.items()
+        )
+        self.commit(SetAttributes(changes=rated))
+        self.settle()
+
+    def commit(self, command: Command, request: str = "") -> Reply:
+        """Apply a command as the next entry of the log."""
+        self.wall += 0.1
+        index = self.replicated.index + 1
+        proposal = Proposal(request=request or f"r{index}", command=command)
+        self.replicated, reply = apply(self.replicated, index, proposal)
+        self._changed.set()
+        self._changed = asyncio.Event()
+        return reply
+
+    def settle(self) -> None:
+        """Plan and carry out until nothing is left to do."""
+        for _ in range(ROUNDS_MAX):
+            view = self.replicated.view(has_quorum=True, now_wall=self.wall)
+            actions = plan(view).actions
+            if not actions:
+                return
+            done: set[int] = set()
+            numbers = {each.number for each in actions}
+            for action in actions:
+                waits = numbers.intersection(action.after)
+                if waits <= done and self._do(action):
+                    done.add(action.number)
+        raise AssertionError("the plan never comes to rest")
+
+    def state(self) -> Replicated:
+        """See Door."""
+        return self.replicated
+
+    def live(self) -> Live:
+        """See Door."""
+        members = self.replicated.members
+        names = frozenset(each.name for each in members)
+        others = names - {self.node} if self.has_quorum else frozenset[NodeName]()
+        return Live(
+            node=self.node,
+            has_quorum=self.has_quorum and not self.is_electing,
+            freshness=self.freshness,
+            heard=dict.fromkeys(others, 0.1),
+            voters=frozenset(each.name for each in members if each.has_vote),
+            lease_valid=self.has_quorum,
+            enforcement="nft",
+            version="0.1.0",
+        )
+
+    def now_wall(self) -> float:
+        """See Door."""
+        return self.wall
+
+    async def changed(self, since: int) -> None:
+        """See Door."""
+        while self.replicated.index <= since:
+            await self._changed.wait()
+
+    async def propose(self, command: Command, request: str = "") -> Reply:
+        """See Door. Without quorum nothing is ever committed, but a person's word."""
+        if isinstance(command, Release) and not self.has_quorum:
+            self.lose(command.node)
+            self.has_quorum = True
+        if not (self.has_quorum and self.is_committing):
+            await asyncio.Event().wait()
+        reply = self.commit(command, request)
+        if self.is_working:
+            asyncio.get_running_loop().call_soon(self.settle)
+        return reply
+
+    async def plan(self, state: ClusterState) -> Transition:
+        """See Door."""
+        if not self.is_planning:
+            await asyncio.Event().wait()
+        return plan(state)
+
+    async def load_configuration(self, text: str, file: str) -> Loaded:
+        """See Door; without metadata, so any agent will do."""
+        loaded = load(text, file=file, metadata=None)
+        if loaded.configuration is None:
+            return loaded
+        return replace(loaded, configuration=runnable(loaded.configuration))
+
+    async def agents(self) -> tuple[AgentMetadata, ...]:
+        """See Door."""
+        return (VIP,)
+
+    async def metrics(self) -> bytes:
+        """See Door."""
+        return b"clusterd_quorum 1.0\n"
+
+    async def balancers(
+        self, resources: tuple[ResourceName, ...], server: str = "", state: str = ""
+    ) -> tuple[Balancer, ...]:
+        """See Door; each HAProxy has one backend `api` with a server per node."""
+        if server:
+            self.drained[server] = state
+        return tuple(
+            self._balancer(member.name, ResourceName("haproxy"), server)
+            for member in self.replicated.hosts
+            if "haproxy" in resources and (member.name, "haproxy") in self.running
+        )
+
+    def _balancer(self, node: NodeName, resource: ResourceName, told: str) -> Balancer:
+        names = [f"api/{each.name}" for each in self.replicated.hosts]
+        if told:
+            trouble = "" if told in names else "No such server."
+            return Balancer(node=node, resource=resource, trouble=trouble)
+        servers = [
+            Server(
+                proxy="api",
+                name=name.removeprefix("api/"),
+                status="DRAIN" if self.drained.get(name) == "drain" else "UP",
+                sessions=2,
+                since=60.0,
+            )
+            for name in names
+        ]
+        front = Server(proxy="public", name="", status="OPEN", sessions=6)
+        return Balancer(node=node, resource=resource, servers=(front, *servers))
+
+    def resolved_hosts(self) -> Mapping[str, frozenset[str]]:
+        """See Door; no name resolves."""
+        return {}
+
+    def fence_traits(self) -> Mapping[AgentName, AgentTraits]:
+        """See Door; every agent can what most can."""
+        return {}
+
+    async def call_fence_agent(self, call: CallAgent) -> Answer:
+        """See Door; a switch that nobody can reach from `unfit` nodes."""
+        self.fence_calls.append(call)
+        if call.node in self.unfit:
+            return Answer(status=1, stderr="connection timed out")
+        return Answer(status=0)
+
+    async def collect_vitals(self) -> tuple[Examined, ...]:
+        """See Door; every member is well, except those in `unfit`."""
+        names = [each.name for each in self.replicated.members] or [self.node]
+        return tuple(
+            Examined(node=each, vitals=self.vitals(each), trouble="no answer")
+            for each in sorted(names, key=lambda name: name != self.node)
+        )
+
+    def vitals(self, node: NodeName) -> Vitals | None:
+        """Return how a node is doing."""
+        if node in self.unfit:
+            return self.unfit[node]
+        return Vitals(
+            node=node, version="0.1.0", wall=self.wall, disk_free=2**34, disk_size=2**35
+        )
+
+    async def facts(self) -> dict[str, dict[str, str]]:
+        """See Door; a lost node does not answer."""
+        return {
+            each.name: {"uname-a.txt": f"Linux {each.name}\n"}
+            for each in self.state().members
+            if each.state is MemberState.ONLINE
+        }
+
+    async def usage(self) -> tuple[Usage, ...]:
+        """See Door; each running resource has one small process."""
+        return tuple(
+            Usage(
+                node=NodeName(node),
+                instance=InstanceName(name),
+                pids=(100 + number,),
+                cpu=1.5,
+                memory=2**20,
+            )
+            for number, (node, name) in enumerate(sorted(self.running))
+        )
+
+    async def cluster_init(self, founding: BootstrapOptions) -> ClusterMembership:
+        """See Door."""
+        for command in _bootstrap_commands(
+            founding.node or self.node, name=founding.cluster
+        ):
+            self.commit(command)
+        return self._belonging()
+
+    async def cluster_join(self, joining: JoinOptions) -> ClusterMembership:
+        """See Door; knows one token only."""
+        if joining.token != "good-token":  # noqa: S105  # The fake's one.
+            fault = Fault(code="E-TOKEN", text="unknown token", exit=Exit.REFUSED)
+            raise RequestRefusedError(fault)
+        for command in _bootstrap_commands("n9", joining.node or self.node):
+            self.commit(command)
+        return self._belonging()
+
+    async def cluster_recover(self, author: str) -> Reply:
+        """See Door."""
+        self.replicated = without_others(self.replicated, self.node, author, self.wall)
+        self.has_quorum = True
+        return Accepted(index=self.replicated.index)
+
+    async def cluster_destroy(self, author: str) -> tuple[NodeName, ...]:
+        """See Door; lost nodes are not reached."""
+        members = self.replicated.members
+        self.commit(Destroy(node=self.node, author=author, wall=self.wall))
+        self.replicated = Replicated()
+        return tuple(m.name for m in members if m.state is MemberState.LOST)
+
+    async def cluster_leave(self, author: str, *, is_alone: bool) -> Reply:
+        """See Door."""
+        if is_alone:
+            return Accepted(index=self.replicated.index)
+        left = RemoveMember(node=self.node, author=author, wall=self.wall)
+        return await self.propose(left)
+
+    async def transfer_leadership(self, node: NodeName) -> None:
+        """See Door; the second time it works out."""
+        self.candidates.append(node)
+        if self.candidates[-2:] == [node, node]:
+            term = self.replicated.term + 1
+            self.commit(TakeOver(node=node, term=term, wall=self.wall))
+
+    async def kill_agent(self, node: NodeName, operation: str) -> None:
+        """See Door; what ends so has failed."""
+        for history in self.replicated.status.history.values():
+            for each in history.pending:
+                if (each.node, each.operation_id) == (node, operation):
+                    killed = replace(self._result(each), code=ExitCode.GENERIC_ERROR)
+                    self.commit(Record(results=(killed,)))
+
+    async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
+        """See Door; lost nodes are not reached."""
+        self.secrets[name] = value
+        members = self.replicated.members
+        return tuple(m.name for m in members if m.state is MemberState.LOST)
+
+    async def rotate_ca(self) -> str:
+        """See Door."""
+        self.authority = create_authority("prod", wall_time())
+        return fingerprint(self.authority.certificate)
+
+    async def issue_token(self, valid_for: float, author: str) -> IssuedToken:
+        """See Door."""
+        expires = self.wall + valid_for
+        self.commit(IssueToken(digest="d", expires_wall=expires, author=author))
+        return IssuedToken(text="good-token", expires_wall=expires)
+
+    def issue_credentials(self, user: str, valid_for: float) -> UserCredentials:
+        """Make a real certificate of an authority of our own."""
+        made = issue_to_user(self.authority, user, valid_for, wall_time())
+        return UserCredentials(
+            pem=(made.certificate + made.key + made.authority).decode(),
+            fingerprint=fingerprint(made.certificate),
+            endpoints=self.remote,
+        )
+
+    def _belonging(self) -> ClusterMembership:
+        members = tuple(each.name for each in self.replicated.members)
+        return ClusterMembership(
+            cluster=self.replicated.cluster,
+            node=self.node,
+            fingerprint="ab:cd",
+            members=members,
+        )
+
+    def _do(self, action: Action) -> bool:
+        """Carry out one action and tell whether it went well."""
+        if action.kind is ActionKind.FENCE:
+            self._release(action.node)
+        elif action.kind is ActionKind.FORGET:
+            assert action.instance is not None, action
+            self.commit(Forget(node=action.node, instance=action.instance))
+        elif action.operation is not None:
+            return self._operate(action.kind, action.operation)
+        return True
+
+    def _release(self, node: NodeName) -> None:
+        member = self.replicated.member(node)
+        assert member is not None, node
+        released = Release(
+            node=node, session=member.session, proof=Proof.LEASE, wall=self.wall
+        )
+        self.running = {each for each in self.running if each[0] != node}
+        self.commit(released)
+
+    def _operate(self, kind: ActionKind, planned: Operation) -> bool:
+        member = self.replicated.member(planned.node)
+        assert member is not None, planned
+        self._numbers += 1
+        told = replace(
+            planned, operation_id=f"op{self._numbers}", session=member.session
+        )
+        if kind is ActionKind.CANCEL:
+            self.commit(Intend(cancels=(told,), wall=self.wall))
+            return True
+        reply = self.commit(Intend(operations=(told,), wall=self.wall))
+        if not (isinstance(reply, Accepted) and reply.detail):
+            return False
+        result = self._result(told)
+        self.commit(Record(results=(result,)))
+        return not result.is_failure
+
+    def _result(self, told: Operation) -> OperationResult:
+        name = history_name(told.instance)
+        key = (told.node, name)
+        code, reason = ExitCode.SUCCESS, ""
+        if (told.node, name, told.operation) in self.failing:
+            code, reason = ExitCode.GENERIC_ERROR, "cannot bind :443"
+        elif told.operation == "monitor":
+            code = ExitCode.SUCCESS if key in self.running else ExitCode.NOT_RUNNING
+        elif told.operation == "start":
+            self.running.add(key)
+        elif told.operation == "stop":
+            self.running.discard(key)
+        return OperationResult(
+            operation_id=told.operation_id,
+            node=told.node,
+            instance=told.instance,
+            operation=told.operation,
+            interval=told.interval,
+            code=code,
+            expected=ExitCode(told.expected),
+            reason=reason,
+            finished_wall=self.wall,
+            duration=0.2,
+            digest=told.digest,
+        )
+
+
+def _bootstrap_commands(*names: str, name: str = "prod") -> list[Command]:
+    """Return the commands that make a cluster of these nodes, all online."""
+    first, *others = (NodeName(each) for each in names)
+    wall = START_WALL
+    commands: list[Command] = [
+        Found(
+            cluster=name,
+            node=first,
+            address=_address(1),
+            raft_id=1,
+            wall=wall,
+            format=FORMAT,
+        ),
+        TakeOver(node=first, term=1, wall=wall),
+        Admit(node=first, boot="b", wall=wall, version="0.1.0"),
+    ]
+    for number, other in enumerate(others, start=2):
+        digest = f"token{number}"
+        commands += [
+            IssueToken(digest=digest, expires_wall=wall + 3600, wall=wall),
+            AddMember(
+                token_digest=digest, node=other, address=_address(number), wall=wall
+            ),
+            Admit(node=other, boot="b", wall=wall, version="0.1.0"),
+        ]
+    return commands
+
+
+def _address(number: int) -> str:
+    return f"10.0.0.{number}:7400"

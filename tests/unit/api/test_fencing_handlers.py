@@ -1,0 +1,162 @@
+"""Fencing through the door: status, tests, refusals."""
+
+import asyncio
+from dataclasses import replace
+from typing import cast
+
+import pytest
+
+from clusterd.api.authorization import Caller
+from clusterd.api.config_checks import check_fencing
+from clusterd.api.context import RequestContext
+from clusterd.api.errors import RequestRefusedError
+from clusterd.api.handlers import METHODS
+from clusterd.api.protocol import Json, Request
+from clusterd.config.loader import load
+from clusterd.model.fencing import FenceAction, Fencing, FencingState
+from clusterd.model.names import NodeName
+from clusterd.model.user import Role
+from clusterd.state.command import StartFencing
+from clusterd.state.fencing_documents import FencingDocument, FencingTestDocument
+from clusterd.state.views import status_document
+from tests.fakes.backend import FakeBackend
+
+N1, N2 = NodeName("n1"), NodeName("n2")
+TEXT = """\
+cluster:
+  name: prod
+resources:
+  ipmi:
+    agent: fence:fence_ipmilan
+    params:
+      ip: 192.0.2.1
+      pcmk_host_list: n1 n2
+"""
+
+
+def _door(text: str = TEXT) -> FakeBackend:
+    return FakeBackend.with_nodes("n1", "n2", "n3", text=text)
+
+
+async def _ask(backend: FakeBackend, verb: str, **args: Json) -> Json:
+    asked = RequestContext(
+        request=Request(verb=verb, args=args),
+        caller=Caller(role=Role.ADMIN, origin="here"),
+        backend=backend,
+        deadline=asyncio.get_running_loop().time() + 5.0,
+    )
+    return await METHODS[verb].run(asked, None)
+
+
+def _refused(text: str) -> list[tuple[int, str]]:
+    loaded = load(text, file="x", metadata=None)
+    nodes = frozenset({N1, N2})
+    checked = check_fencing(loaded, text, "x", {}, nodes)
+    assert checked.configuration is None
+    return [(each.span.line, each.message) for each in checked.diagnostics]
+
+
+def test_status_says_who_can_be_fenced_and_how_long_it_takes() -> None:
+    """The chain of timeouts of each node; one that no device knows is named."""
+    document = cast("FencingDocument", asyncio.run(_ask(_door(), "fencing")))
+
+    problems = {each["node"]: each["problem"] for each in document["targets"]}
+    assert problems["n1"] == problems["n2"] == ""
+    assert "none of ipmi can do `reboot` to n3" in problems["n3"]
+    assert document["targets"][0]["total"] == 60.0
+    assert document["devices"][0]["hosts"] == ["n1", "n2"]
+
+
+def test_a_test_asks_each_device_from_every_other_node() -> None:
+    """The target will not be there when it matters."""
+    backend = _door()
+    backend.unfit["n3"] = None
+
+    answer = asyncio.run(_ask(backend, "fencing-test", node="n1"))
+
+    document = cast("FencingTestDocument", answer)
+    found = [(each["node"], each["passed"]) for each in document["trials"]]
+    assert found == [("n2", True), ("n3", False)]
+    assert {each.instruction.action for each in backend.fence_calls} == {
+        FenceAction.STATUS
+    }
+
+
+def test_a_dry_run_calls_nobody() -> None:
+    """It shows what would be done."""
+    backend = _door()
+
+    asyncio.run(_ask(backend, "fencing-test", node="n1", dry_run=True))
+
+    assert backend.fence_calls == []
+
+
+def test_an_operator_may_leave_a_node_off() -> None:
+    """Whatever is configured; who asked and why goes into the log."""
+    backend = _door()
+    args: dict[str, Json] = {"node": "n1", "off": True, "message": "smoke"}
+    request = Request(verb="fence", args=args, author="ann")
+
+    (command,) = METHODS["fence"].build(request, backend.state(), 1.0).commands
+
+    assert isinstance(command, StartFencing)
+    assert (command.action, command.reason) == (FenceAction.OFF, "smoke")
+    assert command.by_operator
+
+
+@pytest.mark.parametrize(
+    ("text", "why"),
+    [("", "no fence device is configured"), (TEXT, "none of ipmi can do `reboot`")],
+)
+def test_nobody_is_evicted_for_a_fencing_that_cannot_be(text: str, why: str) -> None:
+    """A node without a device keeps what it runs."""
+    request = Request(verb="fence", args={"node": "n3"}, author="ann")
+
+    with pytest.raises(RequestRefusedError, match=why):
+        METHODS["fence"].build(request, _door(text).state(), 1.0)
+
+
+def test_a_chain_that_does_not_fit_is_refused() -> None:
+    """With the place, before it is in force."""
+    late = TEXT + "      pcmk_delay_base: 90s\n"
+
+    ((line, message),) = _refused(late)
+
+    assert "fencing-timeout" in message
+    assert line >= 1
+
+
+def test_a_misspelt_parameter_is_refused_where_it_stands() -> None:
+    """Else it is found out when both nodes shoot."""
+    wrong = TEXT + "      pcmk_dely_base: 5s\n"
+
+    ((line, message),) = _refused(wrong)
+
+    assert "did you mean `pcmk_delay_base`?" in message
+    assert line == 9
+
+
+def test_the_status_says_why_a_lost_node_could_not_be_fenced() -> None:
+    """Whatever waits for it waits for a person now."""
+    backend = _door()
+    backend.lose("n1")
+    member = backend.state().member(N1)
+    assert member is not None
+    failed = Fencing(
+        number=1,
+        target=N1,
+        action=FenceAction.OFF,
+        reason="n1 is lost and may still run db",
+        session=member.session,
+        state=FencingState.FAILED,
+        detail="ipmi: off from n2 failed: login failed",
+    )
+    backend.replicated = replace(backend.replicated, fencings=(failed,))
+
+    problems = status_document(backend.state(), backend.live(), backend.wall)[
+        "problems"
+    ]
+
+    (found,) = [each for each in problems if "fenced" in each["text"]]
+    assert found["cause"] == failed.detail
+    assert found["next"] == "clusterctl fencing status"

@@ -1,0 +1,83 @@
+"""The receiver checks a member's destructive request against its own state."""
+
+import asyncio
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from clusterd.daemon import certificates, destroy, peer_commands
+from clusterd.daemon.certificates import CertificateManager
+from clusterd.daemon.destroy import DestroyProtocol
+from clusterd.daemon.paths import Paths
+from clusterd.daemon.peer_rpc import PeerRpcDispatcher
+from clusterd.state.formats import FORMAT_1, FORMAT_2
+from clusterd.state.replicated import Replicated
+from clusterd.wire.codec import encode
+from tests.fakes.backend import FakeBackend
+
+SECRET = peer_commands.SECRET + encode(
+    peer_commands.Secret(name="db", value="x"), peer_commands.Secret
+)
+
+
+class IdleEngine:
+    """An engine whose log does not advance."""
+
+    def __init__(self, state, leader):
+        self.state = lambda: state
+        self.machine = SimpleNamespace(facts=lambda _: SimpleNamespace(leader=leader))
+        self.runtime = SimpleNamespace(changed=lambda _: asyncio.Event().wait())
+
+
+def _ask(folder, question, state, leader="n2"):
+    """Return the answer (None: there is none yet) and whether the node self-deletes."""
+
+    async def scene():
+        engine, notes = IdleEngine(state, leader), []
+        destroying = DestroyProtocol(engine)
+        paths = Paths(data=folder, secrets=folder / "secrets")
+        own = CertificateManager(paths.keys, (), notes.append)
+        questions = PeerRpcDispatcher(engine, paths, own, destroying, notes.append)
+        answering = asyncio.ensure_future(questions.serve("n2", question))
+        deleting = asyncio.ensure_future(destroying.wait())
+        await asyncio.wait(
+            [answering], timeout=0.1 if question == destroy.APPLIED else 10
+        )
+        await asyncio.wait([deleting], timeout=0.05)
+        return answering.result() if answering.done() else None, deleting.done()
+
+    return asyncio.run(scene())
+
+
+@pytest.mark.parametrize(
+    "question", [SECRET, peer_commands.LEGACY_DESTROY, certificates.PREFIX]
+)
+def test_node_without_a_leader_refuses_changes(tmp_path, question):
+    answer = _ask(tmp_path, question, Replicated(format=FORMAT_1), leader=None)
+
+    assert answer == (b"it has no quorum", False)
+    assert list(tmp_path.iterdir()) == []
+
+
+def test_forget_request_is_obeyed_only_before_format_2(tmp_path):
+    before = _ask(tmp_path, peer_commands.LEGACY_DESTROY, Replicated(format=FORMAT_1))
+    after = _ask(tmp_path, peer_commands.LEGACY_DESTROY, Replicated(format=FORMAT_2))
+
+    assert before == (peer_commands.DONE, True)
+    assert after == (b"this cluster can be destroyed only through its log", False)
+
+
+def test_forget_request_is_refused_while_resources_run(tmp_path):
+    state = replace(FakeBackend.with_nodes("n1", "n2", "n3").state(), format=FORMAT_1)
+
+    answer, is_deleting = _ask(tmp_path, peer_commands.LEGACY_DESTROY, state)
+
+    assert b"would be left running" in answer
+    assert not is_deleting
+
+
+def test_claim_that_the_cluster_was_destroyed_deletes_nothing(tmp_path):
+    state = Replicated(format=FORMAT_2)
+
+    assert _ask(tmp_path, destroy.APPLIED, state) == (None, False)

@@ -9,8 +9,8 @@ import click
 from clusterd.cli.options import UsageFault
 from clusterd.model.result import ExitCode
 from clusterd.policy.events import (
+    ClearHistoryEvent,
     Event,
-    ForgetEvent,
     NodeChange,
     NodeEvent,
     OperationEvent,
@@ -18,7 +18,7 @@ from clusterd.policy.events import (
     TicketChange,
     TicketEvent,
 )
-from clusterd.policy.unpack.dates import parse_date
+from clusterd.policy.unpack.iso8601 import parse_date
 
 T = TypeVar("T")
 
@@ -177,7 +177,7 @@ def event_text(event: Event) -> str:
             return "quorum is won" if quorate else "quorum is lost"
         case OperationEvent(resource=resource, task=task, node=node, code=code):
             return f"{task} of {resource} on {node} ends with exit code {code}"
-        case ForgetEvent(memory=memory, resource=resource, node=node):
+        case ClearHistoryEvent(scope=memory, resource=resource, node=node):
             return f"{node} forgets {memory.value} of {resource}"
         case _:
             assert_never(event)

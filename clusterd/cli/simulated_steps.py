@@ -6,9 +6,9 @@ from typing import TypedDict
 
 from clusterd.policy.explain.timeline import Timeline
 from clusterd.policy.explain.words import Words
-from clusterd.policy.output.execute import Execution
 from clusterd.policy.output.graph import Synapse
 from clusterd.policy.output.naming import is_notification
+from clusterd.policy.output.simulation import Execution
 from clusterd.policy.world.action import Action
 
 

@@ -25,9 +25,13 @@ from clusterd.policy.explain.timeline import (
     timeline,
 )
 from clusterd.policy.explain.words import Words
-from clusterd.policy.output.aftermath import Whereabouts, aftermath, whereabouts
-from clusterd.policy.output.consequences import consequences
-from clusterd.policy.output.summary_line import Line, NodeLine, role_word, texts
+from clusterd.policy.output.locations import (
+    Locations,
+    current_locations,
+    locations_after,
+)
+from clusterd.policy.output.result_events import result_events
+from clusterd.policy.output.summary_line import Line, NodeLine, role_name, texts
 from clusterd.policy.world.action import Action
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
@@ -117,7 +121,7 @@ def simulate_failing(
     codes = failing(decision, words, failures)
     execution = carried_out(decision, words, codes.keys())
     fired = [each.action for each in execution.fired]
-    later = scene.after((*events, *consequences(fired, codes)))
+    later = scene.after((*events, *result_events(fired, codes)))
     return first._replace(codes=codes), Simulation(scene, tuple(failures), later, {})
 
 
@@ -127,8 +131,8 @@ def simulation_document(simulation: Simulation) -> SimulationDocument:
     w = decision.world
     execution = carried_out(decision, words, simulation.codes.keys())
     done = [each.action for each in execution.done]
-    before = whereabouts(w)
-    after = aftermath(before, done)
+    before = current_locations(w)
+    after = locations_after(before, done)
     times = timeline(execution, simulation.scene.durations)
     stuck = (each.action for each in execution.stuck if is_step(each.action))
     nodes = [_node(node, done, after) for node in w.nodes]
@@ -202,7 +206,7 @@ def _told(leaf: Resource) -> bool:
     return not leaf.removed or bool(leaf.active)
 
 
-def _node(node: Node, done: Sequence[Action], after: Whereabouts) -> NodeStateDocument:
+def _node(node: Node, done: Sequence[Action], after: Locations) -> NodeStateDocument:
     state = _node_state(node)
     return NodeStateDocument(
         name=node.name,
@@ -213,7 +217,7 @@ def _node(node: Node, done: Sequence[Action], after: Whereabouts) -> NodeStateDo
 
 
 def _state_after(
-    node: Node, state: str, done: Sequence[Action], after: Whereabouts
+    node: Node, state: str, done: Sequence[Action], after: Locations
 ) -> str:
     """Return what it will be: a node behind a connection is as good as that."""
     if node.connection in after:
@@ -248,14 +252,14 @@ def _node_state(node: Node) -> str:
 
 
 def _place(
-    leaf: Resource, before: Whereabouts, after: Whereabouts, words: Words
+    leaf: Resource, before: Locations, after: Locations, words: Words
 ) -> PlaceDocument:
     return PlaceDocument(
         resource=words.name(leaf),
         agent=":".join(p for p in (leaf.standard, leaf.provider, leaf.type) if p),
         note=_note(leaf),
-        now=[[role_word(role), node.name] for node, role in before[leaf].items()],
-        after=[[role_word(role), node.name] for node, role in after[leaf].items()],
+        now=[[role_name(role), node.name] for node, role in before[leaf].items()],
+        after=[[role_name(role), node.name] for node, role in after[leaf].items()],
     )
 
 

@@ -4,13 +4,12 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from clusterd.model.cib import Cib
-from clusterd.policy.act.create import create_actions
+from clusterd.policy.act.schedule import create_actions
 from clusterd.policy.assign.assignment import assign_all
-from clusterd.policy.assign.criteria import apply_criteria
-from clusterd.policy.collector import undisturbed
-from clusterd.policy.depth import deep
-from clusterd.policy.history.changes import process_changes, process_deferred
+from clusterd.policy.assign.initial_scores import apply_initial_scores
+from clusterd.policy.history.config_changes import process_changes, process_deferred
 from clusterd.policy.history.status import unpack_status
+from clusterd.policy.interpreter import deep_recursion, gc_paused
 from clusterd.policy.order.apply import apply_orderings
 from clusterd.policy.order.internal import internal_constraints
 from clusterd.policy.output.graph import Graph, build_graph
@@ -23,7 +22,7 @@ from clusterd.policy.unpack.configuration import (
 from clusterd.policy.unpack.values import parse_int
 from clusterd.policy.world.world import World
 
-LARGE = 5_000
+LARGE_CLUSTER = 5_000
 """Nodes times top-level resources: from here on a decision is worth a collection."""
 
 
@@ -52,18 +51,18 @@ def decide(
     (OVR-31).
     Raises ValueError if it is nowhere said when "now" is.
     """
-    w = World(cib=cib, now=instant(cib, now), trail=trail, sanitized=sanitized)
+    w = World(cib=cib, now=decision_time(cib, now), trail=trail, sanitized=sanitized)
     w.score_lines = [] if scores else None
-    with deep(), undisturbed(collect_first=_is_large(cib)):
-        return go_through(w, assign_all)
+    with deep_recursion(), gc_paused(collect_first=_is_large(cib)):
+        return run_phases(w, assign_all)
 
 
-def go_through(w: World, place: Callable[[World], None]) -> Decision:
+def run_phases(w: World, place: Callable[[World], None]) -> Decision:
     """Go through the phases; `place` assigns the resources (10)."""
     unpack_configuration(w)  # 1-4: options, nodes, resources, tags
     unpack_status(w)  # 5: tickets, node states, histories
     unpack_constraints(w)  # 6: health, constraints
-    apply_criteria(w)  # 7: locks, locations, stickiness, thresholds
+    apply_initial_scores(w)  # 7: locks, locations, stickiness, thresholds
     internal_constraints(w)  # 8: orderings and colocations of every type
     process_changes(w)  # 9: configuration against history
     place(w)  # 10: places and promotions
@@ -78,10 +77,10 @@ def go_through(w: World, place: Callable[[World], None]) -> Decision:
 
 def _is_large(cib: Cib) -> bool:
     """Tell whether a decision takes so much memory that two would be too many."""
-    return len(cib.nodes) * len(cib.resources) > LARGE
+    return len(cib.nodes) * len(cib.resources) > LARGE_CLUSTER
 
 
-def instant(cib: Cib, now: float | None) -> float:
+def decision_time(cib: Cib, now: float | None) -> float:
     """Return the time of the decision (INP-2). A pure room has no clock."""
     if now is not None:
         return now

@@ -22,10 +22,10 @@ def digest_of(primitive: Primitive, spec: OperationSpec | None = None) -> str:
         return _hashed(parts)
     if not primitive.reloadable:
         return _hashed(parts)
-    return f"{_hashed(parts)}/{_hashed([parts[0], sorted(fixed(primitive).items())])}"
+    return f"{_hashed(parts)}/{_hashed([parts[0], sorted(restart_parameters(primitive).items())])}"
 
 
-def fixed(primitive: Primitive) -> dict[str, str]:
+def restart_parameters(primitive: Primitive) -> dict[str, str]:
     """Return the parameters whose change means a restart."""
     reloadable = primitive.reloadable
     return {k: v for k, v in primitive.params.items() if k not in reloadable}

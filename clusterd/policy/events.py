@@ -53,7 +53,7 @@ class OperationEvent:
     """Of a live migration: the node it goes to."""
 
 
-class Memory(Enum):
+class HistoryScope(Enum):
     """What a node can forget about a resource."""
 
     OPERATION = "operation"
@@ -63,10 +63,10 @@ class Memory(Enum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class ForgetEvent:
+class ClearHistoryEvent:
     """A node forgets something; `task` and `interval` (ms) name an operation."""
 
-    memory: Memory
+    scope: HistoryScope
     resource: str
     node: str
     task: str = ""
@@ -88,10 +88,12 @@ class TicketEvent:
     ticket: str
 
 
-Event: TypeAlias = NodeEvent | OperationEvent | ForgetEvent | QuorumEvent | TicketEvent
+Event: TypeAlias = (
+    NodeEvent | OperationEvent | ClearHistoryEvent | QuorumEvent | TicketEvent
+)
 
 
-class NoSuchThing(Exception):
+class UnknownObjectError(Exception):
     """An event is about something the CIB does not have; `known` are the names."""
 
     def __init__(self, what: str, name: str, known: Iterable[str]) -> None:

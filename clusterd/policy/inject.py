@@ -2,27 +2,193 @@
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
-from functools import reduce
+from functools import cached_property, reduce
 from typing import assert_never
 
-from clusterd.model.cib import Block, Cib, NodeState, TicketState
+from clusterd.model.cib import (
+    Block,
+    Cib,
+    CibPrimitive,
+    HistoryOp,
+    HistoryResource,
+    NodeState,
+    TicketState,
+)
 from clusterd.policy.events import (
+    ClearHistoryEvent,
     Event,
-    ForgetEvent,
+    HistoryScope,
     NodeChange,
     NodeEvent,
-    NoSuchThing,
     OperationEvent,
     QuorumEvent,
     TicketChange,
     TicketEvent,
+    UnknownObjectError,
 )
-from clusterd.policy.inject_history import Recorder
+from clusterd.policy.history.digest import digests
+from clusterd.policy.unpack.configuration import unpack_configuration
+from clusterd.policy.unpack.values import parse_int
+from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.world import World
 
-_THERE = ("true", "online", "member", "member")
-_PRESENCES = {
-    NodeChange.UP: _THERE,
-    NodeChange.DRAIN: _THERE,
+_NULL_UUID = "00000000-0000-0000-0000-000000000000"
+"""Whose transition an imagined operation belongs to."""
+
+
+class HistoryRecorder:
+    """Writes histories as if everything happened at one moment.
+
+    `cib`: what is configured. `now`: seconds since 1970.
+    """
+
+    def __init__(self, cib: Cib, now: float) -> None:
+        """Read the configuration only when it is needed."""
+        self.now = now
+        self._cib = cib
+
+    @cached_property
+    def _world(self) -> World:
+        w = World(cib=self._cib, now=self.now)
+        unpack_configuration(w)
+        return w
+
+    @cached_property
+    def _by_name(self) -> dict[str, Resource]:
+        """Primitives by all that histories call them."""
+        found: dict[str, Resource] = {}
+        for each in self._world.by_id.values():
+            if not each.is_collective:
+                found.setdefault(each.id, each)
+                found.setdefault(each.base_id, each)
+        return found
+
+    def record_operation(self, state: NodeState, event: OperationEvent) -> NodeState:
+        """Return the node's state after an operation. Raises NoSuchThing."""
+        known = next((r for r in state.resources if r.id == event.resource), None)
+        history = known or _new_history(self._cib, event.resource)
+        latest = (parse_int(op.get("call-id")) or 0 for op in history.operations)
+        call = max(latest, default=0) + 1
+        entries = _entries(event, call, self.now, self._digest(event))
+        replaced = {entry.get("id") for entry in entries}
+        others = (op for op in history.operations if op.get("id") not in replaced)
+        changed = replace(history, operations=(*others, *entries))
+        rest = tuple(changed if r is known else r for r in state.resources)
+        resources = rest if known is not None else (*rest, changed)
+        return _count_failure(replace(state, resources=resources), event, self.now)
+
+    def _digest(self, event: OperationEvent) -> dict[str, str]:
+        """Return the digest of the operation as it is configured: it ran just now."""
+        resource = self._by_name.get(event.resource)
+        node = self._world.node(event.node)
+        if resource is None or node is None:
+            return {}
+        found = digests(self._world, resource, node, event.task, event.interval, None)
+        return {"op-digest": found.main}
+
+    def clear_history(self, state: NodeState, event: ClearHistoryEvent) -> NodeState:
+        """Return the node's state without what it forgot."""
+        if event.scope is not HistoryScope.OPERATION:
+            state = _without_failures(state, event.resource)
+        if event.scope is HistoryScope.EVERYTHING:
+            kept = tuple(r for r in state.resources if r.id != event.resource)
+            return replace(state, resources=kept)
+        key = f"{event.resource}_{event.task}_{event.interval}"
+        if event.scope is HistoryScope.FAILURES:
+            key = f"{event.resource}_last_failure_0"
+        return replace(
+            state,
+            resources=tuple(
+                replace(r, operations=_without(r.operations, key))
+                for r in state.resources
+            ),
+        )
+
+
+def _without(operations: tuple[HistoryOp, ...], name: str) -> tuple[HistoryOp, ...]:
+    return tuple(op for op in operations if op.get("id") != name)
+
+
+def _without_failures(state: NodeState, resource: str) -> NodeState:
+    """Forget how often it failed, and when (HIS-85)."""
+    starts = (f"fail-count-{resource}#", f"last-failure-{resource}#")
+    blocks = (
+        replace(b, pairs=tuple(p for p in b.pairs if not p[0].startswith(starts)))
+        for b in state.transient
+    )
+    return replace(state, transient=tuple(blocks))
+
+
+def _entries(
+    event: OperationEvent, call: int, now: float, digest: Mapping[str, str]
+) -> list[HistoryOp]:
+    """Return what a node remembers: the operation, and its last failure apart."""
+    key = f"{event.resource}_{event.task}_{event.interval}"
+    planned = f"0:0:{event.expected}:{_NULL_UUID}"
+    recorded = {
+        "operation": event.task,
+        "operation_key": key,
+        "interval": str(event.interval),
+        "rc-code": str(event.code),
+        "op-status": "0",
+        "call-id": str(call),
+        "transition-key": planned,
+        "transition-magic": f"0:{event.code};{planned}",
+        "last-rc-change": str(int(now)),
+        **digest,
+    }
+    if event.source:
+        recorded |= {"migrate_source": event.source, "migrate_target": event.target}
+    apart = event.interval or event.task.startswith("migrate_")
+    names = [key if apart else f"{event.resource}_last_0"]
+    if _failed(event):
+        names.append(f"{event.resource}_last_failure_0")
+    return [HistoryOp(attributes={"id": name, **recorded}) for name in names]
+
+
+def _failed(event: OperationEvent) -> bool:
+    """Tell whether it counts as a failure: a probe only finds what is the case."""
+    probe = (event.task, event.interval) == ("monitor", 0)
+    return event.code != event.expected and not probe
+
+
+def _count_failure(state: NodeState, event: OperationEvent, now: float) -> NodeState:
+    """Return the node's state with a failure counted, if it is one (HIS-85)."""
+    if not _failed(event):
+        return state
+    suffix = f"{event.resource}#{event.task}_{event.interval}"
+    fatal = event.task in ("start", "stop")
+    count, last = f"fail-count-{suffix}", f"last-failure-{suffix}"
+    pairs = dict(_first_block_pairs(state.transient))
+    before = parse_int(pairs.get(count)) or 0
+    pairs[count] = "INFINITY" if fatal else str(before + 1)
+    pairs[last] = str(int(now))
+    block = state.transient[0] if state.transient else Block(id="transient")
+    changed = replace(block, pairs=tuple(pairs.items()))
+    return replace(state, transient=(changed, *state.transient[1:]))
+
+
+def _first_block_pairs(blocks: tuple[Block, ...]) -> tuple[tuple[str, str], ...]:
+    return blocks[0].pairs if blocks else ()
+
+
+def _new_history(cib: Cib, name: str) -> HistoryResource:
+    base = name.partition(":")[0]
+    primitive = next((p for p in cib.primitives() if p.id in (name, base)), None)
+    if primitive is None:
+        raise UnknownObjectError("resource", name, (p.id for p in cib.primitives()))
+    return HistoryResource(id=name, attributes=_agent(primitive))
+
+
+def _agent(primitive: CibPrimitive) -> Mapping[str, str]:
+    agent = {"class": primitive.standard, "type": primitive.type}
+    return {**agent, **({"provider": primitive.provider} if primitive.provider else {})}
+
+
+_ONLINE = ("true", "online", "member", "member")
+_MEMBERSHIP = {
+    NodeChange.UP: _ONLINE,
+    NodeChange.DRAIN: _ONLINE,
     NodeChange.DOWN: ("false", "offline", "down", "down"),
     NodeChange.FAIL: ("false", "online", "member", "member"),
 }
@@ -34,18 +200,24 @@ def inject(cib: Cib, events: Iterable[Event], now: float) -> Cib:
 
     `now`: seconds since 1970, when they happened.
     """
-    recorder = Recorder(cib, now)
-    return reduce(lambda before, event: _after(before, event, recorder), events, cib)
+    recorder = HistoryRecorder(cib, now)
+    return reduce(
+        lambda before, event: _apply_event(before, event, recorder), events, cib
+    )
 
 
-def _after(cib: Cib, event: Event, recorder: Recorder) -> Cib:
+def _apply_event(cib: Cib, event: Event, recorder: HistoryRecorder) -> Cib:
     match event:
         case NodeEvent():
             return _with_node(cib, event)
         case OperationEvent(node=node):
-            return _with_state(cib, recorder.ended(_state(cib, node), event))
-        case ForgetEvent(node=node):
-            return _with_state(cib, recorder.forgotten(_state(cib, node), event))
+            return _with_state(
+                cib, recorder.record_operation(_node_state(cib, node), event)
+            )
+        case ClearHistoryEvent(node=node):
+            return _with_state(
+                cib, recorder.clear_history(_node_state(cib, node), event)
+            )
         case QuorumEvent(quorate=quorate):
             quorum = {"have-quorum": "1" if quorate else "0"}
             return replace(cib, attributes={**cib.attributes, **quorum})
@@ -56,9 +228,9 @@ def _after(cib: Cib, event: Event, recorder: Recorder) -> Cib:
 
 
 def _with_node(cib: Cib, event: NodeEvent) -> Cib:
-    state = _state(cib, event.node)
+    state = _node_state(cib, event.node)
     names = ("in_ccm", "crmd", "join", "expected")
-    flags = dict(zip(names, _PRESENCES[event.change], strict=True))
+    flags = dict(zip(names, _MEMBERSHIP[event.change], strict=True))
     changed = replace(state, attributes={**state.attributes, **flags})
     if event.change is NodeChange.DOWN:
         changed = replace(changed, resources=(), transient=())
@@ -68,7 +240,7 @@ def _with_node(cib: Cib, event: NodeEvent) -> Cib:
     return _with_state(cib, changed)
 
 
-def _state(cib: Cib, name: str) -> NodeState:
+def _node_state(cib: Cib, name: str) -> NodeState:
     """Return the node's state; that of a node never seen is made."""
     wanted = name.lower()
     for state in cib.node_states:
@@ -78,7 +250,7 @@ def _state(cib: Cib, name: str) -> NodeState:
         if node.name.lower() == wanted:
             return NodeState(attributes={"id": node.id, "uname": node.name})
     named = (*(n.name for n in cib.nodes), *(s.get("uname") for s in cib.node_states))
-    raise NoSuchThing("node", name, {each for each in named if each})
+    raise UnknownObjectError("node", name, {each for each in named if each})
 
 
 def _with_state(cib: Cib, changed: NodeState) -> Cib:
@@ -94,7 +266,7 @@ def _with_ticket(cib: Cib, event: TicketEvent, now: float) -> Cib:
     known = {each.id: each for each in cib.tickets}
     named = {c.get("ticket") or "" for c in cib.constraints if c.kind == "rsc_ticket"}
     if event.ticket not in named | set(known):
-        raise NoSuchThing("ticket", event.ticket, (named | set(known)) - {""})
+        raise UnknownObjectError("ticket", event.ticket, (named | set(known)) - {""})
     before = known.get(event.ticket) or TicketState(id=event.ticket)
     change = _ticket_attributes(event.change, now)
     changed = replace(before, attributes={**before.attributes, **change})

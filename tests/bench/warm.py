@@ -14,8 +14,8 @@ from pathlib import Path
 from clusterd.config.cib.reader import read_cib
 from clusterd.model.cib import Cib, CibPrimitive
 from clusterd.policy.decide import decide
-from clusterd.policy.reuse.again import decide_again
-from clusterd.policy.reuse.memory import Memory
+from clusterd.policy.incremental.cache import DecisionCache
+from clusterd.policy.incremental.decide import decide_incrementally
 from tests.bench.loads import Scenario, load
 
 NOW = 1_700_000_100.0
@@ -33,17 +33,17 @@ def main(arguments: list[str]) -> None:
             cib = read_cib(Path(path).read_bytes())
             whole = min(_timed(lambda: decide(cib, NOW)) for _ in range(ROUNDS))
             changed = _changed(cib)
-            memory = decide_again(cib, NOW, None).memory
+            memory = decide_incrementally(cib, NOW, None).memory
             part = _timed(lambda: _again(changed, memory)) / MANY
             sys.stdout.write(f"{whole:.4f} {part:.4f}\n")
         case _:
             sys.exit(__doc__)
 
 
-def _again(changed: Cib, memory: Memory | None) -> None:
+def _again(changed: Cib, memory: DecisionCache | None) -> None:
     """Decide often enough for a clock that ticks in hundredths of a second."""
     for _ in range(MANY):
-        decide_again(changed, NOW, memory)
+        decide_incrementally(changed, NOW, memory)
 
 
 def _timed(work: Callable[[], object]) -> float:

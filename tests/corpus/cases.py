@@ -3,7 +3,7 @@
 import tarfile
 from pathlib import Path
 
-from clusterd.policy.unpack.dates import parse_date
+from clusterd.policy.unpack.iso8601 import parse_date
 
 LONG_AFTER = 2_000_000_000.0
 """For cases without a date: no failure of theirs is recent."""

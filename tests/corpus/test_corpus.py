@@ -17,7 +17,7 @@ import pytest
 
 from clusterd.config.cib.reader import read_cib
 from clusterd.policy.decide import decide
-from clusterd.policy.output.corpus import document
+from clusterd.policy.output.comparison import document
 from clusterd.policy.output.dot import dot_lines
 from tests.corpus.cases import instant, unpacked
 

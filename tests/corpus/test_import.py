@@ -19,9 +19,9 @@ from clusterd.config.writer import write
 from clusterd.model.cib import Cib
 from clusterd.model.configuration import Configuration
 from clusterd.policy.decide import Decision, decide
-from clusterd.policy.output.corpus import document
+from clusterd.policy.output.comparison import document
 from clusterd.policy.output.dot import dot_lines
-from clusterd.policy.wanted.cib import wanted_cib
+from clusterd.policy.to_cib.cib import configuration_to_cib
 from tests.corpus.cases import instant, unpacked
 
 Said = tuple[object, list[str], list[str]]
@@ -70,7 +70,7 @@ def _outcome(cases: Path, name: str) -> Outcome:
 
 def _reconfigured(cib: Cib, configuration: Configuration) -> Cib:
     """Return the CIB with another configuration and its own status."""
-    wanted = wanted_cib(configuration)
+    wanted = configuration_to_cib(configuration)
     return replace(
         wanted,
         attributes=cib.attributes,

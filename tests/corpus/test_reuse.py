@@ -9,8 +9,8 @@ import pytest
 
 from clusterd.config.cib.reader import read_cib
 from clusterd.policy.decide import decide
-from clusterd.policy.reuse.again import decide_again
-from clusterd.policy.reuse.memory import Memory
+from clusterd.policy.incremental.cache import DecisionCache
+from clusterd.policy.incremental.decide import decide_incrementally
 from tests.corpus.cases import instant, unpacked
 from tests.laws.outcomes import outcome
 
@@ -23,7 +23,7 @@ def test_memory_of_another_case_does_not_leak(
     if folder is None:
         pytest.skip("no --corpus given")
     cases = unpacked(folder, tmp_path_factory.mktemp("corpus"))
-    memory: Memory | None = None
+    memory: DecisionCache | None = None
     different: list[str] = []
 
     for path in sorted((cases / "expected").glob("*.json")):
@@ -32,7 +32,7 @@ def test_memory_of_another_case_does_not_leak(
         now = instant(args, cib.get("execution-date"))
         whole = outcome(decide(cib, now, trail=False))
         for _ in range(2):
-            again = decide_again(cib, now, memory, trail=False)
+            again = decide_incrementally(cib, now, memory, trail=False)
             memory = again.memory
             if outcome(again.decision) != whole:
                 different.append(path.stem)

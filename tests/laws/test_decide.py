@@ -13,9 +13,9 @@ from clusterd.model.cib import Cib
 from clusterd.policy.decide import Decision, decide
 from clusterd.policy.events import OperationEvent
 from clusterd.policy.inject import inject
-from clusterd.policy.output.consequences import consequences
 from clusterd.policy.output.dot import dot_lines
-from clusterd.policy.output.execute import execute
+from clusterd.policy.output.result_events import result_events
+from clusterd.policy.output.simulation import execute
 from clusterd.policy.output.summary_line import texts
 from tests.bench.differential.shapes import configuration, text
 
@@ -150,4 +150,4 @@ def _top_of(document: Element, primitive: str) -> str:
 def _done(decision: Decision) -> list[OperationEvent]:
     """Return the operations that would be carried out, in their order."""
     fired = (each.action for each in execute(decision.graph).fired)
-    return [e for e in consequences(fired) if isinstance(e, OperationEvent)]
+    return [e for e in result_events(fired) if isinstance(e, OperationEvent)]

@@ -26,16 +26,16 @@ from clusterd.policy.events import (
     Event,
     NodeChange,
     NodeEvent,
-    NoSuchThing,
     OperationEvent,
     QuorumEvent,
     TicketChange,
     TicketEvent,
+    UnknownObjectError,
 )
+from clusterd.policy.incremental.decide import decide_incrementally
 from clusterd.policy.inject import inject
-from clusterd.policy.output.consequences import consequences
-from clusterd.policy.output.execute import execute
-from clusterd.policy.reuse.again import decide_again
+from clusterd.policy.output.result_events import result_events
+from clusterd.policy.output.simulation import execute
 from tests.bench.differential.shapes import configuration
 from tests.laws.outcomes import outcome
 
@@ -50,12 +50,12 @@ def test_deciding_again_is_deciding(seed: int) -> None:
     """Actions, their order, words and recheck, after each of many small changes."""
     dice = Random(seed)  # noqa: S311  # Reproducible on purpose.
     cib, now = _settled(dice), NOW
-    memory = decide_again(cib, now, None, trail=False).memory
+    memory = decide_incrementally(cib, now, None, trail=False).memory
 
     for step in range(STEPS):
         cib = changed(cib, dice, step, now)
         now += dice.choice((0, 1, 30, 100, 4000))
-        again = decide_again(cib, now, memory, trail=False)
+        again = decide_incrementally(cib, now, memory, trail=False)
         whole = decide(cib, now, trail=False)
         memory = again.memory
 
@@ -117,9 +117,9 @@ def _default(parts: Element, name: str, value: str) -> None:
 def carried_out(cib: Cib, decision: Decision, now: float) -> Cib:
     """Return the CIB after all operations of a plan succeeded."""
     fired = (each.action for each in execute(decision.graph).fired)
-    for done in consequences(fired):
+    for done in result_events(fired):
         # Several copies of a removed clone: the first to stop takes all its history.
-        with suppress(NoSuchThing):
+        with suppress(UnknownObjectError):
             cib = inject(cib, (done,), now) if isinstance(done, OperationEvent) else cib
     return cib
 
@@ -279,7 +279,7 @@ def _event_of_cluster(cib: Cib, dice: Random, _: int, now: float) -> Cib:
     )
     try:
         return inject(cib, [event], now)
-    except NoSuchThing:
+    except UnknownObjectError:
         return cib
 
 

@@ -30,7 +30,7 @@ from clusterd.cli.session import Session, now_wall
 from clusterd.cli.simulated_events import instant_of
 from clusterd.cli.verb import Verb
 from clusterd.config.cib.faults import CibError
-from clusterd.policy.events import NoSuchThing
+from clusterd.policy.events import UnknownObjectError
 
 
 class ExplainOptions(TypedDict):
@@ -84,7 +84,7 @@ def _answer(scene: Scene, resource: str, asked: str | None, node: str | None) ->
     """Ask the scene. Raises AnswerFault for names nobody knows."""
     try:
         found = answer(scene, resource, asked, curious=asked is None)
-    except NoSuchThing as error:
+    except UnknownObjectError as error:
         members = scene.state.members if isinstance(scene, LiveScene) else ()
         if error.what != "node" and resource in {each.name for each in members}:
             text = f"{resource} is a node, no resource"

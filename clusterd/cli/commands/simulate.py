@@ -43,8 +43,8 @@ from clusterd.cli.simulation import (
 from clusterd.cli.simulation import simulate as simulated
 from clusterd.cli.verb import Verb
 from clusterd.config.cib.faults import CibError
-from clusterd.policy.events import Event, NoSuchThing, OperationEvent
-from clusterd.policy.output.corpus import document
+from clusterd.policy.events import Event, OperationEvent, UnknownObjectError
+from clusterd.policy.output.comparison import document
 from clusterd.policy.output.dot import dot_lines
 
 
@@ -162,7 +162,7 @@ class Run:
         """Decide about one scene. Raises UsageFault."""
         try:
             return self._simulated(scene)
-        except NoSuchThing as error:
+        except UnknownObjectError as error:
             raise UsageFault(f"{scene.title}: {_said(error)}") from None
 
     def _simulated(self, scene: Scene) -> list[Simulation]:
@@ -179,14 +179,14 @@ class Run:
             return self._simulated(scene)
         except CibError as error:
             say(str(error))
-        except NoSuchThing as error:
+        except UnknownObjectError as error:
             say(f"{path}: {_said(error)}")
         except OSError as error:
             say(f"{path}: {(error.strerror or str(error)).lower()}")
         return None
 
 
-def _said(error: NoSuchThing) -> str:
+def _said(error: UnknownObjectError) -> str:
     """Return the fault with the names that may have been meant, not with hundreds."""
     if len(error.known) > NAMES_MAX:
         near = get_close_matches(error.name, error.known, n=NAMES_MAX, cutoff=0)

@@ -3,13 +3,13 @@
 from dataclasses import dataclass
 
 from clusterd.model.score import INFINITY
-from clusterd.policy.act.creation import pseudo
+from clusterd.policy.act.actions import pseudo
 from clusterd.policy.act.primitive import create_primitive
 from clusterd.policy.output.notify import order_notifications
 from clusterd.policy.unpack.values import is_true
 from clusterd.policy.world.action import Action
+from clusterd.policy.world.enums import Kind
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Kind
 from clusterd.policy.world.world import World
 
 
@@ -62,9 +62,9 @@ def _create_instances(
     for instance in instances:
         create_resource(w, instance)
     changes = _changes_within(instances)
-    start, running = _points(w, collective, "start", "running", changes.starting)
+    start, running = _pseudo_pair(w, collective, "start", "running", changes.starting)
     running.runnable = running.runnable or changes.active or changes.starting
-    stop, stopped = _points(w, collective, "stop", "stopped", changes.stopping)
+    stop, stopped = _pseudo_pair(w, collective, "stop", "stopped", changes.stopping)
     stopped.runnable = True
     if not changes.restarting:
         stop.migratable = True
@@ -73,7 +73,7 @@ def _create_instances(
         order_notifications(w, collective, "stop", stop, stopped)
 
 
-def _points(
+def _pseudo_pair(
     w: World,
     collective: Resource,
     task: str,
@@ -123,8 +123,10 @@ def _create_promotable(w: World, clone: Resource) -> None:
         for action in leaf.actions
         if not action.optional
     }
-    promote, promoted = _points(w, clone, "promote", "promoted", "promote" in required)
-    demote, demoted = _points(w, clone, "demote", "demoted", "demote" in required)
+    promote, promoted = _pseudo_pair(
+        w, clone, "promote", "promoted", "promote" in required
+    )
+    demote, demoted = _pseudo_pair(w, clone, "demote", "demoted", "demote" in required)
     promoted.runnable = demoted.runnable = True
     if clone.notify:
         order_notifications(w, clone, "promote", promote, promoted)

@@ -1,10 +1,10 @@
 """Live migration: a decoration of a stop and a start (ACT-60 to ACT-63)."""
 
-from clusterd.policy.act.creation import act, op_key, start, stop
+from clusterd.policy.act.actions import ensure_action, op_key, start, stop
 from clusterd.policy.order.orderings import order_resources
 from clusterd.policy.world.action import Action
-from clusterd.policy.world.flags import ELSE_REAL, MIG_CHAIN, ORDERED
 from clusterd.policy.world.node import Node
+from clusterd.policy.world.order_flags import ELSE_REAL, MIG_CHAIN, ORDERED
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
@@ -35,7 +35,7 @@ def create_migration(
     starting.migratable = starting.pseudo = True
     stop(w, resource, current, optional=True).migratable = True
     arriving = _migrate(w, resource, "migrate_from", assigned)
-    _name_ends(arriving, current, assigned)
+    _set_endpoints(arriving, current, assigned)
     if resource.partial_target is not None:
         arriving.needs = starting.needs
         order_resources(
@@ -44,35 +44,35 @@ def create_migration(
     else:
         leaving = _migrate(w, resource, "migrate_to", current)
         leaving.needs = starting.needs
-        _name_ends(leaving, current, assigned)
+        _set_endpoints(leaving, current, assigned)
         if not resource.remote_connection:
             leaving.meta["record-pending"] = "true"
-        _order_departure(w, resource)
-    _order_arrival(w, resource)
+        _order_migrate_to(w, resource)
+    _order_migrate_from(w, resource)
 
 
 def _migrate(w: World, resource: Resource, task: str, node: Node) -> Action:
     """Return one half of the migration, optional until stop and start are not."""
     key = op_key(resource.id, task)
-    action = act(w, resource, key, task, node, optional=True)
+    action = ensure_action(w, resource, key, task, node, optional=True)
     action.migratable = True
     return action
 
 
-def _name_ends(action: Action, source: Node, target: Node) -> None:
+def _set_endpoints(action: Action, source: Node, target: Node) -> None:
     """Tell the agent both ends (ACT-63)."""
     action.meta["migrate_source"] = source.name
     action.meta["migrate_target"] = target.name
 
 
-def _order_departure(w: World, resource: Resource) -> None:
+def _order_migrate_to(w: World, resource: Resource) -> None:
     """Probe, then leave, then arrive (ACT-62)."""
     order_resources(w, resource, "monitor", resource, "migrate_to", ORDERED, _RULE)
     flags = ORDERED | MIG_CHAIN
     order_resources(w, resource, "migrate_to", resource, "migrate_from", flags, _RULE)
 
 
-def _order_arrival(w: World, resource: Resource) -> None:
+def _order_migrate_from(w: World, resource: Resource) -> None:
     """Arrive, then stop here and start there, for real if arriving fails (ACT-62)."""
     flags = ORDERED | MIG_CHAIN
     order_resources(w, resource, "migrate_from", resource, "stop", flags, _RULE)

@@ -2,20 +2,19 @@
 
 from dataclasses import dataclass
 
-from clusterd.policy.act.creation import required_stop, start
+from clusterd.policy.act.actions import required_stop, start
 from clusterd.policy.act.migration import can_migrate, create_migration
 from clusterd.policy.act.recurring import create_recurring
-from clusterd.policy.act.roles import Step, next_step
-from clusterd.policy.act.steps import take
+from clusterd.policy.act.role_steps import Step, create_step, next_step
 from clusterd.policy.assign.nodes import active_counts, current_node
+from clusterd.policy.world.enums import MultipleActive, Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import MultipleActive, Role
 from clusterd.policy.world.world import World
 
 
 @dataclass(slots=True, kw_only=True)
-class _Course:
+class _Movement:
     """From where to where a resource goes, and what it must do on its way."""
 
     current: Node | None
@@ -33,17 +32,17 @@ def create_primitive(w: World, resource: Resource) -> None:
     for node in resource.dangling:
         action = required_stop(w, resource, node)
         action.migration_abort = action.dangling = True
-    course = _course(w, resource)
-    _check_activity(resource, course)
+    movement = _plan_movement(w, resource)
+    _check_activity(resource, movement)
     if resource.start_pending:
-        start(w, resource, course.assigned, optional=True).always_in_graph = True
-    if not course.moving:
-        _check_state(w, resource, course)
-    _chain_restart(w, resource, course)
+        start(w, resource, movement.assigned, optional=True).always_in_graph = True
+    if not movement.moving:
+        _check_state(w, resource, movement)
+    _chain_restart(w, resource, movement)
     _chain_transition(w, resource)
     create_recurring(w, resource)
-    if course.migrating and course.current and course.assigned:
-        create_migration(w, resource, course.current, course.assigned)
+    if movement.migrating and movement.current and movement.assigned:
+        create_migration(w, resource, movement.current, movement.assigned)
 
 
 def _default_next_role(resource: Resource) -> None:
@@ -53,7 +52,7 @@ def _default_next_role(resource: Resource) -> None:
         resource.next_role = Role.STARTED if placed else Role.STOPPED
 
 
-def _course(w: World, resource: Resource) -> _Course:
+def _plan_movement(w: World, resource: Resource) -> _Movement:
     """Compare where it is to where it shall be (ACT-14, ACT-16)."""
     current, assigned = current_node(w, resource), resource.assigned_node
     moving = (
@@ -62,7 +61,7 @@ def _course(w: World, resource: Resource) -> _Course:
         and current is not assigned
         and resource.next_role >= Role.STARTED
     )
-    return _Course(
+    return _Movement(
         current=current,
         assigned=assigned,
         moving=moving,
@@ -71,7 +70,7 @@ def _course(w: World, resource: Resource) -> _Course:
     )
 
 
-def _check_activity(resource: Resource, course: _Course) -> None:
+def _check_activity(resource: Resource, movement: _Movement) -> None:
     """Look at a partial migration, or at being multiply active (ACT-17 to ACT-20)."""
     total, clean = active_counts(resource)
     source, target = resource.partial_source, resource.partial_target
@@ -79,36 +78,36 @@ def _check_activity(resource: Resource, course: _Course) -> None:
     if source is None and target is None:
         multiply_active = (total if resource.needs_fencing else clean) > 1
     elif not (
-        course.migrating
+        movement.migrating
         and total == 2
-        and course.current is source
-        and course.assigned is target
+        and movement.current is source
+        and movement.assigned is target
     ):
-        course.need_stop, course.migrating = True, False
+        movement.need_stop, movement.migrating = True, False
         resource.partial_source = resource.partial_target = None
     if not multiply_active:
         resource.stop_unexpected = False
     elif resource.multiple_active is MultipleActive.STOP_START:
-        course.need_stop = True
+        movement.need_stop = True
     elif resource.multiple_active is MultipleActive.STOP_UNEXPECTED:
-        course.need_stop = resource.stop_unexpected = True
+        movement.need_stop = resource.stop_unexpected = True
 
 
-def _check_state(w: World, resource: Resource, course: _Course) -> None:
+def _check_state(w: World, resource: Resource, movement: _Movement) -> None:
     """Restart or promote again what failed and stays (ACT-22)."""
     if resource.failed:
         if resource.must_stop:
-            course.need_stop = True
+            movement.need_stop = True
         else:
-            course.need_promote = resource.next_role is Role.PROMOTED
+            movement.need_promote = resource.next_role is Role.PROMOTED
     elif resource.blocked:
-        course.need_stop = True
-    elif resource.role > Role.STARTED and course.current and course.assigned:
-        action = start(w, resource, course.assigned, optional=True)
-        course.need_stop = course.need_stop or not action.optional
+        movement.need_stop = True
+    elif resource.role > Role.STARTED and movement.current and movement.assigned:
+        action = start(w, resource, movement.assigned, optional=True)
+        movement.need_stop = movement.need_stop or not action.optional
 
 
-def _chain_restart(w: World, resource: Resource, course: _Course) -> None:
+def _chain_restart(w: World, resource: Resource, movement: _Movement) -> None:
     """Go down to Stopped and up to the original role (ACT-23).
 
     What simply stays gets optional actions, which orderings may make required.
@@ -117,11 +116,11 @@ def _chain_restart(w: World, resource: Resource, course: _Course) -> None:
     role = resource.role
     while role is not Role.STOPPED:
         role, step = next_step(role, Role.STOPPED)
-        take(w, resource, step, optional=not course.need_stop)
+        create_step(w, resource, step, optional=not movement.need_stop)
     while role is not resource.role and _may_return(resource):
         role, step = next_step(role, resource.role)
-        wanted = course.need_stop or (step is Step.PROMOTE and course.need_promote)
-        take(w, resource, step, optional=not wanted)
+        wanted = movement.need_stop or (step is Step.PROMOTE and movement.need_promote)
+        create_step(w, resource, step, optional=not wanted)
     resource.restarting = False
 
 
@@ -141,4 +140,4 @@ def _chain_transition(w: World, resource: Resource) -> None:
         role, step = next_step(role, resource.next_role)
         if step is Step.NOTHING:
             break
-        take(w, resource, step, optional=False)
+        create_step(w, resource, step, optional=False)

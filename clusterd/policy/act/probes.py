@@ -1,21 +1,21 @@
 """Probes: asking each node for each resource whose state there is unknown (ACT-40)."""
 
-from clusterd.policy.act.creation import act, op_key, start_key, stop_key
+from clusterd.policy.act.actions import ensure_action, op_key, start_key, stop_key
 from clusterd.policy.act.fence import fence, order_unfence
-from clusterd.policy.act.find import find_first
-from clusterd.policy.act.remote_state import RemoteState, remote_state
+from clusterd.policy.act.lookup import find_first
+from clusterd.policy.act.remote import RemoteState, remote_state
 from clusterd.policy.assign.nodes import assigned_nodes
 from clusterd.policy.order.orderings import order
 from clusterd.policy.world.action import Action
-from clusterd.policy.world.flags import (
+from clusterd.policy.world.enums import Kind, ProbeMode, Role
+from clusterd.policy.world.node import Node
+from clusterd.policy.world.order_flags import (
     FIRST_BLOCKS_THEN,
     NESTED_PROBE,
     ORDERED,
     SAME_NODE_ONLY,
 )
-from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Replica, Resource
-from clusterd.policy.world.role import Kind, ProbeMode, Role
 from clusterd.policy.world.world import World
 
 
@@ -78,12 +78,12 @@ def _probe_bundle(w: World, bundle: Resource, node: Node) -> None:
         if replica.child is not None and node is replica.node:
             _probe(w, replica.child, node)
         if _probe_leaf(w, replica.container, node) and bundle.clone_node_max == 1:
-            _hold_peers(w, bundle, replica)
+            _order_peer_starts(w, bundle, replica)
         if replica.connection is not None:
             _probe_connection(w, replica.connection, replica.container, node)
 
 
-def _hold_peers(w: World, bundle: Resource, replica: Replica) -> None:
+def _order_peer_starts(w: World, bundle: Resource, replica: Replica) -> None:
     """Start no other container where this one may run already (ACT-45)."""
     container = replica.container
     key = op_key(container.id, "monitor")
@@ -114,10 +114,10 @@ def _probe_leaf(w: World, resource: Resource, node: Node) -> bool:
 def _probe_primitive(w: World, resource: Resource, node: Node) -> bool:
     """Probe a primitive that is not known on the node; tell whether it was (ACT-42)."""
     top = resource.top_below_bundle
-    if not _may_probe(resource, top, node) or _is_pointless(w, top, node):
+    if not _may_probe(resource, top, node) or _skips_guest(w, top, node):
         return False
     key = op_key(resource.id, "monitor")
-    probe = act(w, resource, key, "monitor", node, optional=False)
+    probe = ensure_action(w, resource, key, "monitor", node, optional=False)
     probe.optional = False
     order_unfence(w, resource, node, probe, ORDERED)
     if node not in resource.active:
@@ -167,7 +167,7 @@ def _fits_remote(resource: Resource, node: Node) -> bool:
     return not any(each.remote_connection for each in resource.launched)
 
 
-def _is_pointless(w: World, top: Resource, node: Node) -> bool:
+def _skips_guest(w: World, top: Resource, node: Node) -> bool:
     """Tell whether the node is a guest that does not run or will stop (ACT-41).
 
     What is started there later waits for the guest instead of a probe.

@@ -1,17 +1,121 @@
 """Recurring operations, of running and of stopped resources (ACT-50 to ACT-59)."""
 
-from clusterd.policy.act.cancel import cancel
-from clusterd.policy.act.creation import act, op_key, start, start_key, stop_key
-from clusterd.policy.act.find import find_actions
-from clusterd.policy.act.recurring_ops import RecurringOp, recurring_ops
+from collections import Counter
+from dataclasses import dataclass
+
+from clusterd.model.cib import Op
+from clusterd.policy.act.actions import (
+    ensure_action,
+    op_key,
+    start,
+    start_key,
+    stop_key,
+)
+from clusterd.policy.act.lookup import find_actions
+from clusterd.policy.act.reasons import set_reason
 from clusterd.policy.order.keys import task_key
 from clusterd.policy.order.orderings import order, order_actions
+from clusterd.policy.unpack.operations import op_interval
+from clusterd.policy.unpack.values import parse_bool, parse_role
 from clusterd.policy.world.action import Action
-from clusterd.policy.world.flags import FIRST_BLOCKS_THEN, FIRST_FORCES_THEN, ORDERED
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
+from clusterd.policy.world.order_flags import (
+    FIRST_BLOCKS_THEN,
+    FIRST_FORCES_THEN,
+    ORDERED,
+)
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Role
 from clusterd.policy.world.world import World
+
+_NEVER_RECUR = frozenset(
+    {
+        "start",
+        "stop",
+        "promote",
+        "demote",
+        "reload-agent",
+        "migrate_to",
+        "migrate_from",
+    }
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RecurringOp:
+    """One enabled recurring operation (`interval` in ms); role UNKNOWN: any."""
+
+    name: str
+    interval: int
+    role: Role
+
+
+def recurring_ops(resource: Resource) -> list[RecurringOp]:
+    """Return the recurring operations in document order (ACT-51).
+
+    Of two with the same name and interval neither counts: history could not tell
+    them apart.
+    """
+    if not resource.ops:
+        return []
+    intervals = [(op, op_interval(op)) for op in resource.ops]
+    seen = Counter((op.get("name"), interval) for op, interval in intervals)
+    found = []
+    for op, interval in intervals:
+        if interval > 0 and seen[op.get("name"), interval] == 1:
+            recurring = _recurring(op, interval)
+            if recurring is not None:
+                found.append(recurring)
+    return found
+
+
+def _recurring(op: Op, interval: int) -> RecurringOp | None:
+    """Return the operation if it may recur, is enabled and names a known role."""
+    name = op.get("name")
+    if not op.id or not name or name in _NEVER_RECUR:
+        return None
+    if parse_bool(op.get("enabled") or "") is False:
+        return None
+    try:
+        role = parse_role(op.get("role"))
+    except ValueError:
+        return None
+    return RecurringOp(name=name, interval=interval, role=role)
+
+
+def cancel(
+    w: World, resource: Resource, task: str, interval: int, node: Node
+) -> Action:
+    """Turn the action of a running recurring operation into its cancel.
+
+    `interval` in milliseconds.
+    """
+    key = op_key(resource.id, task, interval)
+    action = ensure_action(w, resource, key, "cancel", node, optional=False)
+    action.task = "cancel"
+    action.cancel_of = task
+    action.meta["operation"] = task
+    action.meta["interval"] = str(interval)
+    return action
+
+
+def cancel_recorded(
+    w: World,
+    resource: Resource,
+    task: str,
+    interval: int,
+    node: Node,
+    call_id: str,
+    reason: str,
+) -> Action:
+    """Cancel an operation that history knows, after the resource's stop (ACT-58)."""
+    action = cancel(w, resource, task, interval, node)
+    action.call_id = call_id
+    action.meta["call-id"] = call_id
+    set_reason(action, reason, rule="HIS-103", source=action.key)
+    order(w, resource, None, stop_key(resource), None, action, "", ORDERED, "ACT-58")
+    return action
+
 
 _FOLLOWS = FIRST_FORCES_THEN | FIRST_BLOCKS_THEN
 
@@ -25,9 +129,9 @@ def create_recurring(w: World, resource: Resource) -> None:
     for op in ops:
         if op.role is Role.STOPPED:
             if resource.unique:
-                _watch_stopped(w, resource, op)
+                _schedule_for_stopped(w, resource, op)
         elif start_action is not None:
-            _watch_active(w, resource, op, start_action)
+            _schedule_for_active(w, resource, op, start_action)
 
 
 def _start_if_active(w: World, resource: Resource) -> Action | None:
@@ -40,7 +144,7 @@ def _start_if_active(w: World, resource: Resource) -> Action | None:
     return start(w, resource, node, optional=True)
 
 
-def _watch_active(
+def _schedule_for_active(
     w: World, resource: Resource, op: RecurringOp, start_action: Action
 ) -> None:
     """Decide on an operation of a role that is active (ACT-52 to ACT-55)."""
@@ -54,7 +158,7 @@ def _watch_active(
     if matches:
         _create_active(w, resource, op, start_action, running=running)
     elif running:
-        _cancel_unfit(w, resource, op, node)
+        _cancel_other_role(w, resource, op, node)
 
 
 def _is_recorded(resource: Resource, op: RecurringOp, node: Node) -> bool:
@@ -70,7 +174,9 @@ def _existing(resource: Resource, op: RecurringOp, node: Node) -> list[Action]:
     return [action for action in found if action.node is node]
 
 
-def _cancel_unfit(w: World, resource: Resource, op: RecurringOp, node: Node) -> None:
+def _cancel_other_role(
+    w: World, resource: Resource, op: RecurringOp, node: Node
+) -> None:
     """Cancel an operation of another role before the role changes (ACT-54)."""
     action = cancel(w, resource, op.name, op.interval, node)
     then = ""
@@ -99,8 +205,8 @@ def _create_active(
     """Create the operation on the assigned node (ACT-55)."""
     node = start_action.node
     key = op_key(resource.id, op.name, op.interval)
-    action = act(w, resource, key, op.name, node, optional=running)
-    if not start_action.runnable or _is_gone(node):
+    action = ensure_action(w, resource, key, op.name, node, optional=running)
+    if not start_action.runnable or _is_unreachable(node):
         action.runnable = False
     if resource.next_role is Role.PROMOTED:
         action.meta["op_target_rc"] = "8"
@@ -126,12 +232,12 @@ def _order_after(
     order(w, resource, None, key, None, action, "", flags, "ACT-55")
 
 
-def _is_gone(node: Node | None) -> bool:
+def _is_unreachable(node: Node | None) -> bool:
     """Tell whether nothing can be checked there."""
     return node is None or not node.online or node.unclean
 
 
-def _watch_stopped(w: World, resource: Resource, op: RecurringOp) -> None:
+def _schedule_for_stopped(w: World, resource: Resource, op: RecurringOp) -> None:
     """Check that the resource stays stopped wherever it is not (ACT-56)."""
     for node in w.nodes:
         if node is resource.assigned_node:
@@ -156,13 +262,13 @@ def _create_stopped(w: World, resource: Resource, op: RecurringOp, node: Node) -
     """Create the check on one node that shall not run the resource (ACT-56)."""
     running = bool(_existing(resource, op, node))
     key = op_key(resource.id, op.name, op.interval)
-    action = act(w, resource, key, op.name, node, optional=running)
+    action = ensure_action(w, resource, key, op.name, node, optional=running)
     action.meta["op_target_rc"] = "7"
     if resource.managed:
         for probe in find_actions(resource, op_key(resource.id, "monitor"), node):
             order_actions(w, probe, action, FIRST_BLOCKS_THEN, "ACT-56")
     _follow_stops(w, resource, action, node)
-    if _is_gone(node):
+    if _is_unreachable(node):
         action.runnable = False
 
 

@@ -3,13 +3,13 @@
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign.dispatch import assign
 from clusterd.policy.assign.distribution import Limits, distribute
-from clusterd.policy.assign.instances import in_order
-from clusterd.policy.assign.threshold import threshold_reached
+from clusterd.policy.assign.instance_order import sort_instances
+from clusterd.policy.assign.migration_threshold import threshold_reached
 from clusterd.policy.output.scores import print_scores
 from clusterd.policy.unpack.colocations import add_colocation
 from clusterd.policy.world.node import Node
-from clusterd.policy.world.parts import set_score
 from clusterd.policy.world.resource import Replica, Resource
+from clusterd.policy.world.scores import set_score
 from clusterd.policy.world.world import World
 
 
@@ -29,7 +29,7 @@ def assign_bundle(
         return None
     bundle.assigning = True
     print_scores(w, "pcmk__bundle_assign", bundle)
-    containers = in_order(w, [replica.container for replica in bundle.replicas])
+    containers = sort_instances(w, [replica.container for replica in bundle.replicas])
     limits = Limits(total=bundle.clone_max, per_node=bundle.clone_node_max)
     distribute(w, bundle, containers, limits)
     for replica in bundle.replicas:

@@ -1,12 +1,12 @@
 """Assigning a clone (PLC-82)."""
 
+from clusterd.policy.assign.colocation_lists import this_with, with_this
+from clusterd.policy.assign.colocation_scores import merge_dependent
 from clusterd.policy.assign.dispatch import assign
 from clusterd.policy.assign.distribution import Limits, distribute
-from clusterd.policy.assign.instances import in_order
+from clusterd.policy.assign.instance_order import sort_instances
 from clusterd.policy.assign.promotion import choose_promoted
 from clusterd.policy.assign.promotion_score import add_promotion_scores
-from clusterd.policy.assign.spread import merge_dependent
-from clusterd.policy.assign.visible import this_with, with_this
 from clusterd.policy.output.scores import print_scores
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
@@ -31,7 +31,7 @@ def assign_clone(
     for c in with_this(clone):
         merge_dependent(w, c, clone)
     print_scores(w, "pcmk__clone_assign", clone)
-    clone.children = in_order(w, clone.children)
+    clone.children = sort_instances(w, clone.children)
     limits = Limits(total=clone.clone_max, per_node=clone.clone_node_max)
     distribute(w, clone, clone.children, limits)
     if clone.promotable:

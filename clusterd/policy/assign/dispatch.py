@@ -6,9 +6,9 @@ Assignment is recursive through every kind: a primitive assigns what it depends 
 
 from typing import Protocol
 
+from clusterd.policy.world.enums import Kind
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Kind
 from clusterd.policy.world.world import World
 
 

@@ -4,12 +4,12 @@ from dataclasses import dataclass
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign.dispatch import assign
+from clusterd.policy.assign.node_assignment import unassign
 from clusterd.policy.assign.nodes import avail_scored, current_node
-from clusterd.policy.assign.settle import unsettle
-from clusterd.policy.world.bias import bias_all
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.table import Table
+from clusterd.policy.world.score_table import ScoreTable
+from clusterd.policy.world.scores import add_score_everywhere
 from clusterd.policy.world.world import World
 
 
@@ -35,14 +35,16 @@ def distribute(
             break
         node = _preferred(w, collective, instance, optimal)
         # One with a name of its own leaves its wish to no other.
-        slots = 1 if instance.is_named_copy else limits.total - assigned
-        if node is not None and _early(w, collective, instance, node, slots, limits):
+        slots = 1 if instance.is_named_instance else limits.total - assigned
+        if node is not None and _try_current_node(
+            w, collective, instance, node, slots, limits
+        ):
             assigned += 1
     for instance in instances:
         if instance.assigned:
             continue
         if assigned >= limits.total:
-            bias_all(w, instance, -INFINITY, "enough instances run already")
+            add_score_everywhere(w, instance, -INFINITY, "enough instances run already")
         elif _assign_instance(w, collective, instance, None, limits) is not None:
             assigned += 1
 
@@ -103,7 +105,7 @@ def _ban(w: World, instance: Resource, node: Node, why: str) -> None:
             each.score_parts.append((node, why, -INFINITY, ""))
 
 
-def _early(
+def _try_current_node(
     w: World,
     collective: Resource,
     instance: Resource,
@@ -117,7 +119,7 @@ def _early(
     """
     if not avail_scored(instance.table.scores, node):
         return False
-    backups = [_back_up(each) for each in instance.family()]
+    backups = [_back_up(each) for each in instance.subtree()]
     real, collective.table = collective.table, collective.table.copy()
     stays = False
     for _ in range(slots):
@@ -130,7 +132,7 @@ def _early(
         if found is None:
             instance.assigned = False
             break
-        unsettle(instance)
+        unassign(instance)
     collective.table = real
     if stays:
         real.counts[node] = real.count(node) + 1
@@ -142,7 +144,7 @@ class _Backup:
     """The table of a resource, and how long its trail was."""
 
     resource: Resource
-    table: Table
+    table: ScoreTable
     parts: int
 
     def restore(self) -> None:

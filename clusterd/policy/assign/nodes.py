@@ -61,12 +61,12 @@ def assigned_score(resource: Resource) -> int:
 
 def any_blocked(resource: Resource) -> bool:
     """Tell whether it or anything below it is blocked."""
-    return any(each.blocked for each in resource.family())
+    return any(each.blocked for each in resource.subtree())
 
 
 def any_failed(resource: Resource) -> bool:
     """Tell whether it or anything below it is marked failed."""
-    return any(each.failed for each in resource.family())
+    return any(each.failed for each in resource.subtree())
 
 
 def any_avail(scores: dict[Node, int]) -> bool:

@@ -1,19 +1,90 @@
 """Assigning a primitive (PLC-31)."""
 
 from clusterd.model.score import INFINITY
-from clusterd.policy.assign.choice import choose
+from clusterd.policy.assign.colocation_lists import this_with, with_this
+from clusterd.policy.assign.colocation_primary import apply_colocation
+from clusterd.policy.assign.colocation_scores import merge_dependent
 from clusterd.policy.assign.dispatch import assign
-from clusterd.policy.assign.nodes import current_node
-from clusterd.policy.assign.settle import settle
-from clusterd.policy.assign.spread import merge_dependent
-from clusterd.policy.assign.this_with import apply_this_with
-from clusterd.policy.assign.visible import this_with, with_this
+from clusterd.policy.assign.node_assignment import set_assigned_node
+from clusterd.policy.assign.nodes import any_avail, avail_scored, current_node
+from clusterd.policy.assign.ranking import ranked, tied
+from clusterd.policy.assign.utilization import ban_full_nodes
 from clusterd.policy.output.scores import print_scores
-from clusterd.policy.world.bias import bias_all
+from clusterd.policy.world.constraint import Colocation
+from clusterd.policy.world.enums import QuorumPolicy, Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import QuorumPolicy, Role
+from clusterd.policy.world.scores import add_score_everywhere
 from clusterd.policy.world.world import World
+
+
+def choose_node(
+    w: World, resource: Resource, prefer: Node | None, *, final: bool
+) -> Node | None:
+    """Settle `resource` on the best node, `prefer` if it is as good (PLC-32)."""
+    roomiest = ban_full_nodes(w, resource)
+    node = _best(w, resource, roomiest if prefer is None else prefer)
+    set_assigned_node(w, resource, node, forced=False, final=final)
+    return resource.assigned_node
+
+
+def _best(w: World, resource: Resource, prefer: Node | None) -> Node | None:
+    scores = resource.table.scores
+    current = current_node(w, resource)
+    order = ranked(w, scores, current)
+    if not order:
+        return None
+    best = order[0]
+    if prefer is not None and _as_good(scores, prefer, best):
+        return prefer
+    if _stays(resource, order, current):
+        return current
+    if scores[best] >= 0 and tied(scores, order[:2]):
+        w.balanced.add(resource.top)
+    return best
+
+
+def _as_good(scores: dict[Node, int], prefer: Node, best: Node) -> bool:
+    return avail_scored(scores, prefer) and scores[prefer] >= scores[best]
+
+
+def _stays(resource: Resource, order: list[Node], current: Node | None) -> bool:
+    """Tell whether a positive tie keeps the resource where it is (PLC-37)."""
+    scores, best = resource.table.scores, order[0]
+    parent = resource.parent
+    if parent is not None and parent.is_clone and parent.unique:
+        return False
+    if scores[best] <= 0 or not best.avail or current is None:
+        return False
+    if not current.avail or current.score < 0:
+        return False
+    return scores.get(current) == scores[best] and _in_tie(order, scores, current)
+
+
+def _in_tie(order: list[Node], scores: dict[Node, int], current: Node) -> bool:
+    """Tell whether it is among the nodes that follow the best with its raw score."""
+    for node in order[1:]:
+        if scores[node] != scores[order[0]]:
+            return False
+        if node is current:
+            return True
+    return False
+
+
+def apply_this_with(w: World, c: Colocation, resource: Resource) -> None:
+    """Assign the primary of `c`, then apply `c` to `resource` as dependent.
+
+    A role's or a finite negative colocation may not leave it without a node.
+    """
+    revocable = c.dependent_role is Role.PROMOTED or -INFINITY < c.score < 0
+    backup = dict(resource.table.scores) if revocable else None
+    if not c.primary.assigned:
+        assign(w, c.primary, None, final=True)
+    parts = len(resource.score_parts)
+    apply_colocation(w, resource, c.primary, c)
+    if backup is not None and not any_avail(resource.table.scores):
+        resource.table.scores = backup
+        del resource.score_parts[parts:]
 
 
 def assign_primitive(
@@ -32,17 +103,17 @@ def assign_primitive(
     if resource.assigning:
         return None
     resource.assigning = True
-    _weigh_colocations(w, resource)
-    _heed_next_role(w, resource)
+    _apply_colocations(w, resource)
+    _apply_next_role(w, resource)
     print_scores(w, "pcmk__primitive_assign", resource)
-    _give_node(w, resource, prefer, final=final)
+    _assign_or_keep(w, resource, prefer, final=final)
     resource.assigning = False
     if resource.remote_connection:
         _update_remote_node(w, resource)
     return resource.assigned_node
 
 
-def _weigh_colocations(w: World, resource: Resource) -> None:
+def _apply_colocations(w: World, resource: Resource) -> None:
     """Mandatory ones first; what it depends on before who depends on it."""
     depends, supports = this_with(resource), with_this(resource)
     for mandatory in (True, False):
@@ -54,16 +125,16 @@ def _weigh_colocations(w: World, resource: Resource) -> None:
                 merge_dependent(w, c, resource)
 
 
-def _heed_next_role(w: World, resource: Resource) -> None:
+def _apply_next_role(w: World, resource: Resource) -> None:
     """PLC-31.8."""
     freeze = w.options.no_quorum_policy is QuorumPolicy.FREEZE
     if resource.next_role is Role.STOPPED:
-        bias_all(w, resource, -INFINITY, "shall be stopped")
+        add_score_everywhere(w, resource, -INFINITY, "shall be stopped")
     elif resource.next_role > resource.role and not w.quorate and freeze:
         resource.next_role = resource.role
 
 
-def _give_node(
+def _assign_or_keep(
     w: World, resource: Resource, prefer: Node | None, *, final: bool
 ) -> None:
     """PLC-31.10, PLC-31.11."""
@@ -71,11 +142,13 @@ def _give_node(
         resource.managed = False
     if not resource.managed:
         resource.next_role = resource.role
-        settle(w, resource, current_node(w, resource), forced=True, final=final)
+        set_assigned_node(
+            w, resource, current_node(w, resource), forced=True, final=final
+        )
     elif w.options.stop_all:
-        settle(w, resource, None, forced=True, final=final)
+        set_assigned_node(w, resource, None, forced=True, final=final)
     else:
-        choose(w, resource, prefer, final=final)
+        choose_node(w, resource, prefer, final=final)
 
 
 def _update_remote_node(w: World, connection: Resource) -> None:

@@ -3,19 +3,17 @@
 from functools import cmp_to_key
 
 from clusterd.model.score import INFINITY, add_scores
-from clusterd.policy.assign.influence import has_influence
-from clusterd.policy.assign.instances import Comparison
+from clusterd.policy.assign.colocation_lists import has_influence, this_with, with_this
+from clusterd.policy.assign.colocation_primary import apply_colocation
+from clusterd.policy.assign.colocation_scores import MergeMode, merge_into
+from clusterd.policy.assign.instance_order import InstanceComparator
 from clusterd.policy.assign.nodes import assigned_nodes, single_assigned
-from clusterd.policy.assign.primaries import apply_colocation
 from clusterd.policy.assign.promotion_score import promotion_score
-from clusterd.policy.assign.spread import Mode, spread_into
-from clusterd.policy.assign.visible import this_with, with_this
 from clusterd.policy.output.scores import print_promotion
-from clusterd.policy.world.bias import bias_all
+from clusterd.policy.world.enums import QuorumPolicy, Role
 from clusterd.policy.world.node import Node
-from clusterd.policy.world.parts import PROMOTED_ROLE
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import QuorumPolicy, Role
+from clusterd.policy.world.scores import PROMOTED_ROLE, add_score_everywhere
 from clusterd.policy.world.world import World
 
 
@@ -68,7 +66,7 @@ def _set_promotion_priority(w: World, clone: Resource, instance: Resource) -> No
 
 def _become_unpromoted(instance: Resource) -> None:
     """Read Started as Unpromoted; children follow."""
-    for each in instance.family():
+    for each in instance.subtree():
         if each.role is Role.STARTED:
             each.role = Role.UNPROMOTED
 
@@ -90,10 +88,10 @@ def _in_promotion_order(w: World, clone: Resource) -> list[Resource]:
     """Return the instances, those to be promoted first in front (PLC-120 to 122)."""
     if not clone.promotion_constrained:
         clone.promotion_constrained = True
-        _weigh_nodes(w, clone)
+        _add_promotion_preferences(w, clone)
     for instance in clone.children:
         instance.promotion_priority = _final_priority(clone, instance)
-    comparison = Comparison(w)
+    comparison = InstanceComparator(w)
 
     def compare(a: Resource, b: Resource) -> int:
         return (
@@ -106,7 +104,7 @@ def _in_promotion_order(w: World, clone: Resource) -> list[Resource]:
     return clone.children
 
 
-def _weigh_nodes(w: World, clone: Resource) -> None:
+def _add_promotion_preferences(w: World, clone: Resource) -> None:
     """Add promotion priorities and dependents' wishes to the clone's table."""
     scores = clone.table.scores
     for instance in clone.children:
@@ -116,12 +114,12 @@ def _weigh_nodes(w: World, clone: Resource) -> None:
             scores[node] = add_scores(scores[node], instance.promotion_priority)
     for c in with_this(clone):
         if c.primary_role is Role.PROMOTED and has_influence(c):
-            spread_into(w, clone, c, Mode.ACTIVE | Mode.NONNEG)
+            merge_into(w, clone, c, MergeMode.ACTIVE | MergeMode.NONNEG)
     for constraint in clone.tickets:
         missing = not constraint.ticket.granted or constraint.ticket.standby
         if constraint.role is Role.PROMOTED and missing:
             text = f"ticket {constraint.ticket.id} is not granted"
-            bias_all(w, clone, -INFINITY, text, constraint.id)
+            add_score_everywhere(w, clone, -INFINITY, text, constraint.id)
 
 
 def _final_priority(clone: Resource, instance: Resource) -> int:
@@ -173,12 +171,12 @@ def avail_guest(node: Node) -> bool:
 
 
 def _promote(instance: Resource) -> None:
-    for each in instance.family():
+    for each in instance.subtree():
         if each.next_role is Role.UNKNOWN:
             each.next_role = Role.PROMOTED
 
 
 def _leave_unpromoted(instance: Resource) -> None:
-    for each in instance.family():
+    for each in instance.subtree():
         placed = bool(assigned_nodes(each))
         each.next_role = Role.UNPROMOTED if placed else Role.STOPPED

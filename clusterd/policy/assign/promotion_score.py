@@ -3,7 +3,7 @@
 from typing import NamedTuple
 
 from clusterd.model.score import add_scores
-from clusterd.policy.assign.hosts import attribute_of
+from clusterd.policy.assign.node_attributes import attribute_of
 from clusterd.policy.unpack.values import parse_score
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
@@ -56,7 +56,7 @@ def add_promotion_scores(w: World, clone: Resource) -> None:
 def _attribute(w: World, leaf: Resource, node: Node) -> str | None:
     """PLC-110."""
     name = leaf.history_id or leaf.id
-    current = _counts_where_it_is(leaf)
+    current = _uses_current_host(leaf)
     text = attribute_of(w, leaf, node, f"master-{name}", current=current)
     if text is None and not leaf.unique:
         name = leaf.id.partition(":")[0]
@@ -64,7 +64,7 @@ def _attribute(w: World, leaf: Resource, node: Node) -> str | None:
     return text
 
 
-def _counts_where_it_is(leaf: Resource) -> bool:
+def _uses_current_host(leaf: Resource) -> bool:
     """Tell whether the present host of its container is asked: later it is the next."""
     return not leaf.assigned
 

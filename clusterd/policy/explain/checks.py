@@ -11,9 +11,9 @@ from clusterd.policy.explain.together import Together
 from clusterd.policy.explain.words import Words
 from clusterd.policy.history.failcount import fail_count
 from clusterd.policy.world.action import Action
+from clusterd.policy.world.enums import QuorumPolicy, Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import QuorumPolicy, Role
 from clusterd.policy.world.world import World
 
 ALONE = ("PLC-101", "PLC-135", "TRP-20")

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Iterator
 
 from clusterd.policy.decide import Decision
-from clusterd.policy.events import NoSuchThing, OperationEvent
+from clusterd.policy.events import OperationEvent, UnknownObjectError
 from clusterd.policy.explain.words import Words
 from clusterd.policy.output.naming import printed_id
 from clusterd.policy.world.action import Action
@@ -29,7 +29,7 @@ def failing(
         if not meant:
             known = (_written(words.name(r), a) for a, r in operations)
             name = f"{each.resource}_{each.task}_{each.interval}@{each.node}"
-            raise NoSuchThing("operation in the transition", name, known)
+            raise UnknownObjectError("operation in the transition", name, known)
         found |= dict.fromkeys(meant, each.code)
     return found
 

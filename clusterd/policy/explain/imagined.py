@@ -16,8 +16,8 @@ from clusterd.policy.events import (
     Event,
     NodeChange,
     NodeEvent,
-    NoSuchThing,
     QuorumEvent,
+    UnknownObjectError,
 )
 from clusterd.policy.inject import inject
 from clusterd.policy.live.observed import to_cib
@@ -86,7 +86,7 @@ def imagined(state: ClusterState, events: Iterable[Event]) -> tuple[ClusterState
 def _with_node(state: ClusterState, event: NodeEvent) -> ClusterState:
     names = [str(each.name) for each in state.members]
     if event.node not in names:
-        raise NoSuchThing("node", event.node, names)
+        raise UnknownObjectError("node", event.node, names)
     members = (_changed(each, event) for each in state.members)
     state = replace(state, members=tuple(members))
     if event.change is not NodeChange.DRAIN:

@@ -9,8 +9,8 @@ from clusterd.model.reason import ScorePart
 from clusterd.model.score import INFINITY
 from clusterd.policy.explain.findings import Subject
 from clusterd.policy.world.node import Node
-from clusterd.policy.world.parts import NODE_SCORE, PROMOTED_ROLE
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.scores import NODE_SCORE, PROMOTED_ROLE
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from clusterd.model.reason import Reason
 from clusterd.policy.assign.nodes import current_of
 from clusterd.policy.decide import Decision
-from clusterd.policy.events import NoSuchThing
+from clusterd.policy.events import UnknownObjectError
 from clusterd.policy.explain.checks import Checks
 from clusterd.policy.explain.findings import (
     ActionFinding,
@@ -20,11 +20,11 @@ from clusterd.policy.explain.parts import parts_of, promotion_parts
 from clusterd.policy.explain.words import PlainWords, Words
 from clusterd.policy.output.graph import Synapse
 from clusterd.policy.output.naming import display_name
-from clusterd.policy.output.summary_line import role_word
+from clusterd.policy.output.summary_line import role_name
 from clusterd.policy.world.action import Action
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Role
 from clusterd.policy.world.world import World
 
 
@@ -51,7 +51,7 @@ def why_not(
     w = decision.world
     place = w.node(node)
     if place is None:
-        raise NoSuchThing("node", node, (each.name for each in w.nodes))
+        raise UnknownObjectError("node", node, (each.name for each in w.nodes))
     reporter = _Reporter(decision=decision, words=words or PlainWords())
     candidates: dict[str, Resource] = {}
     for leaf in _leaves(resources_named(w, name)):
@@ -71,13 +71,13 @@ def resources_named(w: World, name: str) -> list[Resource]:
     copies = [
         each
         for top in w.resources
-        for each in top.family()
+        for each in top.subtree()
         if name in (each.base_id, each.history_id)
     ]
     if copies:
         return copies
     known = {each.base_id or each.id for each in w.by_id.values()}
-    raise NoSuchThing("resource", name, known)
+    raise UnknownObjectError("resource", name, known)
 
 
 def _leaves(resources: list[Resource]) -> list[Resource]:
@@ -109,7 +109,7 @@ class _Reporter:
 
     def instance(self, leaf: Resource) -> InstanceFinding:
         agent = ":".join(p for p in (leaf.standard, leaf.provider, leaf.type) if p)
-        role = role_word(max(leaf.role, Role.STARTED))
+        role = role_name(max(leaf.role, Role.STARTED))
         assigned = leaf.assigned_node
         stops = leaf.next_role is Role.STOPPED
         node = None if assigned is None or stops else assigned.name
@@ -118,7 +118,7 @@ class _Reporter:
             agent=agent,
             now=tuple((each.name, role) for each in leaf.active),
             node=node,
-            role=role_word(max(leaf.next_role, Role.STARTED)) if node else "Stopped",
+            role=role_name(max(leaf.next_role, Role.STARTED)) if node else "Stopped",
             because=tuple(dict.fromkeys(self._because(leaf))),
             nodes=tuple(self._node(leaf, each) for each in self._nodes(leaf)),
             promotion=tuple(promotion_parts(leaf)),

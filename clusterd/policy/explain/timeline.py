@@ -11,12 +11,12 @@ from dataclasses import dataclass, replace
 from clusterd.policy.decide import Decision
 from clusterd.policy.explain.durations import Durations
 from clusterd.policy.explain.words import Words
-from clusterd.policy.output.aftermath import Whereabouts
-from clusterd.policy.output.execute import Execution, execute
+from clusterd.policy.output.locations import Locations
+from clusterd.policy.output.simulation import Execution, execute
 from clusterd.policy.world.action import Action
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Role
 
 _UNIMPORTANT = frozenset({"monitor", "notify", "cancel", "clear_failcount", "delete"})
 """What was never measured of these matters to nobody."""
@@ -81,7 +81,7 @@ def timeline(execution: Execution, durations: Durations) -> Timeline:
 
 
 def interruptions(
-    times: Timeline, before: Whereabouts, after: Whereabouts
+    times: Timeline, before: Locations, after: Locations
 ) -> Iterator[Interruption]:
     """Yield who stops serving where it did, in the order of the resources."""
     by_leaf: dict[Resource, list[Action]] = {}
@@ -102,7 +102,7 @@ def interruptions(
 
 
 def _is_interrupted(
-    leaf: Resource, actions: list[Action], before: Whereabouts, after: Whereabouts
+    leaf: Resource, actions: list[Action], before: Locations, after: Locations
 ) -> bool:
     if any(each.task in ("stop", "demote") for each in actions):
         return True
@@ -110,7 +110,7 @@ def _is_interrupted(
 
 
 def _of_leaf(
-    leaf: Resource, actions: list[Action], times: Timeline, after: Whereabouts
+    leaf: Resource, actions: list[Action], times: Timeline, after: Locations
 ) -> Interruption:
     """Return from when to when it does not serve; live migration is no break."""
     ups = [each for each in actions if each.task in ("start", "promote")]
@@ -130,8 +130,8 @@ def _of_leaf(
 def _of_clone(
     clone: Resource,
     by_leaf: dict[Resource, list[Action]],
-    before: Whereabouts,
-    after: Whereabouts,
+    before: Locations,
+    after: Locations,
 ) -> Interruption:
     """Count the copies that go on all the time as what they are."""
     counted = _counted_id(clone, before)
@@ -152,13 +152,13 @@ def _of_clone(
     )
 
 
-def _counted_id(clone: Resource, places: Whereabouts) -> str:
+def _counted_id(clone: Resource, places: Locations) -> str:
     """Return the primitive that is counted: of a cloned group the last one."""
     ids = [leaf.base_id for leaf in clone.leaves() if leaf in places]
     return ids[-1] if ids else ""
 
 
-def _serves(leaf: Resource, places: Whereabouts) -> bool:
+def _serves(leaf: Resource, places: Locations) -> bool:
     """Tell whether a copy serves: of a promotable clone the promoted ones do."""
     if leaf.promotable:
         return Role.PROMOTED in places[leaf].values()

@@ -9,10 +9,10 @@ from clusterd.policy.explain.durations import Durations
 from clusterd.policy.explain.report import resources_named
 from clusterd.policy.explain.timeline import carried_out, interruptions, timeline
 from clusterd.policy.explain.words import Words
-from clusterd.policy.output.aftermath import aftermath, whereabouts
+from clusterd.policy.output.locations import current_locations, locations_after
+from clusterd.policy.world.enums import NodeKind
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import NodeKind
 
 QUESTIONS_MAX = 6
 """Each costs a whole decision; nobody reads more of them anyway."""
@@ -91,8 +91,8 @@ class Curiosity:
         decision, words = imagined.decision, imagined.words
         w = decision.world
         execution = carried_out(decision, words)
-        before = whereabouts(w)
-        after = aftermath(before, [each.action for each in execution.done])
+        before = current_locations(w)
+        after = locations_after(before, [each.action for each in execution.done])
         leaves = {leaf for each in resources_named(w, name) for leaf in each.leaves()}
         tops = {leaf.top for leaf in leaves}
         broken = [

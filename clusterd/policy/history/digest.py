@@ -7,12 +7,12 @@ by one is understood by the other.
 import hashlib
 import re
 from dataclasses import dataclass
-from enum import Enum
+from enum import Enum, auto
 from xml.sax.saxutils import escape
 
 from clusterd.model.cib import HistoryOp
 from clusterd.policy.assign.nodes import current_node
-from clusterd.policy.unpack.blocks import flatten
+from clusterd.policy.unpack.attribute_sets import flatten
 from clusterd.policy.unpack.operations import find_op, op_meta
 from clusterd.policy.unpack.parameters import parameters
 from clusterd.policy.world.node import Node
@@ -21,7 +21,7 @@ from clusterd.policy.world.world import World
 
 _META = "CRM_meta_"
 _TIMEOUT = "CRM_meta_timeout"
-_NEVER = frozenset(
+_EXCLUDED = frozenset(
     {
         "id",
         "crm_feature_set",
@@ -40,7 +40,7 @@ _SECURE_SINCE = (3, 16, 0)
 _QUOTED = {'"': "&quot;"}
 
 
-class Match(Enum):
+class DigestMatch(Enum):
     """How a recorded operation compares with the configuration (HIS-104)."""
 
     MATCH = "match"
@@ -67,20 +67,20 @@ def compare_digests(
     history_op: HistoryOp,
     task: str,
     interval_ms: int,
-) -> Match:
+) -> DigestMatch:
     """Compare the recorded digests with the configuration (HIS-104)."""
     now = digests(w, resource, node, task, interval_ms, history_op)
     recorded = _recorded_restart(w, history_op)
     if recorded is not None and now.restart not in {None, recorded}:
-        return Match.RESTART
+        return DigestMatch.RESTART
     main = history_op.get("op-digest")
     if main is None:
-        return Match.UNKNOWN
+        return DigestMatch.UNKNOWN
     if main == now.main:
-        return Match.MATCH
+        return DigestMatch.MATCH
     if interval_ms == 0 and now.own_attributes:
-        return Match.RESTART
-    return Match.MISMATCH
+        return DigestMatch.RESTART
+    return DigestMatch.MISMATCH
 
 
 def only_private_changed(
@@ -178,7 +178,7 @@ def _hashable(attributes: dict[str, str]) -> dict[str, str]:
     return {
         name: value
         for name, value in attributes.items()
-        if name not in _NEVER and not name.startswith(_META)
+        if name not in _EXCLUDED and not name.startswith(_META)
     }
 
 
@@ -241,3 +241,20 @@ def _digest(attributes: dict[str, str]) -> str:
     text = "".join(f' {name}="{escape(value, _QUOTED)}"' for name, value in ordered)
     line = f" <parameters{text}/>\n"
     return hashlib.md5(line.encode(), usedforsecurity=False).hexdigest()
+
+
+class DeferredCheckKind(Enum):
+    """What the check is for."""
+
+    ACTIVE = auto()
+    """HIS-102: is the operation still the one that is configured?"""
+    LAST_FAILURE = auto()
+    """HIS-45: do the failure's parameters still stand?"""
+
+
+@dataclass(frozen=True, slots=True)
+class DeferredCheck:
+    """A history entry to be compared later (HIS-45, HIS-102, ACT-10.1)."""
+
+    entry: HistoryOp
+    check: DeferredCheckKind

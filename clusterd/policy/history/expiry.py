@@ -1,45 +1,46 @@
 """Failures that are too old to count (HIS-44 to HIS-47)."""
 
-from clusterd.policy.act.creation import clear_failcount
+from clusterd.policy.act.actions import clear_failcount
 from clusterd.policy.act.fence import fence_op
-from clusterd.policy.history.deferred import Check, Deferred
 from clusterd.policy.history.digest import (
-    Match,
+    DeferredCheck,
+    DeferredCheckKind,
+    DigestMatch,
     compare_digests,
     has_uname_address,
 )
 from clusterd.policy.history.failcount import fail_count, last_failure
-from clusterd.policy.history.progress import Progress
 from clusterd.policy.history.record import Rc, Record, Status
+from clusterd.policy.history.replay import Replay
 from clusterd.policy.order.orderings import order_actions
 from clusterd.policy.unpack.parameters import parameters
 from clusterd.policy.unpack.values import seconds
-from clusterd.policy.world.flags import FIRST_FORCES_THEN
+from clusterd.policy.world.order_flags import FIRST_FORCES_THEN
 
 _HEALTHY = frozenset(
     {Rc.OK, Rc.NOT_RUNNING, Rc.PROMOTED, Rc.DEGRADED, Rc.DEGRADED_PROMOTED}
 )
 
 
-def is_expired(progress: Progress, record: Record) -> bool:
+def is_expired(replay: Replay, record: Record) -> bool:
     """Decide whether an entry has expired; schedule the clearing of fail counts."""
     if record.status == Status.NOT_INSTALLED:
         return False
-    expired, why = _by_time(progress, record)
-    if not expired and _parameters_changed(progress, record):
+    expired, why = _by_time(replay, record)
+    if not expired and _parameters_changed(replay, record):
         why = "resource parameters have changed"
     if why:
-        _clear(progress, why)
+        _clear(replay, why)
     return expired and not (record.is_probe and record.rc in _HEALTHY)
 
 
-def _by_time(progress: Progress, record: Record) -> tuple[bool, str]:
+def _by_time(replay: Replay, record: Record) -> tuple[bool, str]:
     """Return whether it expired, and why fail counts are cleared, if they are."""
-    w, resource, node = progress.w, progress.resource, progress.node
+    w, resource, node = replay.w, replay.resource, replay.node
     timeout = seconds(resource.failure_timeout)
     if timeout <= 0 or record.change < 0:
         return False, ""
-    old = w.now >= record.change + timeout and not _awaits_fencing(progress, record)
+    old = w.now >= record.change + timeout and not _awaits_fencing(replay, record)
     effective = fail_count(w, resource, node, entry=record.entry)
     if effective > 0:
         w.note_recheck(last_failure(resource, node) + timeout + 1)
@@ -51,36 +52,36 @@ def _by_time(progress: Progress, record: Record) -> tuple[bool, str]:
     return True, "reconnect interval is set" if reconnects else ""
 
 
-def _awaits_fencing(progress: Progress, record: Record) -> bool:
+def _awaits_fencing(replay: Replay, record: Record) -> bool:
     """HIS-46: a lost connection is not forgotten before its node was fenced."""
-    resource = progress.resource
-    if resource.reconnect_interval <= 0 or not progress.w.options.fencing_enabled:
+    resource = replay.resource
+    if resource.reconnect_interval <= 0 or not replay.w.options.fencing_enabled:
         return False
     if record.task != "monitor" or record.interval == 0:
         return False
-    remote = progress.w.node(resource.id)
+    remote = replay.w.node(resource.id)
     return remote is not None and not remote.remote_fenced
 
 
-def _parameters_changed(progress: Progress, record: Record) -> bool:
+def _parameters_changed(replay: Replay, record: Record) -> bool:
     """Tell whether the failure belongs to parameters that are gone (HIS-45)."""
     if not record.is_last_failure or record.task not in {"start", "monitor"}:
         return False
-    w, resource, node = progress.w, progress.resource, progress.node
+    w, resource, node = replay.w, replay.resource, replay.node
     if has_uname_address(resource, parameters(w, resource, node)):
-        deferred = Deferred(record.entry, Check.LAST_FAILURE)
+        deferred = DeferredCheck(record.entry, DeferredCheckKind.LAST_FAILURE)
         w.deferred_digests.append((resource, node, deferred))
         return False
     match = compare_digests(
         w, resource, node, record.entry, record.task, record.interval
     )
-    return match in {Match.MISMATCH, Match.RESTART}
+    return match in {DigestMatch.MISMATCH, DigestMatch.RESTART}
 
 
-def _clear(progress: Progress, why: str) -> None:
+def _clear(replay: Replay, why: str) -> None:
     """Schedule the clearing, after any fencing of a remote node that reconnects."""
-    w, resource = progress.w, progress.resource
-    clear = clear_failcount(w, resource, progress.node, why)
+    w, resource = replay.w, replay.resource
+    clear = clear_failcount(w, resource, replay.node, why)
     if not w.options.fencing_enabled or resource.reconnect_interval <= 0:
         return
     remote = w.node(resource.id)

@@ -53,7 +53,7 @@ def last_failure(resource: Resource, node: Node) -> int:
     return max((_epoch(text) for text in _values(resource, node, _LAST)), default=0)
 
 
-def counts_failures(node: Node) -> bool:
+def has_fail_counts(node: Node) -> bool:
     """Tell whether anything failed on the node: most have no such attribute."""
     return any(name.startswith(_COUNT) for name in node.attributes)
 

@@ -1,50 +1,131 @@
 """Live migrations in the history: partial, dangling, failed (02 section 9)."""
 
 from clusterd.model.cib import HistoryOp
-from clusterd.policy.history.active import add_active
-from clusterd.policy.history.archive import Archive
-from clusterd.policy.history.progress import Progress
-from clusterd.policy.history.record import Rc, Record, Status
+from clusterd.policy.history.active_nodes import add_active
+from clusterd.policy.history.record import Rc, Record, Status, is_newer
+from clusterd.policy.history.replay import Replay
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Role
+from clusterd.policy.world.world import World
+
+_CHANGING = frozenset({"start", "stop", "migrate_to", "migrate_from"})
 
 
-def take_migrated(progress: Progress, record: Record) -> None:
+class ResourceHistory:
+    """One resource's entries on any node; nodes are named as in migrations."""
+
+    def __init__(self, w: World, resource: Resource) -> None:
+        """Look at `resource`."""
+        self._w = w
+        self._id = resource.history_id or resource.id
+
+    def _operations(self, node_name: str) -> tuple[HistoryOp, ...]:
+        """Return what that node remembers, in document order."""
+        node = self._w.node(node_name)
+        if node is None:
+            return ()
+        found = self._w.histories.get(node, {}).get(self._id)
+        return found.operations if found is not None else ()
+
+    def find(
+        self, node_name: str, task: str, peer_attribute: str, peer: str
+    ) -> HistoryOp | None:
+        """Return the first migration of that kind with that peer."""
+        for each in self._operations(node_name):
+            if each.get("operation") == task and each.get(peer_attribute) == peer:
+                return each
+        return None
+
+    def find_success(
+        self, node_name: str, task: str, peer_attribute: str, peer: str
+    ) -> HistoryOp | None:
+        """Return that migration if it succeeded."""
+        found = self.find(node_name, task, peer_attribute, peer)
+        if found is None:
+            return None
+        record = Record(found)
+        return found if (record.rc, record.status) == (Rc.OK, Status.DONE) else None
+
+    def has_newer_operation(self, node_name: str, than: HistoryOp) -> bool:
+        """Tell whether it was started, stopped or migrated there since."""
+        return any(
+            each.get("operation") in _CHANGING and is_newer(each, than)
+            for each in self._operations(node_name)
+        )
+
+    def has_newer_state(
+        self,
+        node_name: str,
+        source: str,
+        departure: HistoryOp | None,
+        arrival: HistoryOp | None,
+    ) -> bool:
+        """Tell whether more is known there than the migration itself.
+
+        Compared with the arrival if it is known, but on the source with the departure:
+        call-ids of one node are more reliable than clocks of two.
+        """
+        than = arrival or departure
+        if departure is not None and node_name.lower() == source.lower():
+            than = departure
+        assert than is not None
+        return self.has_newer_operation(node_name, than) or self._seen_stopped(
+            node_name, than
+        )
+
+    def _seen_stopped(self, node_name: str, than: HistoryOp) -> bool:
+        """Tell whether a monitor found it not running since."""
+        for each in self._operations(node_name):
+            if each.get("operation") == "monitor":
+                record = Record(each)
+                stopped = (Rc.NOT_RUNNING, Status.DONE)
+                return (record.rc, record.status) == stopped and is_newer(each, than)
+        return False
+
+    def is_unknown_on(self, node_name: str) -> bool:
+        """Tell whether the node remembers nothing, or only that it knew nothing."""
+        return all(
+            each.get("rc-code") in {None, str(int(Rc.UNKNOWN))}
+            for each in self._operations(node_name)
+        )
+
+
+def apply_migrate_to(replay: Replay, record: Record) -> None:
     """Judge a successful migrate_to by what both nodes know since (HIS-117)."""
-    names = _names(progress, record)
+    names = _endpoints(replay, record)
     if names is None:
         return
     source, target = names
-    archive = Archive(progress.w, progress.resource)
-    arrival = archive.find(target, "migrate_from", "migrate_source", source)
-    left_behind = archive.has_newer_operation(source, record.entry)
+    history = ResourceHistory(replay.w, replay.resource)
+    arrival = history.find(target, "migrate_from", "migrate_source", source)
+    left_behind = history.has_newer_operation(source, record.entry)
     if arrival is not None and left_behind:
         return
-    outdated = archive.has_newer_state(target, source, record.entry, arrival)
+    outdated = history.has_newer_state(target, source, record.entry, arrival)
     if left_behind and outdated:
         return
     if arrival is not None and _succeeded(Record(arrival)):
-        _note_dangling(progress)
+        _note_dangling(replay)
         return
-    progress.resource.role = Role.STARTED
-    active = progress.w.node(target)
+    replay.resource.role = Role.STARTED
+    active = replay.w.node(target)
     if outdated or active is None or not active.online:
         active = None
     if arrival is not None and Record(arrival).status != Status.PENDING:
-        _take_failed_arrival(progress, active)
-    elif not _will_be_probed(progress, archive, target):
-        _take_partial(progress, source, active, may_fail=not left_behind)
+        _apply_failed_migrate_from(replay, active)
+    elif not _will_be_probed(replay, history, target):
+        _apply_partial_migration(replay, source, active, may_fail=not left_behind)
 
 
-def _names(progress: Progress, record: Record) -> tuple[str, str] | None:
+def _endpoints(replay: Replay, record: Record) -> tuple[str, str] | None:
     """Return (source, target) if both are recorded and one is this node (HIS-115)."""
     source = record.entry.get("migrate_source")
     target = record.entry.get("migrate_target")
     if not source or not target:
         return None
     here = source if record.task == "migrate_to" else target
-    return (source, target) if here.lower() == progress.node.name.lower() else None
+    return (source, target) if here.lower() == replay.node.name.lower() else None
 
 
 def _succeeded(arrival: Record) -> bool:
@@ -52,39 +133,39 @@ def _succeeded(arrival: Record) -> bool:
     return arrival.status == Status.DONE and arrival.rc == Rc.OK
 
 
-def _note_dangling(progress: Progress) -> None:
+def _note_dangling(replay: Replay) -> None:
     """Note that it arrived but was not stopped here (ACT-15)."""
-    progress.resource.role = Role.STOPPED
-    progress.resource.dangling.append(progress.node)
-    progress.note("migrated away, but not stopped here", "HIS-117")
+    replay.resource.role = Role.STOPPED
+    replay.resource.dangling.append(replay.node)
+    replay.note("migrated away, but not stopped here", "HIS-117")
 
 
-def _take_failed_arrival(progress: Progress, active: Node | None) -> None:
+def _apply_failed_migrate_from(replay: Replay, active: Node | None) -> None:
     """Recover from a target that failed to take it over."""
     if active is not None:
-        add_active(progress.w, progress.resource, active, failed=True)
+        add_active(replay.w, replay.resource, active, failed=True)
     else:
-        _require_recovery(progress.resource)
+        _require_recovery(replay.resource)
 
 
-def _will_be_probed(progress: Progress, archive: Archive, target: str) -> bool:
+def _will_be_probed(replay: Replay, history: ResourceHistory, target: str) -> bool:
     """Tell whether the target's history was cleaned: a probe will tell."""
-    node = progress.w.node(target)
-    return node is not None and node.online and archive.is_unknown_on(target)
+    node = replay.w.node(target)
+    return node is not None and node.online and history.is_unknown_on(target)
 
 
-def _take_partial(
-    progress: Progress, source: str, active: Node | None, *, may_fail: bool
+def _apply_partial_migration(
+    replay: Replay, source: str, active: Node | None, *, may_fail: bool
 ) -> None:
     """Note a migration of which the first half is done."""
-    resource = progress.resource
+    resource = replay.resource
     if active is not None:
-        add_active(progress.w, resource, active, failed=False)
-        origin = progress.w.node(source)
+        add_active(replay.w, resource, active, failed=False)
+        origin = replay.w.node(source)
         if origin is not None and origin.online:
             resource.partial_source = origin
             resource.partial_target = active
-            progress.note(f"half migrated to {active.name}", "HIS-117")
+            replay.note(f"half migrated to {active.name}", "HIS-117")
     elif may_fail:
         _require_recovery(resource)
 
@@ -95,46 +176,46 @@ def _require_recovery(resource: Resource) -> None:
     resource.allow_migrate = resource.migratable = False
 
 
-def take_failed_migration(progress: Progress, record: Record) -> None:
+def apply_failed_migration(replay: Replay, record: Record) -> None:
     """Judge a failed migrate_to or migrate_from."""
-    names = _names(progress, record)
+    names = _endpoints(replay, record)
     if names is None:
         return
-    progress.resource.role = Role.STARTED
+    replay.resource.role = Role.STARTED
     if record.task == "migrate_to":
-        _failed_to_leave(progress, record.entry, *names)
+        _after_failed_migrate_to(replay, record.entry, *names)
     else:
-        _failed_to_arrive(progress, record.entry, *names)
+        _after_failed_migrate_from(replay, record.entry, *names)
 
 
-def _failed_to_leave(
-    progress: Progress, departure: HistoryOp, source: str, target: str
+def _after_failed_migrate_to(
+    replay: Replay, departure: HistoryOp, source: str, target: str
 ) -> None:
     """HIS-118: it may be active on the target."""
-    archive = Archive(progress.w, progress.resource)
-    arrival = archive.find_success(target, "migrate_from", "migrate_source", source)
-    if not archive.is_unknown_on(target) and not archive.has_newer_state(
+    history = ResourceHistory(replay.w, replay.resource)
+    arrival = history.find_success(target, "migrate_from", "migrate_source", source)
+    if not history.is_unknown_on(target) and not history.has_newer_state(
         target, source, departure, arrival
     ):
-        _add_if_online(progress, target, failed=False)
-    elif not archive.has_newer_operation(source, departure):
-        progress.resource.dangling.append(progress.node)
+        _add_if_online(replay, target, failed=False)
+    elif not history.has_newer_operation(source, departure):
+        replay.resource.dangling.append(replay.node)
 
 
-def _failed_to_arrive(
-    progress: Progress, arrival: HistoryOp, source: str, target: str
+def _after_failed_migrate_from(
+    replay: Replay, arrival: HistoryOp, source: str, target: str
 ) -> None:
     """HIS-119: it may still be active on the source."""
-    archive = Archive(progress.w, progress.resource)
-    departure = archive.find_success(source, "migrate_to", "migrate_target", target)
-    if not archive.is_unknown_on(source) and not archive.has_newer_state(
+    history = ResourceHistory(replay.w, replay.resource)
+    departure = history.find_success(source, "migrate_to", "migrate_target", target)
+    if not history.is_unknown_on(source) and not history.has_newer_state(
         source, source, departure, arrival
     ):
-        _add_if_online(progress, source, failed=True)
+        _add_if_online(replay, source, failed=True)
 
 
-def _add_if_online(progress: Progress, name: str, *, failed: bool) -> None:
+def _add_if_online(replay: Replay, name: str, *, failed: bool) -> None:
     """Note that it is active on that node."""
-    node = progress.w.node(name)
+    node = replay.w.node(name)
     if node is not None and node.online:
-        add_active(progress.w, progress.resource, node, failed=failed)
+        add_active(replay.w, replay.resource, node, failed=failed)

@@ -1,19 +1,65 @@
 """Everything one node remembers (HIS-10, HIS-30, HIS-33)."""
 
-from clusterd.model.cib import HistoryResource, NodeState
-from clusterd.policy.history.absence import is_absence, take_absence
-from clusterd.policy.history.effective import note_recurring
-from clusterd.policy.history.entry import take_entry
-from clusterd.policy.history.finding import link_launched, resource_of
-from clusterd.policy.history.locks import take_lock
-from clusterd.policy.history.outcome import conclude
-from clusterd.policy.history.progress import Progress
-from clusterd.policy.history.sorting import oldest_first
-from clusterd.policy.unpack.traits import target_role
+from clusterd.model.cib import HistoryOp, HistoryResource, NodeState
+from clusterd.policy.act.actions import lrm_delete
+from clusterd.policy.history.matching import link_launched, match_resource
+from clusterd.policy.history.operation_result import apply_operation
+from clusterd.policy.history.record import oldest_first
+from clusterd.policy.history.recurring import create_running_recurring
+from clusterd.policy.history.replay import Replay
+from clusterd.policy.history.resource_state import finalize_resource_state
+from clusterd.policy.unpack.meta_attributes import target_role
+from clusterd.policy.unpack.values import parse_int, seconds
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Role
 from clusterd.policy.world.world import World
+
+
+def is_only_negative_probe(resource: Resource, entry: HistoryResource) -> bool:
+    """Tell whether a probe that found nothing is all that is remembered (HIS-51).
+
+    Where failures expire, the age of an entry counts as well (HIS-44): not here.
+    """
+    return (
+        len(entry.operations) == 1
+        and resource.failure_timeout <= 0
+        and _found_nothing(entry.operations[0])
+    )
+
+
+def apply_negative_probe(resource: Resource) -> None:
+    """Let it mean what it means: stopped, and no failure (HIS-51, HIS-58)."""
+    resource.role = Role.STOPPED
+    resource.next_role = Role.UNKNOWN
+
+
+def _found_nothing(operation: HistoryOp) -> bool:
+    get = operation.attributes.get
+    name = get("id")
+    return (
+        get("rc-code") == "7"
+        and get("operation") == "monitor"
+        and get("interval") == "0"
+        and get("op-status") == "0"
+        and bool(name)
+        and not (name or "").endswith("_last_failure_0")
+    )
+
+
+def apply_shutdown_lock(
+    w: World, resource: Resource, node: Node, entry: HistoryResource
+) -> None:
+    """Lock the resource to the node it was on when that was shut down."""
+    locked_at = parse_int(entry.get("shutdown-lock")) or 0
+    if not w.options.shutdown_lock or locked_at == 0:
+        return
+    limit = seconds(w.options.shutdown_lock_limit)
+    if limit > 0 and w.now > locked_at + limit:
+        lrm_delete(w, resource, node)
+    else:
+        resource.lock_node = node
+        resource.lock_time = locked_at
 
 
 def unpack_node_history(w: World, node: Node, state: NodeState) -> None:
@@ -22,10 +68,10 @@ def unpack_node_history(w: World, node: Node, state: NodeState) -> None:
     for entry in state.resources:
         if not entry.operations and not w.options.shutdown_lock:
             continue
-        resource = resource_of(w, node, entry)
+        resource = match_resource(w, node, entry)
         if resource is None:
             continue
-        take_lock(w, resource, node, entry)
+        apply_shutdown_lock(w, resource, node, entry)
         _unpack_resource(w, resource, node, entry)
         if resource.removed_launched:
             launched.append(entry)
@@ -39,15 +85,15 @@ def _unpack_resource(
     """Go through the operations of one entry, oldest first (HIS-33)."""
     remembered = resource.role
     resource.role = Role.UNKNOWN
-    progress = Progress(w, resource, node)
-    if is_absence(resource, entry):
-        take_absence(resource)
+    replay = Replay(w, resource, node)
+    if is_only_negative_probe(resource, entry):
+        apply_negative_probe(resource)
     else:
         records = oldest_first(entry.operations)
         for record in records:
-            take_entry(progress, record)
-        note_recurring(w, resource, node, records)
-    conclude(progress)
+            apply_operation(replay, record)
+        create_running_recurring(w, resource, node, records)
+    finalize_resource_state(replay)
     _apply_target_role(w, resource)
     resource.role = max(resource.role, remembered)
 

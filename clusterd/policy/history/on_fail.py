@@ -6,8 +6,8 @@ from clusterd.model.cib import Op
 from clusterd.policy.history.record import Record
 from clusterd.policy.unpack.operations import find_op, op_enabled, op_interval, op_meta
 from clusterd.policy.unpack.values import parse_role
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Role
 from clusterd.policy.world.world import World
 
 
@@ -26,7 +26,7 @@ class OnFail(IntEnum):
     FENCE = 9
 
 
-_MEANINGS = {
+_POLICIES = {
     "block": OnFail.BLOCK,
     "fence": OnFail.FENCE,
     "standby": OnFail.STANDBY,
@@ -41,7 +41,7 @@ _MEANINGS = {
 _NOT_FOR_STOP = frozenset({"standby", "demote", "stop"})
 
 
-def resolve(w: World, resource: Resource, record: Record) -> OnFail:
+def resolve_on_fail(w: World, resource: Resource, record: Record) -> OnFail:
     """Return the answer to a failure of that operation."""
     task, interval = record.task, record.interval
     if task == "lrm_delete":
@@ -50,7 +50,7 @@ def resolve(w: World, resource: Resource, record: Record) -> OnFail:
     value = _configured(w, resource, task, interval, op)
     if not resource.managed and _needs_reset(resource, record):
         value = None
-    meant = _MEANINGS.get(value) if value is not None else None
+    meant = _POLICIES.get(value) if value is not None else None
     if meant is OnFail.FENCE and not w.options.fencing_enabled:
         return OnFail.STOP
     if meant is None or (meant is OnFail.RESTART_CONTAINER and not resource.launcher):
@@ -122,10 +122,10 @@ def _default(w: World, resource: Resource, record: Record) -> OnFail:
     return OnFail.RESTART
 
 
-def role_after_failure(resource: Resource, record: Record, answer: OnFail) -> Role:
+def role_after_failure(resource: Resource, record: Record, on_fail: OnFail) -> Role:
     """Return the role the resource shall have after the failure (HIS-65)."""
-    if answer is OnFail.STOP:
+    if on_fail is OnFail.STOP:
         return Role.STOPPED
-    if answer is OnFail.RESET_REMOTE and resource.reconnect_interval > 0:
+    if on_fail is OnFail.RESET_REMOTE and resource.reconnect_interval > 0:
         return Role.STOPPED
     return Role.UNPROMOTED if record.task == "promote" else Role.STARTED

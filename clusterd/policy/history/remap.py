@@ -4,9 +4,9 @@ from dataclasses import dataclass
 
 from clusterd.policy.act.fence import can_fence
 from clusterd.policy.history.on_fail import OnFail
-from clusterd.policy.history.progress import Progress
 from clusterd.policy.history.record import Rc, Record, Status
-from clusterd.policy.world.role import Role
+from clusterd.policy.history.replay import Replay
+from clusterd.policy.world.enums import Role
 
 
 @dataclass(slots=True, eq=False)
@@ -28,16 +28,16 @@ _BY_RESULT = frozenset({Status.DONE, Status.ERROR})
 _NODE_FATAL = frozenset({Status.NO_FENCE_DEVICE, Status.NO_SECRETS})
 
 
-def remap(progress: Progress, record: Record, *, expired: bool) -> Outcome:
+def remap(replay: Replay, record: Record, *, expired: bool) -> Outcome:
     """Decide which status and result count; results may set the role at once."""
     assert record.status is not None
     outcome = Outcome(record, record.status, _effective(record), expired)
-    if record.is_masked and not progress.in_bundle:
+    if record.is_masked and not replay.in_bundle:
         outcome.status, outcome.rc = Status.DONE, Rc.NOT_RUNNING
     if outcome.status in _NODE_FATAL:
         outcome.status = Status.HARD_ERROR
     elif outcome.status in _BY_RESULT:
-        _by_result(progress, outcome)
+        _by_result(replay, outcome)
     return outcome
 
 
@@ -47,7 +47,7 @@ def _effective(record: Record) -> int:
     return _DEGRADED.get(record.rc, record.rc)
 
 
-def _by_result(progress: Progress, outcome: Outcome) -> None:
+def _by_result(replay: Replay, outcome: Outcome) -> None:
     """HIS-51: the result decides, compared with what was expected."""
     as_expected = outcome.rc == outcome.record.expected
     found_by_probe = outcome.record.is_probe and not as_expected
@@ -57,31 +57,31 @@ def _by_result(progress: Progress, outcome: Outcome) -> None:
             if found_by_probe and outcome.record.expected == Rc.NOT_RUNNING:
                 outcome.status = Status.DONE
         case Rc.NOT_RUNNING:
-            _not_running(progress, outcome)
+            _not_running(replay, outcome)
         case Rc.PROMOTED:
             if found_by_probe:
                 outcome.status = Status.DONE
             if not outcome.expired or as_expected:
-                progress.resource.role = Role.PROMOTED
+                replay.resource.role = Role.PROMOTED
         case Rc.FAILED_PROMOTED:
             if not outcome.expired:
-                progress.resource.role = Role.PROMOTED
+                replay.resource.role = Role.PROMOTED
             outcome.status = Status.ERROR
         case _:
-            _by_error(progress, outcome)
+            _by_error(replay, outcome)
 
 
-def _not_running(progress: Progress, outcome: Outcome) -> None:
+def _not_running(replay: Replay, outcome: Outcome) -> None:
     """Take "not running" for a fact, not a failure, where it may be one."""
-    resource, record = progress.resource, outcome.record
+    resource, record = replay.resource, outcome.record
     if record.is_probe or outcome.rc == record.expected or not resource.managed:
         outcome.status = Status.DONE
         resource.role = Role.STOPPED
-        progress.on_fail = OnFail.IGNORE
+        replay.on_fail = OnFail.IGNORE
         resource.next_role = Role.UNKNOWN
 
 
-def _by_error(progress: Progress, outcome: Outcome) -> None:
+def _by_error(replay: Replay, outcome: Outcome) -> None:
     """Sort errors by how far they reach."""
     match outcome.rc:
         case Rc.NOT_CONFIGURED:
@@ -92,34 +92,34 @@ def _by_error(progress: Progress, outcome: Outcome) -> None:
             Rc.UNIMPLEMENTED | Rc.NOT_INSTALLED | Rc.INVALID_PARAMETER | Rc.NO_PRIVILEGE
         ):
             if not outcome.expired:
-                _block_if_unrecoverable(progress, outcome.record)
+                _block_if_unrecoverable(replay, outcome.record)
             outcome.status = Status.HARD_ERROR
         case _:
             outcome.status = Status.ERROR
 
 
-def _block_if_unrecoverable(progress: Progress, record: Record) -> None:
+def _block_if_unrecoverable(replay: Replay, record: Record) -> None:
     """HIS-57: a stop that cannot work, on a node that cannot be fenced."""
-    if record.task == "stop" and not can_fence(progress.w, progress.node):
-        progress.resource.managed = False
-        progress.resource.blocked = True
-        progress.note("stop cannot succeed and the node cannot be fenced", "HIS-57")
+    if record.task == "stop" and not can_fence(replay.w, replay.node):
+        replay.resource.managed = False
+        replay.resource.blocked = True
+        replay.note("stop cannot succeed and the node cannot be fenced", "HIS-57")
 
 
-def is_ignored_by_age(progress: Progress, outcome: Outcome) -> bool:
+def is_ignored_as_expired(replay: Replay, outcome: Outcome) -> bool:
     """Decide whether an expired entry is left out (HIS-52)."""
-    record, node = outcome.record, progress.node
+    record, node = outcome.record, replay.node
     if not outcome.expired:
         return False
     if record.is_masked and record.rc != record.expected:
-        if progress.resource.role <= Role.STOPPED:
-            progress.resource.role = Role.UNKNOWN
+        if replay.resource.role <= Role.STOPPED:
+            replay.resource.role = Role.UNKNOWN
         return True
     if outcome.rc == record.expected:
         return False
     if record.interval == 0:
         return True
     if node.online and not node.unclean:
-        progress.w.expired_monitors.add(id(record.entry))
+        replay.w.expired_monitors.add(id(record.entry))
         return True
     return False

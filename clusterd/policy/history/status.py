@@ -1,23 +1,23 @@
 """The status section in passes: nodes, then histories (HIS-1 to HIS-6)."""
 
 from clusterd.model.cib import NodeState
-from clusterd.policy.act.creation import required_stop
+from clusterd.policy.act.actions import required_stop
 from clusterd.policy.act.fence import fence
 from clusterd.policy.assign.nodes import current_node
-from clusterd.policy.history.attributes import (
-    take_maintenance,
-    take_standby,
-    take_transient,
+from clusterd.policy.history.node_attributes import (
+    apply_maintenance,
+    apply_standby,
+    apply_transient_attributes,
 )
 from clusterd.policy.history.node_history import unpack_node_history
-from clusterd.policy.history.online import decide_online
-from clusterd.policy.history.remote import (
+from clusterd.policy.history.node_state import decide_online
+from clusterd.policy.history.remote_nodes import (
+    apply_remote_attributes,
     decide_remote_online,
-    take_remote_attributes,
 )
 from clusterd.policy.unpack.values import is_true, parse_int
+from clusterd.policy.world.enums import QuorumPolicy, Role
 from clusterd.policy.world.node import Node
-from clusterd.policy.world.role import QuorumPolicy, Role
 from clusterd.policy.world.world import World
 
 
@@ -33,13 +33,13 @@ def unpack_status(w: World) -> None:
         pass
     _unpack_histories(w, all_nodes=w.options.fencing_enabled)
     _stop_containers(w)
-    _conclude_remote_nodes(w)
+    _finalize_remote_nodes(w)
 
 
 def _unpack_node_state(w: World, state: NodeState) -> None:
     """HIS-1: whose state it is, and what it says about the node itself."""
     node = _node_of(w, state)
-    if node is None or not _remember(w, node, state):
+    if node is None or not _index_state(w, node, state):
         return
     if node.is_remote:
         node.remote_fenced = (parse_int(state.get("node_fenced")) or 0) != 0
@@ -48,7 +48,7 @@ def _unpack_node_state(w: World, state: NodeState) -> None:
         _unpack_cluster_node(w, node, state)
 
 
-def _remember(w: World, node: Node, state: NodeState) -> bool:
+def _index_state(w: World, node: Node, state: NodeState) -> bool:
     """Make the node's state findable; only its first state counts."""
     if node in w.states:
         return w.states[node] is state
@@ -77,9 +77,9 @@ def _unpack_cluster_node(w: World, node: Node, state: NodeState) -> None:
     """Read what makes a cluster node usable."""
     node.unclean = False
     node.seen = True
-    take_transient(w, node, state)
-    take_standby(node)
-    take_maintenance(node)
+    apply_transient_attributes(w, node, state)
+    apply_standby(node)
+    apply_maintenance(node)
     decide_online(w, node, state)
     suicidal = w.options.no_quorum_policy is QuorumPolicy.FENCE
     if node.online and suicidal and not w.quorate:
@@ -94,13 +94,13 @@ def _unpack_histories(w: World, *, all_nodes: bool) -> bool:
     progressed = False
     for state in w.cib.node_states:
         node = _node_of(w, state) if state.get("uname") else None
-        if node is None or node.unpacked or not _remember(w, node, state):
+        if node is None or node.unpacked or not _index_state(w, node, state):
             continue
         if not all_nodes and not _is_readable(w, node):
             continue
         if node.is_remote:
             decide_remote_online(node)
-            take_remote_attributes(w, node, state)
+            apply_remote_attributes(w, node, state)
         unpack_node_history(w, node, state)
         node.unpacked = True
         progressed = True
@@ -128,7 +128,7 @@ def _stop_containers(w: World) -> None:
     w.stop_containers.clear()
 
 
-def _conclude_remote_nodes(w: World) -> None:
+def _finalize_remote_nodes(w: World) -> None:
     """HIS-6: nodes that shut down, and nodes without a history."""
     for node in w.nodes:
         if not node.is_remote:

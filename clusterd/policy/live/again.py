@@ -8,12 +8,12 @@ from clusterd.model.names import InstanceName, ResourceName, history_name
 from clusterd.model.resource import Primitive, primitives_of
 from clusterd.model.status import NodeHistory
 from clusterd.model.transition import Transition
+from clusterd.policy.incremental.cache import DecisionCache
+from clusterd.policy.incremental.decide import IncrementalDecision, decide_incrementally
 from clusterd.policy.live.heirs import is_as_configured
 from clusterd.policy.live.observed import to_cib
 from clusterd.policy.live.placements import as_configured
 from clusterd.policy.live.result import to_transition
-from clusterd.policy.reuse.again import Again, decide_again
-from clusterd.policy.reuse.memory import Memory
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -22,7 +22,7 @@ class Planned:
 
     state: ClusterState
     transition: Transition
-    memory: Memory | None
+    memory: DecisionCache | None
 
 
 def plan_again(state: ClusterState, before: Planned | None) -> Planned:
@@ -30,12 +30,12 @@ def plan_again(state: ClusterState, before: Planned | None) -> Planned:
     cib = to_cib(state)
     is_alike = before is not None and _same_frame(before.state, state)
     known = before.memory if before is not None and is_alike else None
-    found = decide_again(cib, state.now_wall, known)
-    if before is not None and found.left_out:
+    found = decide_incrementally(cib, state.now_wall, known)
+    if before is not None and found.skipped:
         transition = _completed(state, found, before)
         if transition is not None:
             return Planned(state=state, transition=transition, memory=found.memory)
-        found = decide_again(cib, state.now_wall, None)
+        found = decide_incrementally(cib, state.now_wall, None)
     transition = to_transition(state, found.decision)
     return Planned(state=state, transition=transition, memory=found.memory)
 
@@ -60,12 +60,14 @@ def _same_frame(old: ClusterState, new: ClusterState) -> bool:
     )
 
 
-def _completed(state: ClusterState, found: Again, before: Planned) -> Transition | None:
+def _completed(
+    state: ClusterState, found: IncrementalDecision, before: Planned
+) -> Transition | None:
     """Add the placements of what was left out; None: there is more to say of it."""
     resting = {
         each.name: each
         for top in state.configuration.resources
-        if top.name in found.left_out
+        if top.name in found.skipped
         for each in primitives_of(top)
     }
     if not resting.keys().isdisjoint(_spoken_of(state, before)):

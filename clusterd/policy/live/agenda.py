@@ -15,7 +15,7 @@ from clusterd.policy.live.flights import Change, Flight, Flights
 from clusterd.policy.live.heirs import waits_of_heirs
 from clusterd.policy.live.picture import Picture
 from clusterd.policy.world.action import Action, Edge
-from clusterd.policy.world.flags import ORDERED, SERIALIZE
+from clusterd.policy.world.order_flags import ORDERED, SERIALIZE
 
 POINTS = frozenset({"delete", "lrm_delete", "clear_failcount"})
 """What tidies up histories: nothing waits for it. Fail counts: `forgetting`."""

@@ -9,9 +9,9 @@ from clusterd.policy.live.failures import open_failures
 from clusterd.policy.live.objections import Objections
 from clusterd.policy.live.picture import Picture
 from clusterd.policy.world.action import Action
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Role
 
 _BLAME = re.compile(r"(required|unrunnable|unmigrateable) (?:(\S+) )?(\S+)")
 _BLAMED = {

@@ -37,10 +37,10 @@ from clusterd.policy.live.notation import Pair, boolean
 from clusterd.policy.live.operations import configured_operations
 from clusterd.policy.live.proof import awaits_some_proof, may_fence, may_fence_for
 from clusterd.policy.live.requests import everything_held, held_primitives
-from clusterd.policy.wanted.blocks import Choice, blocks
-from clusterd.policy.wanted.meta import meta_pairs
-from clusterd.policy.wanted.options import further_options
-from clusterd.policy.wanted.resources import agent_class, param_blocks
+from clusterd.policy.to_cib.blocks import Choice, blocks
+from clusterd.policy.to_cib.meta import meta_pairs
+from clusterd.policy.to_cib.options import explicit_options
+from clusterd.policy.to_cib.resources import agent_class, param_blocks
 
 HEARD = frozenset(
     {"placement-strategy", "node-health-strategy", "node-health-base"}
@@ -89,7 +89,7 @@ def _options(
     yield "stop-all-resources", boolean(properties.stop_all)
     yield "start-failure-is-fatal", boolean(properties.start_failure_is_fatal)
     yield "batch-limit", str(properties.batch_limit)
-    for name, value in further_options(properties):
+    for name, value in explicit_options(properties):
         if name in HEARD:
             yield name, value
 

@@ -4,7 +4,7 @@ from clusterd.model.cib import CibConstraint
 from clusterd.model.cluster import ClusterState
 from clusterd.policy.live.notation import score
 from clusterd.policy.live.requests import Wish, wishes
-from clusterd.policy.wanted.constraints import constraint
+from clusterd.policy.to_cib.constraints import constraint
 
 
 def constraints(state: ClusterState) -> tuple[CibConstraint, ...]:

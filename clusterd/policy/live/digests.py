@@ -11,7 +11,7 @@ from xml.sax.saxutils import escape
 
 from clusterd.model.resource import OperationSpec, Primitive
 from clusterd.model.result import OperationResult
-from clusterd.policy.digest import digest_of, fixed, is_reloadable, is_same
+from clusterd.policy.digest import digest_of, is_reloadable, is_same, restart_parameters
 from clusterd.policy.live.notation import milliseconds
 
 CHANGED = "changed"
@@ -40,7 +40,7 @@ def op_digests(primitive: Primitive | None, result: OperationResult) -> dict[str
         return {"op-digest": todays_digest(primitive, spec)}
     if not is_reloadable(result.digest, today):
         return {"op-digest": CHANGED}
-    restarting = fixed(primitive)
+    restarting = restart_parameters(primitive)
     return {
         "op-digest": CHANGED,
         "op-restart-digest": _hashed(restarting),

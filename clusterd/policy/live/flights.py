@@ -13,10 +13,10 @@ from clusterd.model.names import ResourceName, history_name
 from clusterd.model.status import Operation
 from clusterd.policy.live.picture import Picture, base_name, leaves
 from clusterd.policy.world.action import Action, Edge
-from clusterd.policy.world.flags import FIRST_BLOCKS_THEN
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
+from clusterd.policy.world.order_flags import FIRST_BLOCKS_THEN
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Role
 
 
 @dataclass(frozen=True, slots=True)

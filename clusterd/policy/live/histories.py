@@ -18,7 +18,7 @@ from clusterd.model.status import NodeHistory, Operation, monitor_key
 from clusterd.policy.live.digests import op_digests, spec_of, todays_digest
 from clusterd.policy.live.notation import milliseconds
 from clusterd.policy.live.proof import LOOKS, is_surely_stopped
-from clusterd.policy.wanted.resources import agent_class
+from clusterd.policy.to_cib.resources import agent_class
 
 _STATUS = {
     Outcome.PENDING: "-1",

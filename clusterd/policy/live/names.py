@@ -26,7 +26,7 @@ def instance_names(state: ClusterState, w: World) -> dict[Resource, InstanceName
     for top in w.resources:
         if top.is_clone and not top.unique:
             for copy, number in _numbers(state, w, top).items():
-                for each in copy.family():
+                for each in copy.subtree():
                     base = history_name(InstanceName(each.id))
                     names[each] = instance_name(base, number)
     return names

@@ -36,8 +36,8 @@ from clusterd.policy.live.notation import Pair, block, boolean, score
 from clusterd.policy.live.operations import operation_defaults
 from clusterd.policy.live.proof import is_surely_stopped, may_fence
 from clusterd.policy.live.requests import maintenance, settings_of, standby
-from clusterd.policy.wanted.blocks import blocks
-from clusterd.policy.wanted.cib import tags
+from clusterd.policy.to_cib.blocks import blocks
+from clusterd.policy.to_cib.cib import tags
 
 Histories = dict[NodeName, list[tuple[ResourceName, NodeHistory]]]
 

@@ -6,7 +6,7 @@ from clusterd.model.cib import Block, Op
 from clusterd.model.configuration import Configuration
 from clusterd.model.resource import OnFail, OperationSpec, Primitive, Ruled
 from clusterd.policy.live.notation import Pair, boolean, duration, role
-from clusterd.policy.wanted.blocks import Choice, blocks
+from clusterd.policy.to_cib.blocks import Choice, blocks
 
 _ON_FAIL_NAME = "on-fail"
 _MILD_STOP = (OnFail.IGNORE, OnFail.BLOCK)

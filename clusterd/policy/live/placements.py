@@ -13,9 +13,9 @@ from clusterd.policy.live.agenda import Agenda
 from clusterd.policy.live.causes import Causes
 from clusterd.policy.live.picture import Picture, leaves
 from clusterd.policy.world.action import Action
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Role
 
 
 def place_instances(

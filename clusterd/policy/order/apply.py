@@ -1,15 +1,15 @@
 """From orderings to edges and their consequences (ORD-20 to ORD-28)."""
 
-from clusterd.policy.act.creation import act
+from clusterd.policy.act.actions import ensure_action
 from clusterd.policy.order.edges import add_edge
 from clusterd.policy.order.graph_inputs import disable_invalid
 from clusterd.policy.order.keys import split_key
+from clusterd.policy.order.orderings import side_actions
 from clusterd.policy.order.probes import order_probes
 from clusterd.policy.order.propagate import block, update
-from clusterd.policy.order.sides import side_actions
 from clusterd.policy.world.action import Action, Ordering
-from clusterd.policy.world.flags import FIRST_FORCES_THEN
-from clusterd.policy.world.role import Role
+from clusterd.policy.world.enums import Role
+from clusterd.policy.world.order_flags import FIRST_FORCES_THEN
 from clusterd.policy.world.world import World
 
 
@@ -56,4 +56,4 @@ def _firsts(w: World, ordering: Ordering) -> list[Action]:
     if task == "demote" and role is Role.UNPROMOTED:
         return []
     key = f"{resource.id}_{task}_{interval}"
-    return [act(w, resource, key, task, None, optional=True)]
+    return [ensure_action(w, resource, key, task, None, optional=True)]

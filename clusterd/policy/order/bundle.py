@@ -6,7 +6,7 @@ from clusterd.model.score import INFINITY
 from clusterd.policy.order.clone import order_promotable_restart
 from clusterd.policy.order.orderings import order_resources
 from clusterd.policy.unpack.colocations import add_colocation
-from clusterd.policy.world.flags import (
+from clusterd.policy.world.order_flags import (
     FIRST_BLOCKS_THEN,
     GRAPH_FIRST,
     GRAPH_THEN,

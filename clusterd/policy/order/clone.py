@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from clusterd.policy.order.orderings import order_resources
-from clusterd.policy.world.flags import (
+from clusterd.policy.world.order_flags import (
     FIRST_BLOCKS_THEN,
     GRAPH_FIRST,
     GRAPH_THEN,

@@ -2,7 +2,7 @@
 
 from clusterd.policy.output.eligible import eligible
 from clusterd.policy.world.action import Action, Edge
-from clusterd.policy.world.flags import (
+from clusterd.policy.world.order_flags import (
     ANTI_SAME_NODE,
     GRAPH_FIRST,
     GRAPH_THEN,
@@ -45,19 +45,19 @@ def _merge(action: Action) -> None:
 
 def _is_input(edge: Edge) -> bool:
     """ORD-83. An edge dropped because of its nodes is disabled, too."""
-    if _is_void(edge):
+    if _needs_no_wait(edge):
         return False
     first = edge.first
     if edge.flags == LOAD_SAME_NODE:
         return _keep_or_disable(edge, keep=_is_load_input(edge))
     if edge.flags == ANTI_SAME_NODE:
         return _keep_or_disable(edge, keep=_is_anti_input(edge))
-    if _is_stop_of_lost(edge):
+    if _is_manual_stop(edge):
         return False
     return first.required or first.always_in_graph or first.in_graph or eligible(first)
 
 
-def _is_void(edge: Edge) -> bool:
+def _needs_no_wait(edge: Edge) -> bool:
     """Tell whether the flags say that nothing has to be waited for."""
     first, flags = edge.first, edge.flags
     if not flags:
@@ -94,7 +94,7 @@ def _is_anti_input(edge: Edge) -> bool:
     return first.required and not apart
 
 
-def _is_stop_of_lost(edge: Edge) -> bool:
+def _is_manual_stop(edge: Edge) -> bool:
     """Tell whether a clone would wait for a stop that people have to do."""
     leading, following = edge.first.resource, edge.then.resource
     return (
@@ -127,7 +127,7 @@ def _closes_loop(w: World, edge: Edge) -> bool:
         return False
     if not _would_be_input(edge):
         return False
-    w.marks += 1
+    w.visit_mark += 1
     return _waits_for(w, edge.first, edge.then)
 
 
@@ -135,9 +135,9 @@ def _waits_for(w: World, action: Action, wanted: Action) -> bool:
     """Search what `action` waits for, depth first."""
     if action is wanted:
         return True
-    if action.visited == w.marks or not eligible(action):
+    if action.visited == w.visit_mark or not eligible(action):
         return False
-    action.visited = w.marks
+    action.visited = w.visit_mark
     for edge in reversed(action.before):
         if _would_be_input(edge) and _waits_for(w, edge.first, wanted):
             return True

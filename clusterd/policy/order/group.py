@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from clusterd.model.score import INFINITY
 from clusterd.policy.order.orderings import order_resources
 from clusterd.policy.unpack.colocations import add_colocation
-from clusterd.policy.world.flags import (
+from clusterd.policy.world.order_flags import (
     FIRST_BLOCKS_THEN,
     FIRST_FORCES_THEN,
     GRAPH_FIRST,
@@ -23,7 +23,7 @@ _RULE = "ORD-11"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Place:
+class _Position:
     """One member and its place in the group."""
 
     group: Resource
@@ -46,7 +46,7 @@ def order_group(
     last_active: Resource | None = None
     for member in group.children:
         constrain(w, member)
-        place = _Place(
+        place = _Position(
             group=group,
             member=member,
             previous=previous,
@@ -59,7 +59,7 @@ def order_group(
             last_active = member
 
 
-def _order_member(w: World, place: _Place) -> None:
+def _order_member(w: World, place: _Position) -> None:
     group, member, previous = place.group, place.member, place.previous
     if group.collocated and previous is not None:
         add_colocation(
@@ -78,7 +78,7 @@ def _order_member(w: World, place: _Place) -> None:
         _order_with_last_active(w, place, previous)
 
 
-def _order_with_group(w: World, place: _Place) -> None:
+def _order_with_group(w: World, place: _Position) -> None:
     """ORD-11.1 to 11.3: the group's own actions enclose those of its members."""
     group, member = place.group, place.member
     down, done = GRAPH_FIRST, GRAPH_THEN
@@ -96,7 +96,7 @@ def _order_with_group(w: World, place: _Place) -> None:
     order_resources(w, member, "start", group, "running", up, _RULE)
 
 
-def _order_start_with_group(w: World, place: _Place) -> None:
+def _order_start_with_group(w: World, place: _Position) -> None:
     """ORD-11.4 of an unordered group."""
     flags = _FORCE | GRAPH_FIRST
     tasks = ("start", "promote") if place.promotable else ("start",)
@@ -104,7 +104,7 @@ def _order_start_with_group(w: World, place: _Place) -> None:
         order_resources(w, place.group, task, place.member, task, flags, _RULE)
 
 
-def _order_with_previous(w: World, place: _Place, previous: Resource) -> None:
+def _order_with_previous(w: World, place: _Position, previous: Resource) -> None:
     """ORD-11.4 of an ordered group."""
     member = place.member
     order_resources(w, previous, "start", member, "start", _FORCE, _RULE)
@@ -118,7 +118,7 @@ def _order_with_previous(w: World, place: _Place, previous: Resource) -> None:
         order_resources(w, member, "demote", previous, "demote", ORDERED, _RULE)
 
 
-def _order_with_last_active(w: World, place: _Place, previous: Resource) -> None:
+def _order_with_last_active(w: World, place: _Position, previous: Resource) -> None:
     """ORD-11.5: a gap of inactive members does not undo the order of stops."""
     member, earlier = place.member, place.last_active
     if member.active and not previous.active and earlier is not None:

@@ -1,27 +1,27 @@
 """Interleaved clones: each instance with its partner on the same node (ORD-44)."""
 
-from clusterd.policy.act.find import find_first
+from clusterd.policy.act.lookup import find_first
 from clusterd.policy.assign.assignment import settle
-from clusterd.policy.assign.compatible import compatible_instance
+from clusterd.policy.assign.instance_matching import compatible_instance
+from clusterd.policy.order.action_state import notified_task, part_flags
 from clusterd.policy.order.edges import add_edge
-from clusterd.policy.order.flags_for import notified_task, part_flags
 from clusterd.policy.order.keys import uncompleted
-from clusterd.policy.order.passing import (
+from clusterd.policy.order.propagation_types import (
     FIRST_CHANGED,
     THEN_CHANGED,
-    Effect,
+    EdgeEffect,
     Propagation,
 )
 from clusterd.policy.world.action import Action
-from clusterd.policy.world.flags import FIRST_BLOCKS_THEN, FIRST_FORCES_THEN
+from clusterd.policy.world.enums import Kind, Role
 from clusterd.policy.world.node import Node
+from clusterd.policy.world.order_flags import FIRST_BLOCKS_THEN, FIRST_FORCES_THEN
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Kind, Role
 
 _BUNDLED_TASKS = frozenset({"promote", "promoted", "demote", "demoted"})
 
 
-def interleave(p: Propagation, first: Action, then: Action, effect: Effect) -> int:
+def interleave(p: Propagation, first: Action, then: Action, effect: EdgeEffect) -> int:
     """Order the instances of two interleaved collectives pairwise."""
     leading, following = first.resource, then.resource
     if leading is None or following is None:
@@ -41,7 +41,7 @@ def interleave(p: Propagation, first: Action, then: Action, effect: Effect) -> i
 
 
 def _without_partner(
-    p: Propagation, instance: Resource, leading: Resource, effect: Effect
+    p: Propagation, instance: Resource, leading: Resource, effect: EdgeEffect
 ) -> int:
     """Leave an instance unassigned that would start beside nobody (TRP-20)."""
     if not effect.type & (FIRST_BLOCKS_THEN | FIRST_FORCES_THEN):
@@ -59,7 +59,7 @@ def _pair(
     p: Propagation,
     leading: tuple[Resource, Action],
     following: tuple[Resource, Action],
-    effect: Effect,
+    effect: EdgeEffect,
 ) -> int:
     """Order the actions of one pair of instances."""
     first = _first_action(*leading, effect.node)
@@ -70,7 +70,7 @@ def _pair(
     if add_edge(p.w, first, then, effect.type, "ORD-44"):
         changed = FIRST_CHANGED | THEN_CHANGED
     own = effect._replace(flags=part_flags(first, effect.node))
-    return changed | p.method(following[0], first, then, own)
+    return changed | p.apply_effect(following[0], first, then, own)
 
 
 def _first_action(

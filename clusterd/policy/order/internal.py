@@ -1,27 +1,56 @@
 """Orderings every resource has by nature (05 section 3), and what goes with them."""
 
+from clusterd.policy.act.actions import named_pseudo
 from clusterd.policy.act.fence import fence_op
 from clusterd.policy.order.bundle import order_bundle
 from clusterd.policy.order.clone import order_clone
 from clusterd.policy.order.group import order_group
 from clusterd.policy.order.keys import task_key
 from clusterd.policy.order.launcher import ban_remote_nodes, order_with_launcher
-from clusterd.policy.order.load import order_load
 from clusterd.policy.order.orderings import order, order_resources
-from clusterd.policy.world.flags import (
+from clusterd.policy.world.action import Action
+from clusterd.policy.world.enums import Kind, Requires, Role
+from clusterd.policy.world.node import Node
+from clusterd.policy.world.order_flags import (
     CANCELS_FIRST,
     FIRST_BLOCKS_THEN,
     FIRST_FORCES_THEN,
+    LOAD_SAME_NODE,
     ORDERED,
     PROMOTED_THEN_FORCES_FIRST,
     SAME_NODE_ONLY,
     STOP_BETWEEN,
     UNFENCE_SAME_NODE,
 )
-from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Kind, Requires, Role
 from clusterd.policy.world.world import World
+
+
+def order_load(w: World, resource: Resource) -> None:
+    """Order what leaves a node before what comes to it, if capacities count."""
+    if w.options.placement_strategy == "default" or not resource.utilization:
+        return
+    stop = task_key(resource, "stop")
+    for node in resource.active:
+        stopped = _load_stopped(w, node)
+        order(w, resource, None, stop, None, stopped, "", LOAD_SAME_NODE, "ORD-78")
+    for node in w.nodes:
+        if node in resource.table.scores:
+            _order_arrival(w, resource, _load_stopped(w, node))
+
+
+def _order_arrival(w: World, resource: Resource, stopped: Action) -> None:
+    for task in ("start", "migrate_to"):
+        key = task_key(resource, task)
+        order(w, None, stopped, "", resource, None, key, LOAD_SAME_NODE, "ORD-78")
+
+
+def _load_stopped(w: World, node: Node) -> Action:
+    """Return the moment at which what leaves `node` has left."""
+    action = named_pseudo(w, f"load_stopped_{node.name}")
+    action.node = node
+    action.optional = False
+    return action
 
 
 def internal_constraints(w: World) -> None:

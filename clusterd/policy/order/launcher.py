@@ -7,14 +7,14 @@ from clusterd.model.score import INFINITY
 from clusterd.policy.order.keys import task_key
 from clusterd.policy.order.orderings import order, order_resources
 from clusterd.policy.unpack.colocations import add_colocation
-from clusterd.policy.world.flags import (
+from clusterd.policy.world.order_flags import (
     FIRST_BLOCKS_THEN,
     FIRST_FORCES_THEN,
     ORDERED,
     THEN_FORCES_FIRST,
 )
-from clusterd.policy.world.parts import set_score
 from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.scores import set_score
 from clusterd.policy.world.world import World
 
 _BUNDLE_CONNECTION_SCORE = 10000

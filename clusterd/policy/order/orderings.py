@@ -3,9 +3,9 @@
 from clusterd.policy.order.keys import split_key, task_key
 from clusterd.policy.world.action import Action, Ordering
 from clusterd.policy.world.constraint import Colocation
-from clusterd.policy.world.flags import ANTI_SAME_NODE, ORDERED, UNLESS_MIGRATING
+from clusterd.policy.world.enums import Role
+from clusterd.policy.world.order_flags import ANTI_SAME_NODE, ORDERED, UNLESS_MIGRATING
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Role
 from clusterd.policy.world.world import World
 
 _Side = tuple[Resource | None, Action | None, str]
@@ -134,3 +134,21 @@ def _migration_orderings(
         case _:
             pass
     return found
+
+
+def side_actions(
+    resource: Resource | None, action: Action | None, key: str
+) -> list[Action]:
+    """Return the action, or the resource's actions with the key, newest first.
+
+    If none has the key as it was written, the resource's own id is put into it.
+    """
+    if action is not None:
+        return [action]
+    if resource is None:
+        return []
+    found = resource.actions_by_key.get(key.lower())
+    if found is None and not key.startswith(f"{resource.id}_"):
+        task, interval = split_key(key)
+        found = resource.actions_by_key.get(f"{resource.id}_{task}_{interval}".lower())
+    return [] if found is None else found[::-1]

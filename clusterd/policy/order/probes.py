@@ -2,12 +2,13 @@
 
 from collections.abc import Iterator
 
-from clusterd.policy.assign.compatible import compatible_instance
+from clusterd.policy.assign.instance_matching import compatible_instance
 from clusterd.policy.order.edges import add_edge
 from clusterd.policy.order.keys import task_key
-from clusterd.policy.order.sides import side_actions
+from clusterd.policy.order.orderings import side_actions
 from clusterd.policy.world.action import Action, Edge, Ordering
-from clusterd.policy.world.flags import (
+from clusterd.policy.world.enums import Kind, Role
+from clusterd.policy.world.order_flags import (
     ANTI_SAME_NODE,
     FIRST_BLOCKS_THEN,
     FIRST_FORCES_THEN,
@@ -17,7 +18,6 @@ from clusterd.policy.world.flags import (
     UNLESS_MIGRATING,
 )
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Kind, Role
 from clusterd.policy.world.world import World
 
 _RESTARTED = {"start": "stop", "promote": "demote"}
@@ -41,7 +41,7 @@ def _probes(resource: Resource) -> Iterator[Action]:
 
 def _order_probe(w: World, probe: Action, leaf: Resource) -> None:
     """ORD-75."""
-    w.marks += 1
+    w.visit_mark += 1
     after = probe.after
     for index in range(len(after) - 1, -1, -1):
         edge = after[index]
@@ -77,9 +77,9 @@ def _order_before_restarts(
     w: World, probe: Action, leaf: Resource, action: Action
 ) -> None:
     """Order a probe before the stops of all that would restart with its resource."""
-    if action.visited == w.marks:
+    if action.visited == w.visit_mark:
         return
-    action.visited = w.marks
+    action.visited = w.visit_mark
     resource = action.resource
     if resource is not None and not resource.is_collective and resource is not leaf:
         _order_before_restart(w, probe, resource, action.task)

@@ -7,20 +7,31 @@ from dataclasses import dataclass
 from functools import cache
 
 from clusterd.policy.assign.nodes import single_assigned
-from clusterd.policy.order.blocked import block_colocated
-from clusterd.policy.order.collective import (
-    group_method,
-    instances_method,
+from clusterd.policy.order.action_state import (
+    EVERYTHING,
+    OPTIONAL,
+    RUNNABLE,
+    ordering_flags,
+    state,
+)
+from clusterd.policy.order.collective_effects import (
+    apply_to_group,
+    apply_to_instances,
     update_after,
 )
-from clusterd.policy.order.completion import completion_of
+from clusterd.policy.order.colocation_blocking import block_colocated
+from clusterd.policy.order.edge_effects import apply_to_actions
 from clusterd.policy.order.edges import add_edge
-from clusterd.policy.order.flags_for import ordering_flags
-from clusterd.policy.order.passing import FIRST_CHANGED, THEN_CHANGED, Effect
-from clusterd.policy.order.plain_actions import base_method
-from clusterd.policy.order.state import EVERYTHING, OPTIONAL, RUNNABLE, state
+from clusterd.policy.order.keys import COMPLETION
+from clusterd.policy.order.propagation_types import (
+    FIRST_CHANGED,
+    THEN_CHANGED,
+    EdgeEffect,
+)
 from clusterd.policy.world.action import Action, Edge
-from clusterd.policy.world.flags import (
+from clusterd.policy.world.enums import Kind
+from clusterd.policy.world.node import Node
+from clusterd.policy.world.order_flags import (
     ASYMMETRIC,
     CANCELS_FIRST,
     ELSE_REAL,
@@ -38,10 +49,29 @@ from clusterd.policy.world.flags import (
     THEN_FORCES_FIRST,
     UNFENCE_SAME_NODE,
 )
-from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Kind
 from clusterd.policy.world.world import World
+
+_COMPLETED = COMPLETION | {done: done for done in COMPLETION.values()}
+
+
+def completion_of(action: Action) -> Action:
+    """Return the action that says a collective's action is complete, or itself.
+
+    With `notify` that is the end of the notifications, which only clones and what is
+    at the top have: where they are missing after all, the action stands for itself.
+    """
+    resource = action.resource
+    if resource is None or not resource.is_collective or "notify" in action.task:
+        return action
+    completed = _COMPLETED.get(action.task)
+    if completed is None:
+        return action
+    if resource.notify and (resource.is_clone or resource.parent is None):
+        completed = f"confirmed-post_notify_{completed}"
+    found = resource.actions_by_key.get(f"{resource.id}_{completed}_0".lower())
+    return found[-1] if found else action
+
 
 _EFFECTS = (
     (FIRST_FORCES_THEN, OPTIONAL, OPTIONAL),
@@ -146,7 +176,7 @@ class _Propagation:
             return first, 0
         if edge.flags & CANCELS_FIRST:
             _cancel_first(first, then)
-        if _stands_apart(first, then):
+        if _needs_completion(first, then):
             completion = completion_of(first)
             if completion is not first:
                 return completion, self._replace_first(edge, completion, then)
@@ -182,20 +212,20 @@ class _Propagation:
             if owner is None:
                 changed |= _without_resource(first, then, kind, first_flags)
             elif kind != MIN_RUNNABLE:
-                effect = Effect(kind, concerned, first_flags & seen, node)
-                changed |= self.method(owner, first, then, effect)
+                effect = EdgeEffect(kind, concerned, first_flags & seen, node)
+                changed |= self.apply_effect(owner, first, then, effect)
         return changed
 
-    def method(
-        self, owner: Resource, first: Action, then: Action, effect: Effect
+    def apply_effect(
+        self, owner: Resource, first: Action, then: Action, effect: EdgeEffect
     ) -> int:
         match owner.kind:
             case Kind.PRIMITIVE:
-                return base_method(self, first, then, effect)
+                return apply_to_actions(self, first, then, effect)
             case Kind.GROUP:
-                return group_method(self, owner, first, then, effect)
+                return apply_to_group(self, owner, first, then, effect)
             case Kind.CLONE | Kind.BUNDLE:
-                return instances_method(self, owner, first, then, effect)
+                return apply_to_instances(self, owner, first, then, effect)
 
 
 def _node_of(action: Action) -> Node | None:
@@ -219,7 +249,7 @@ def _cancel_first(first: Action, then: Action) -> None:
         first.resource.reload = False
 
 
-def _stands_apart(first: Action, then: Action) -> bool:
+def _needs_completion(first: Action, then: Action) -> bool:
     """Tell whether `first` is a collective's and `then` no part of it (ORD-30.5).
 
     What has no resource waits for the action itself.

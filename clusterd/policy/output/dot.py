@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from clusterd.policy.output.naming import display_name
 from clusterd.policy.world.action import Action, Edge
-from clusterd.policy.world.flags import LOAD_SAME_NODE
+from clusterd.policy.world.order_flags import LOAD_SAME_NODE
 from clusterd.policy.world.world import World
 
 

@@ -3,8 +3,8 @@
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from clusterd.policy.act.creation import named_pseudo
-from clusterd.policy.order.flags_for import ordering_flags
+from clusterd.policy.act.actions import named_pseudo
+from clusterd.policy.order.action_state import ordering_flags
 from clusterd.policy.order.graph_inputs import inputs
 from clusterd.policy.output.eligible import eligible
 from clusterd.policy.output.notify import create_notifications

@@ -1,17 +1,118 @@
 """Telling a clone's instances what is about to happen and what has (04 section 10)."""
 
-from dataclasses import dataclass
+from collections.abc import Iterable
+from dataclasses import dataclass, field
 
 from clusterd.model.score import INFINITY
-from clusterd.policy.act.creation import act
+from clusterd.policy.act.actions import ensure_action
 from clusterd.policy.order.edges import add_edge
-from clusterd.policy.output.notify_lists import Lists, collect, note_meta
 from clusterd.policy.world.action import Action
-from clusterd.policy.world.flags import FIRST_FORCES_THEN, ORDERED
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
+from clusterd.policy.world.order_flags import FIRST_FORCES_THEN, ORDERED
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Role
 from clusterd.policy.world.world import World
+
+Entry = tuple[Resource, Node | None]
+_CHANGES = ("start", "stop", "promote", "demote")
+_STATES = {
+    Role.STOPPED: ("inactive",),
+    Role.STARTED: ("active",),
+    Role.UNPROMOTED: ("unpromoted", "active"),
+    Role.PROMOTED: ("promoted", "active"),
+}
+_LEGACY = {"promoted": "master", "unpromoted": "slave"}
+_NODELESS = ("inactive",)
+
+
+@dataclass(slots=True)
+class NotifyLists:
+    """Who is in which state and who changes, by word."""
+
+    entries: dict[str, list[Entry]] = field(default_factory=dict)
+
+    def of(self, word: str) -> list[Entry]:
+        """Return the entries under `word`."""
+        return self.entries.get(word, [])
+
+    def note(self, word: str, resource: Resource, node: Node | None) -> None:
+        """Add an entry under `word`."""
+        self.entries.setdefault(word, []).append((resource, node))
+
+
+def collect_lists(resource: Resource, lists: NotifyLists, *, activity: bool) -> None:
+    """Sort the leaves by original role and by what they will do (ACT-101).
+
+    `activity` false: only the states.
+    """
+    for leaf in resource.leaves():
+        where = leaf.active[0] if leaf.active else None
+        for word in _STATES.get(leaf.role, ()):
+            lists.note(word, leaf, None if word in _NODELESS else where)
+        if not activity:
+            continue
+        for action in reversed(leaf.actions):
+            if action.task in _CHANGES and _announced(action):
+                lists.note(action.task, leaf, action.node)
+
+
+def _announced(action: Action) -> bool:
+    """Tell whether it will happen; stops on unclean nodes do, by fencing."""
+    if action.optional or action.node is None:
+        return False
+    return action.runnable or (action.task == "stop" and action.node.unclean)
+
+
+def set_notify_meta(
+    w: World, resource: Resource, lists: NotifyLists, actions: Iterable[Action]
+) -> None:
+    """Give `actions` the notify_* meta (ACT-105)."""
+    actions = tuple(actions)
+    if not actions:
+        return
+    table = lists_text(w, resource, lists)
+    for each in actions:
+        each.notify_tables = table
+
+
+def lists_text(w: World, resource: Resource, lists: NotifyLists) -> dict[str, str]:
+    """Return the notify_* meta: names joined by blanks, a blank if there is none."""
+    table: dict[str, str] = {}
+    for word in (*_CHANGES, "active", "promoted", "unpromoted", "inactive"):
+        chosen = _unique_by_resource(lists.of(word))
+        for name in (word, *([_LEGACY[word]] if word in _LEGACY else [])):
+            table[f"notify_{name}_resource"] = _joined(r.id for r, _ in chosen)
+            if word not in _NODELESS:
+                table[f"notify_{name}_uname"] = _joined(
+                    n.name for _, n in chosen if n is not None
+                )
+    allowed = resource.top_below_bundle.table.scores
+    table["notify_available_uname"] = _joined(n.name for n in w.nodes if n in allowed)
+    table["notify_all_uname"] = _joined(n.name for n in w.nodes)
+    if resource.meta.get("container-attribute-target") == "host":
+        table["notify_all_hosts"] = _joined(_host(n).name for n in w.nodes)
+    return table
+
+
+def _unique_by_resource(entries: list[Entry]) -> list[Entry]:
+    ordered = sorted(entries, key=lambda e: (e[0].id, e[1].id if e[1] else ""))
+    first: dict[Resource, Entry] = {}
+    for entry in ordered:
+        first.setdefault(entry[0], entry)
+    return list(first.values())
+
+
+def _joined(names: Iterable[str]) -> str:
+    return " ".join(names) or " "
+
+
+def _host(node: Node) -> Node:
+    """Return the machine a guest node runs on, or the node itself."""
+    launcher = node.connection.launcher if node.connection is not None else None
+    if launcher is None or not launcher.active:
+        return node
+    return launcher.active[0]
+
 
 KINDS = ("start", "promote", "stop", "demote")
 _COMPLETIONS = {
@@ -63,8 +164,8 @@ def fence_notifications(w: World, stop: Action, fence_op: Action) -> None:
     post, post_done = _pair(w, resource, "post", "stop", "stonith", fence_op)
     _follow(w, fence_op, post, post_done)
     around = Boundaries(kind="stop", post=post, post_done=post_done)
-    lists = Lists()
-    collect(resource, lists, activity=False)
+    lists = NotifyLists()
+    collect_lists(resource, lists, activity=False)
     _notify_leaves(w, resource.top_below_bundle, around, lists)
 
 
@@ -76,12 +177,12 @@ def create_notifications(w: World, clone: Resource) -> None:
         around = _boundaries(clone, kind)
         if around is None:
             continue
-        lists = Lists()
-        collect(clone, lists, activity=True)
+        lists = NotifyLists()
+        collect_lists(clone, lists, activity=True)
         if lists.of(kind):
             for each in around.actions:
                 each.optional = False
-        note_meta(w, clone, lists, around.actions)
+        set_notify_meta(w, clone, lists, around.actions)
         _notify_leaves(w, clone, around, lists)
 
 
@@ -105,7 +206,7 @@ def _pseudo(
     w: World, resource: Resource, name: str, task: str, origin: Action
 ) -> Action:
     key = f"{resource.id}_{name}_0"
-    action = act(w, resource, key, task, None, origin.optional)
+    action = ensure_action(w, resource, key, task, None, origin.optional)
     action.pseudo = True
     action.runnable = True
     return action
@@ -153,30 +254,32 @@ def _named(resource: Resource, name: str) -> Action | None:
     return found[-1] if found else None
 
 
-def _notify_leaves(w: World, top: Resource, around: Boundaries, lists: Lists) -> None:
+def _notify_leaves(
+    w: World, top: Resource, around: Boundaries, lists: NotifyLists
+) -> None:
     if around.kind != "stop" and not lists.of(around.kind):
         _mark_leaves(w, top, lists)
         return
     for leaf in top.leaves():
         _mark(w, leaf, lists)
         if around.kind in ("stop", "demote"):
-            _notify_leaving(w, leaf, around)
+            _notify_stop_or_demote(w, leaf, around)
         else:
-            _notify_arriving(w, leaf, around)
+            _notify_start_or_promote(w, leaf, around)
 
 
-def _mark_leaves(w: World, top: Resource, lists: Lists) -> None:
+def _mark_leaves(w: World, top: Resource, lists: NotifyLists) -> None:
     for leaf in top.leaves():
         _mark(w, leaf, lists)
 
 
-def _mark(w: World, leaf: Resource, lists: Lists) -> None:
+def _mark(w: World, leaf: Resource, lists: NotifyLists) -> None:
     """Its own required actions learn the lists as well (ACT-103)."""
     own = tuple(a for a in leaf.actions if a.required and a.task in KINDS)
-    note_meta(w, leaf, lists, own)
+    set_notify_meta(w, leaf, lists, own)
 
 
-def _notify_leaving(w: World, leaf: Resource, around: Boundaries) -> None:
+def _notify_stop_or_demote(w: World, leaf: Resource, around: Boundaries) -> None:
     """ACT-103 for stop and demote: whoever is active hears it."""
     if leaf.role is Role.STOPPED:
         return
@@ -189,7 +292,7 @@ def _notify_leaving(w: World, leaf: Resource, around: Boundaries) -> None:
             _post(w, leaf, node, around)
 
 
-def _notify_arriving(w: World, leaf: Resource, around: Boundaries) -> None:
+def _notify_start_or_promote(w: World, leaf: Resource, around: Boundaries) -> None:
     """ACT-103 for start and promote: whoever will be active hears it."""
     if leaf.next_role is Role.STOPPED:
         return
@@ -244,7 +347,7 @@ def _notify(
         return None
     type_, kind = parent.meta["notify_type"], parent.meta["notify_operation"]
     key = f"{leaf.id}_{type_}_notify_{kind}_0"
-    action = act(w, leaf, key, "notify", node, parent.optional)
+    action = ensure_action(w, leaf, key, "notify", node, parent.optional)
     for name in _META:
         action.meta.setdefault(name, parent.meta[name])
     action.notify_tables = parent.notify_tables

@@ -6,7 +6,7 @@ from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
 
-def score_word(score: int) -> str:
+def format_score(score: int) -> str:
     """Return the number, or INFINITY with its sign."""
     if score >= INFINITY:
         return "INFINITY"
@@ -24,7 +24,7 @@ def print_scores(w: World, func: str, resource: Resource) -> None:
     if w.score_lines is None or resource.removed:
         return
     w.score_lines.extend(
-        f"{func}: {resource.id} allocation score on {node.name}: {score_word(score)}"
+        f"{func}: {resource.id} allocation score on {node.name}: {format_score(score)}"
         for node, score in resource.table.scores.items()
     )
     for child in resource.children:
@@ -36,5 +36,5 @@ def print_promotion(w: World, resource: Resource, node: Node | None) -> None:
     if w.score_lines is None:
         return
     place = f"on {node.name}" if node is not None else "(inactive)"
-    score = score_word(resource.promotion_priority)
+    score = format_score(resource.promotion_priority)
     w.score_lines.append(f"{resource.id} promotion score {place}: {score}")

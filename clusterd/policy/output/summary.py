@@ -3,13 +3,90 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from clusterd.policy.output.change import Change, change_of
+from clusterd.policy.act.lookup import find_actions
+from clusterd.policy.assign.nodes import current_node
 from clusterd.policy.output.summary_line import Line, NodeLine, ResourceLine, Verb
 from clusterd.policy.world.action import Action
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Role
 from clusterd.policy.world.world import World
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Change:
+    """A primitive with its places, roles and the actions that matter."""
+
+    resource: Resource
+    current: Node | None
+    assigned: Node | None
+    role: Role
+    """Its role, STARTED if it is active while that is Stopped."""
+    next_role: Role
+    start: Action | None
+    promote: Action | None
+    demote: Action | None
+    stop: Action | None
+    migrates: bool
+
+    @property
+    def moving(self) -> bool:
+        """Tell whether it leaves one node for another."""
+        return (
+            self.current is not None
+            and self.assigned is not None
+            and self.current is not self.assigned
+        )
+
+    def stop_on(self, node: Node) -> Action | None:
+        """Return the newest stop on `node`."""
+        return newest_on(self.resource, "stop", node)
+
+
+def change_of(w: World, resource: Resource) -> Change | None:
+    """Return what `resource` will do; None: not worth a line."""
+    current, assigned = current_node(w, resource), resource.assigned_node
+    role = resource.role
+    if current is not None and role is Role.STOPPED:
+        role = Role.STARTED
+    nowhere = current is None and assigned is None
+    gone = resource.removed and role <= Role.STOPPED
+    if nowhere or gone or not resource.managed:
+        return None
+    start = newest_on(resource, "start", assigned)
+    migrate = newest_on(resource, "migrate_from", assigned)
+    return Change(
+        resource=resource,
+        current=current,
+        assigned=assigned,
+        role=role,
+        next_role=resource.next_role,
+        start=start,
+        promote=newest_on(resource, "promote", assigned),
+        demote=newest_on(resource, "demote", assigned),
+        stop=_stop(resource, current, start),
+        migrates=current is not None and migrate is not None and migrate.runnable,
+    )
+
+
+def _stop(
+    resource: Resource, current: Node | None, start: Action | None
+) -> Action | None:
+    """ACT-122: the stop on the current node, or any if it will not start again."""
+    runs_again = start is not None and start.runnable
+    stop = newest_on(resource, "stop", current if runs_again else None)
+    if stop is None and resource.stop_unexpected:
+        return newest_on(resource, "stop", None)
+    return stop
+
+
+def newest_on(resource: Resource, task: str, node: Node | None) -> Action | None:
+    """Return the newest action of `task` on `node`; None: on any.
+
+    One without a node counts as being on `node` and gets it (OUT-56).
+    """
+    found = find_actions(resource, f"{resource.id}_{task}_0", node)
+    return found[0] if found else None
 
 
 def summarize(w: World) -> Iterator[Line]:
@@ -77,7 +154,7 @@ def _leaf_lines(w: World, resource: Resource) -> Iterator[ResourceLine]:
         line = _same_role(change)
         if line is not None:
             yield line
-    elif _must_end(change):
+    elif _must_stop(change):
         yield from _stops(change)
     else:
         line = _other_role(change)
@@ -94,10 +171,10 @@ def _same_role(c: Change) -> ResourceLine | None:
     if c.start is None or c.start.optional:
         again = _required(c.demote) and _required(c.promote)
         return _between(c, Verb.REPROMOTE, c.promote, c.demote) if again else None
-    return _begun_anew(c, c.start)
+    return _restart_line(c, c.start)
 
 
-def _begun_anew(c: Change, start: Action) -> ResourceLine:
+def _restart_line(c: Change, start: Action) -> ResourceLine:
     """ACT-123 (4) to (7)."""
     if not start.runnable:
         return _leaving(c, c.current, c.stop, _reasoned(c.stop, start))
@@ -108,7 +185,7 @@ def _begun_anew(c: Change, start: Action) -> ResourceLine:
     return _between(c, Verb.RESTART, start, start)
 
 
-def _must_end(c: Change) -> bool:
+def _must_stop(c: Change) -> bool:
     blocked = c.start is not None and not c.start.runnable
     return c.stop is not None and (c.next_role is Role.STOPPED or blocked)
 
@@ -156,17 +233,17 @@ def _reasoned(stop: Action | None, start: Action | None) -> Action | None:
 def _between(
     c: Change, verb: Verb, action: Action | None, because: Action | None
 ) -> ResourceLine:
-    return _line(c, verb, c.current, c.assigned, _Grounds(action, because))
+    return _line(c, verb, c.current, c.assigned, _Cause(action, because))
 
 
 def _leaving(
     c: Change, node: Node | None, action: Action | None, because: Action | None
 ) -> ResourceLine:
-    return _line(c, Verb.STOP, node, None, _Grounds(action, because))
+    return _line(c, Verb.STOP, node, None, _Cause(action, because))
 
 
 @dataclass(frozen=True, slots=True)
-class _Grounds:
+class _Cause:
     """The action a line is about, and the one whose reason it tells."""
 
     action: Action | None
@@ -174,7 +251,7 @@ class _Grounds:
 
 
 def _line(
-    c: Change, verb: Verb, source: Node | None, target: Node | None, grounds: _Grounds
+    c: Change, verb: Verb, source: Node | None, target: Node | None, grounds: _Cause
 ) -> ResourceLine:
     action, because = grounds.action, grounds.because
     return ResourceLine(

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import TypeAlias
 
-from clusterd.policy.world.role import Role
+from clusterd.policy.world.enums import Role
 
 
 class Verb(Enum):
@@ -107,7 +107,7 @@ _ROLES = {
 }
 
 
-def role_word(role: Role) -> str:
+def role_name(role: Role) -> str:
     """Return the role as people write it."""
     return _ROLES[role]
 

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 from clusterd.model.cib import CibBundle
 from clusterd.model.replicas import REPLICAS_MAX, replica_addresses, replica_name
-from clusterd.policy.unpack.faults import Unusable
+from clusterd.policy.unpack.errors import InvalidResourceError
 from clusterd.policy.unpack.values import parse_bool, parse_int
 
 _REMOTE_PORT = "3121"
@@ -45,15 +45,19 @@ class BundleSettings:
 def read_settings(cib: CibBundle) -> BundleSettings:
     """Return the settings; raises Unusable if the bundle cannot be."""
     if not cib.engine:
-        raise Unusable("the bundle has no container technology")
+        raise InvalidResourceError("the bundle has no container technology")
     network = cib.network or {}
     start, control = network.get("ip-range-start"), network.get("control-port")
     if cib.child is not None and start is None and control is None:
-        raise Unusable("a resource inside needs ip-range-start or control-port")
+        raise InvalidResourceError(
+            "a resource inside needs ip-range-start or control-port"
+        )
     promoted = _count(cib, "promoted-max", 0, least=0)
     replicas = _count(cib, "replicas", promoted or 1, least=1)
     if replicas > REPLICAS_MAX:
-        raise Unusable(f"{replicas} replicas: more than {REPLICAS_MAX} are not planned")
+        raise InvalidResourceError(
+            f"{replicas} replicas: more than {REPLICAS_MAX} are not planned"
+        )
     per_host = _count(cib, "replicas-per-host", 1, least=1)
     return BundleSettings(
         cib=cib,
@@ -75,4 +79,4 @@ def _addresses(start: str, count: int) -> tuple[str, ...]:
     try:
         return replica_addresses(start, count)
     except ValueError as error:
-        raise Unusable(f"ip-range-start: {error}") from error
+        raise InvalidResourceError(f"ip-range-start: {error}") from error

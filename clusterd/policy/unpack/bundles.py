@@ -2,22 +2,24 @@
 
 from clusterd.model.cib import CibBundle
 from clusterd.model.score import INFINITY
+from clusterd.policy.unpack.builders import (
+    build_clone,
+    build_primitive,
+    init_score_table,
+)
 from clusterd.policy.unpack.bundle_settings import BundleSettings, read_settings
-from clusterd.policy.unpack.construction import build_clone, build_primitive
-from clusterd.policy.unpack.implied import (
+from clusterd.policy.unpack.implicit_resources import (
     address_element,
     bundle_connection_element,
     bundled_clone_element,
     container_element,
 )
-from clusterd.policy.unpack.meta import final_meta
+from clusterd.policy.unpack.meta_attributes import apply_meta_attributes, final_meta
 from clusterd.policy.unpack.nodes import remote_node
-from clusterd.policy.unpack.tables import give_default_table
-from clusterd.policy.unpack.traits import set_traits
+from clusterd.policy.world.enums import Kind, ProbeMode
 from clusterd.policy.world.node import Node
-from clusterd.policy.world.parts import set_score
 from clusterd.policy.world.resource import Replica, Resource
-from clusterd.policy.world.role import Kind, ProbeMode
+from clusterd.policy.world.scores import set_score
 from clusterd.policy.world.world import World
 
 _OWN_NODE_SCORE = 500
@@ -38,13 +40,13 @@ def build_bundle(w: World, cib: CibBundle) -> Resource:
         unique=settings.per_host > 1,
     )
     bundle.meta = final_meta(w, bundle)
-    set_traits(w, bundle)
+    apply_meta_attributes(w, bundle)
     _build_inside(w, bundle, settings)
     for number in range(settings.replicas):
         _build_replica(w, bundle, settings, number)
     if bundle.bundled_clone is not None:
         bundle.children.append(bundle.bundled_clone)
-    give_default_table(w, bundle)
+    init_score_table(w, bundle)
     return bundle
 
 

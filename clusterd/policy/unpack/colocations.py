@@ -1,12 +1,17 @@
 """Colocation constraints and the two lists each is kept in (PLC-42, PLC-44a)."""
 
 from bisect import bisect_left
+from dataclasses import dataclass, replace
+from itertools import pairwise
 
+from clusterd.model.cib import CibConstraint, ResourceSet
 from clusterd.model.score import INFINITY
 from clusterd.policy.order.orderings import order_anti_colocation
+from clusterd.policy.unpack.lookup import find_referenced, named_members
+from clusterd.policy.unpack.values import parse_bool, parse_role, parse_score
 from clusterd.policy.world.constraint import Colocation
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Role
 from clusterd.policy.world.world import World
 
 
@@ -70,3 +75,160 @@ def _rank(resource: Resource) -> tuple[int, int, bool, str]:
     """Order of PLC-44a: smaller ranks come first."""
     plain_clone = resource.is_clone and not resource.promotable
     return (-resource.priority, -resource.kind, plain_clone, resource.id)
+
+
+_OUTSIDE_SETS = ("rsc", "with-rsc", "rsc-role", "with-rsc-role")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _ResolvedSet:
+    """A resource set with everything resolved."""
+
+    members: tuple[Resource, ...]
+    role: Role
+    score: int
+    sequential: bool
+    reverse: bool
+    """The legacy attribute `ordering` is not "group": the previous with the next."""
+
+
+def unpack_colocation(w: World, constraint: CibConstraint) -> None:
+    """Read one `rsc_colocation`; raises ValueError if it cannot be used."""
+    constraint = _with_sets_for_tags(w, constraint)
+    score = parse_score(w, constraint.get("score"))
+    if not constraint.sets:
+        _colocate(
+            w,
+            constraint,
+            _end(w, constraint, "rsc"),
+            _end(w, constraint, "with-rsc"),
+            score,
+        )
+        return
+    sides = [_read_side(w, each, score) for each in constraint.sets]
+    for side in sides:
+        _colocate_within(w, constraint, side)
+    for one, other in pairwise(sides):
+        _colocate_between(w, constraint, one, other, score)
+
+
+def _with_sets_for_tags(w: World, constraint: CibConstraint) -> CibConstraint:
+    """INP-114: replace templates and tags by their members."""
+    if constraint.sets:
+        sets = tuple(_expanded(w, each) for each in constraint.sets)
+        return replace(constraint, sets=sets)
+    dependent, primary = constraint.get("rsc") or "", constraint.get("with-rsc") or ""
+    many, others = named_members(w, dependent), named_members(w, primary)
+    if many is None and others is None:
+        return constraint
+    if many is not None and others is not None:
+        raise ValueError("only one side may be a template or tag")
+    attributes = {
+        name: value
+        for name, value in constraint.attributes.items()
+        if name not in _OUTSIDE_SETS
+    }
+    sides = (
+        _side(constraint, "rsc-role", dependent, many),
+        _side(constraint, "with-rsc-role", primary, others),
+    )
+    return replace(constraint, attributes=attributes, sets=sides)
+
+
+def _expanded(w: World, one: ResourceSet) -> ResourceSet:
+    members: list[str] = []
+    for name in one.members:
+        members.extend(named_members(w, name) or (name,))
+    return replace(one, members=tuple(members))
+
+
+def _side(
+    constraint: CibConstraint, role: str, name: str, members: tuple[str, ...] | None
+) -> ResourceSet:
+    attributes = {} if members is None else {"sequential": "false"}
+    wanted = constraint.get(role)
+    if wanted is not None:
+        attributes["role"] = wanted
+    return ResourceSet(
+        id=constraint.id,
+        members=(name,) if members is None else members,
+        attributes=attributes,
+    )
+
+
+def _read_side(w: World, one: ResourceSet, default: int) -> _ResolvedSet:
+    """Resolve a set; raises ValueError before any pair is made of it."""
+    return _ResolvedSet(
+        members=tuple(_resource(w, name) for name in one.members),
+        role=parse_role(one.get("role")),
+        score=parse_score(w, one.get("score"), default),
+        sequential=parse_bool(one.get("sequential")) is not False,
+        reverse=one.get("ordering") not in (None, "group"),
+    )
+
+
+def _colocate_within(w: World, constraint: CibConstraint, side: _ResolvedSet) -> None:
+    """INP-111: each with its predecessor; a negative score keeps all apart."""
+    if not side.sequential:
+        return
+    role, score = side.role, side.score
+    for index, member in enumerate(side.members):
+        if score < 0:
+            for earlier in side.members[:index]:
+                _colocate(w, constraint, (member, role), (earlier, role), score)
+        elif index > 0:
+            previous = side.members[index - 1]
+            pair = (previous, member) if side.reverse else (member, previous)
+            _colocate(w, constraint, (pair[0], role), (pair[1], role), score)
+
+
+def _colocate_between(
+    w: World,
+    constraint: CibConstraint,
+    one: _ResolvedSet,
+    other: _ResolvedSet,
+    score: int,
+) -> None:
+    """INP-112: the set listed first depends on the next one."""
+    dependents = one.members[:1] if one.sequential else one.members
+    primaries = other.members[-1:] if other.sequential else other.members
+    for dependent in dependents:
+        for primary in primaries:
+            _colocate(
+                w, constraint, (dependent, one.role), (primary, other.role), score
+            )
+
+
+def _resource(w: World, name: str | None) -> Resource:
+    resource = find_referenced(w, name) if name else None
+    if resource is None:
+        raise ValueError(f"there is no resource {name or '(no name)'}")
+    return resource
+
+
+def _end(w: World, constraint: CibConstraint, name: str) -> tuple[Resource, Role]:
+    role = parse_role(constraint.get(f"{name}-role"))
+    return _resource(w, constraint.get(name)), role
+
+
+def _colocate(
+    w: World,
+    constraint: CibConstraint,
+    dependent: tuple[Resource, Role],
+    primary: tuple[Resource, Role],
+    score: int,
+) -> None:
+    """Create one pair; its influence is the dependent's business (INP-113, PLC-43)."""
+    influence = parse_bool(constraint.get("influence"))
+    add_colocation(
+        w,
+        id=constraint.id,
+        dependent=dependent[0],
+        primary=primary[0],
+        score=score,
+        dependent_role=dependent[1],
+        primary_role=primary[1],
+        attribute=constraint.get("node-attribute") or "#uname",
+        influence=dependent[0].critical if influence is None else influence,
+        explicit=True,
+    )

@@ -1,10 +1,9 @@
 """The two readings of the configuration: before and after the status (OVR-2)."""
 
 from clusterd.model.cib import CibConstraint
-from clusterd.policy.order.user import unpack_order
-from clusterd.policy.unpack.capacity import unpack_transient_capacity
-from clusterd.policy.unpack.colocation_sets import unpack_colocation
-from clusterd.policy.unpack.guests import implied_nodes
+from clusterd.policy.order.constraints import unpack_order
+from clusterd.policy.unpack.colocations import unpack_colocation
+from clusterd.policy.unpack.guest_nodes import create_remote_nodes
 from clusterd.policy.unpack.health import unpack_health
 from clusterd.policy.unpack.locations import unpack_location
 from clusterd.policy.unpack.nodes import unpack_nodes
@@ -14,6 +13,7 @@ from clusterd.policy.unpack.tickets import (
     unpack_ticket_constraint,
     unpack_ticket_states,
 )
+from clusterd.policy.unpack.utilization import unpack_transient_capacity
 from clusterd.policy.world.world import World
 
 
@@ -21,7 +21,7 @@ def unpack_configuration(w: World) -> None:
     """Read what needs no status: options, nodes, resources, tags (OVR-2, 1 to 4)."""
     unpack_options(w)
     unpack_nodes(w)
-    unpack_resources(w, implied_nodes(w))
+    unpack_resources(w, create_remote_nodes(w))
     w.tags = {tag.id: tag.members for tag in w.cib.tags}
     unpack_ticket_states(w)
 
@@ -39,10 +39,10 @@ def unpack_constraints(w: World) -> None:
             continue
         try:
             _unpack_constraint(w, constraint)
-        except ValueError as fault:
+        except ValueError as error:
             w.notices.append(
                 f"{constraint.kind} {constraint.id} (line {constraint.line})"
-                f" ignored: {fault}"
+                f" ignored: {error}"
             )
 
 

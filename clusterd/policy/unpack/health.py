@@ -3,8 +3,8 @@
 from clusterd.model.score import add_scores
 from clusterd.policy.unpack.locations import add_location
 from clusterd.policy.unpack.values import parse_score
+from clusterd.policy.world.enums import ProbeMode, Role
 from clusterd.policy.world.node import Node
-from clusterd.policy.world.role import ProbeMode, Role
 from clusterd.policy.world.world import World
 
 

@@ -1,20 +1,60 @@
 """Location constraints: reading them, and applying them later (INP-108, PLC-15..19)."""
 
-from collections.abc import Sequence
+import re
+from collections.abc import Iterator, Sequence
 
 from clusterd.model.cib import CibConstraint, Rule
 from clusterd.model.score import INFINITY, add_scores
-from clusterd.policy.unpack.conditions import with_submatches
-from clusterd.policy.unpack.find import find_referenced, named_members
-from clusterd.policy.unpack.location_pattern import matching
+from clusterd.policy.unpack.lookup import find_referenced, named_members
 from clusterd.policy.unpack.parameters import parameters
-from clusterd.policy.unpack.rules import passes
+from clusterd.policy.unpack.rules import rules_pass, with_submatches
 from clusterd.policy.unpack.values import parse_role, parse_score, valid_score
 from clusterd.policy.world.constraint import Location
+from clusterd.policy.world.enums import ProbeMode, Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import ProbeMode, Role
 from clusterd.policy.world.world import World
+
+_CLASSES = {
+    "[:alpha:]": "a-zA-Z",
+    "[:digit:]": "0-9",
+    "[:alnum:]": "a-zA-Z0-9",
+    "[:upper:]": "A-Z",
+    "[:lower:]": "a-z",
+    "[:space:]": r"\s",
+    "[:blank:]": r" \t",
+    "[:punct:]": r"!-/:-@\[-`{-~",
+    "[:xdigit:]": "0-9A-Fa-f",
+}
+
+
+def match_resources(
+    w: World, pattern: str
+) -> Iterator[tuple[Resource, tuple[str, ...]]]:
+    """Yield top-level resources with the submatches %0 to %9.
+
+    A leading "!" asks for those that do not match. Raises ValueError for a pattern that
+    is no regular expression.
+    """
+    inverted = pattern.startswith("!")
+    try:
+        expression = re.compile(_translate_posix_classes(pattern.removeprefix("!")))
+    except re.error as error:
+        raise ValueError(f"`{pattern}` is no regular expression: {error}") from error
+    for resource in w.resources:
+        match = expression.search(resource.id)
+        if inverted and match is None:
+            yield resource, ()
+        elif match is not None and not inverted:
+            yield resource, (match[0], *(part or "" for part in match.groups()))
+
+
+def _translate_posix_classes(pattern: str) -> str:
+    """Spell POSIX character classes as Python does."""
+    for name, members in _CLASSES.items():
+        pattern = pattern.replace(name, members)
+    return pattern
+
 
 _PROBE_MODES = {
     "always": ProbeMode.ALWAYS,
@@ -36,7 +76,7 @@ def unpack_location(w: World, constraint: CibConstraint) -> None:
     if name is not None:
         _constrain_named(w, constraint, name, None, None)
     if pattern is not None:
-        for resource, submatches in matching(w, pattern):
+        for resource, submatches in match_resources(w, pattern):
             _constrain(w, constraint, resource, submatches=submatches)
 
 
@@ -115,7 +155,7 @@ def _rule_scores(
     """Return the nodes whose attributes pass, with their scores (INP-109)."""
     entries: list[tuple[Node, int]] = []
     for node in w.nodes:
-        if passes(
+        if rules_pass(
             w,
             (rule,),
             node=node,
@@ -189,7 +229,7 @@ def _apply_to_table(w: World, resource: Resource, location: Location) -> None:
     for node, score in location.scores:
         old = table.scores.get(node)
         if old is None:
-            table.enter(node)
+            table.add_node(node)
         table.scores[node] = score if old is None else add_scores(old, score)
         if location.probe_mode > table.mode(node):
             table.modes[node] = location.probe_mode

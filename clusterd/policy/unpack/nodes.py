@@ -1,16 +1,33 @@
 """Nodes: the configured ones, and those that resources imply (INP-20 to INP-30)."""
 
+import re
 from bisect import bisect_left
 
 from clusterd.model.cib import CibNode
-from clusterd.policy.unpack.blocks import flatten
-from clusterd.policy.unpack.capacity import give_capacity
-from clusterd.policy.unpack.node_order import node_rank
+from clusterd.policy.unpack.attribute_sets import flatten
+from clusterd.policy.unpack.utilization import set_capacity
 from clusterd.policy.unpack.values import parse_score
+from clusterd.policy.world.enums import NodeKind
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import NodeKind
 from clusterd.policy.world.world import World
+
+_RUN = re.compile(r"(\d+)", re.ASCII)
+
+
+def node_rank(name: str) -> tuple[tuple[int, int, int, str], ...]:
+    """Return a sort key: case-insensitive, digit runs compared as numbers.
+
+    Equal numbers: fewer digits first. A proper prefix first.
+    """
+    ranks: list[tuple[int, int, int, str]] = []
+    for part in _RUN.split(name.lower()):
+        if part.isdecimal():
+            ranks.append((ord("0"), int(part), len(part), ""))
+        else:
+            ranks.extend((ord(letter), 0, 0, letter) for letter in part)
+    return tuple(ranks)
+
 
 _KINDS = {"member": NodeKind.CLUSTER, "remote": NodeKind.REMOTE}
 
@@ -98,4 +115,4 @@ def _unpack_node(w: World, cib_node: CibNode, kind: NodeKind) -> None:
     node.cib_line = cib_node.line
     node.attributes.update(flatten(w, cib_node.attributes))
     set_builtin_attributes(w, node)
-    give_capacity(w, node, cib_node.utilization)
+    set_capacity(w, node, cib_node.utilization)

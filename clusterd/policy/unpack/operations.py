@@ -1,8 +1,8 @@
 """Configured operations and their meta-attributes (INP-90..93, HIS-60)."""
 
 from clusterd.model.cib import Op
-from clusterd.policy.unpack.blocks import merge
-from clusterd.policy.unpack.dates import parse_date
+from clusterd.policy.unpack.attribute_sets import merge
+from clusterd.policy.unpack.iso8601 import parse_date
 from clusterd.policy.unpack.parameters import parameters
 from clusterd.policy.unpack.values import (
     is_true,

@@ -3,14 +3,14 @@
 from collections.abc import Callable, Mapping
 from typing import TypeVar
 
-from clusterd.policy.unpack.blocks import in_order, merge
+from clusterd.policy.unpack.attribute_sets import merge, sort_blocks
 from clusterd.policy.unpack.values import (
     parse_bool,
     parse_int,
     valid_interval,
     valid_score,
 )
-from clusterd.policy.world.role import QuorumPolicy
+from clusterd.policy.world.enums import QuorumPolicy
 from clusterd.policy.world.world import Options, World
 
 _T = TypeVar("_T")
@@ -93,7 +93,7 @@ def unpack_options(w: World) -> None:
 def _table(w: World) -> dict[str, str]:
     """INP-17: the bootstrap block goes first, whatever its score."""
     table: dict[str, str] = {}
-    blocks = list(in_order(None, w.cib.options))
+    blocks = list(sort_blocks(None, w.cib.options))
     blocks.sort(key=lambda block: block.id != _FIRST_BLOCK)
     for block in blocks:
         merge(w, table, (block,))

@@ -1,6 +1,6 @@
 """Resource parameters as a node sees them (INP-85)."""
 
-from clusterd.policy.unpack.blocks import merge
+from clusterd.policy.unpack.attribute_sets import merge
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World

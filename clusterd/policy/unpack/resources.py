@@ -11,15 +11,15 @@ from clusterd.model.cib import (
     CibPrimitive,
     CibResource,
 )
-from clusterd.policy.unpack.bundles import build_bundle
-from clusterd.policy.unpack.construction import (
+from clusterd.policy.unpack.builders import (
     build_clone,
     build_group,
     build_primitive,
     register,
 )
-from clusterd.policy.unpack.faults import Unusable
-from clusterd.policy.unpack.find import find_resource
+from clusterd.policy.unpack.bundles import build_bundle
+from clusterd.policy.unpack.errors import InvalidResourceError
+from clusterd.policy.unpack.lookup import find_resource
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
@@ -33,8 +33,8 @@ def unpack_resources(w: World, implied: tuple[CibPrimitive, ...]) -> None:
     for cib in (*w.cib.resources, *implied):
         try:
             resource = _build(w, cib)
-        except Unusable as fault:
-            w.notices.append(f"{cib.id} (line {cib.line}) ignored: {fault}")
+        except InvalidResourceError as error:
+            w.notices.append(f"{cib.id} (line {cib.line}) ignored: {error}")
             continue
         w.resources.append(resource)
         register(w, resource)

@@ -1,6 +1,9 @@
 """Rules: conditions that make a block or a constraint count (INP-100)."""
 
-from collections.abc import Iterable, Mapping, Sequence
+import re
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime
 from typing import TypedDict, Unpack, assert_never
 
 from clusterd.model.cib import (
@@ -12,19 +15,280 @@ from clusterd.model.cib import (
     ResourceExpression,
     Rule,
 )
-from clusterd.policy.unpack.conditions import (
-    Context,
-    expression_passes,
-    operation_passes,
-    resource_passes,
-)
-from clusterd.policy.unpack.moments import moment_passes
+from clusterd.policy.unpack.iso8601 import parse_date, plus_duration
+from clusterd.policy.unpack.values import parse_int, parse_interval
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
+_ORDERINGS: dict[str, Callable[[int], bool]] = {
+    "lt": lambda order: order < 0,
+    "lte": lambda order: order <= 0,
+    "gt": lambda order: order > 0,
+    "gte": lambda order: order >= 0,
+    "eq": lambda order: order == 0,
+    "ne": lambda order: order != 0,
+}
+_TYPES = frozenset({"string", "integer", "number", "version"})
+_NUMBER = re.compile(r"\s*([+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?)", re.ASCII)
+_VERSION = re.compile(r"\d+(?:\.\d+)*", re.ASCII)
+_SUBMATCH = re.compile(r"%(\d)", re.ASCII)
 
-class Given(TypedDict, total=False):
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RuleContext:
+    """What a rule is evaluated for."""
+
+    node: Node | None = None
+    """None: expressions see no node attributes."""
+    resource: Resource | None = None
+    op: tuple[str, int] | None = None
+    """Name and interval in milliseconds."""
+    params: Mapping[str, str] | None = None
+    """What `value-source=param` looks into."""
+    submatches: Sequence[str] = ()
+    """%0 to %9 of the resource pattern."""
+
+
+def expression_passes(expression: Expression, context: RuleContext) -> bool:
+    """INP-101: compare a node attribute with a value; malformed fails."""
+    name, operation = expression.attribute, expression.operation
+    if not name or not operation:
+        return False
+    actual = None
+    if context.node is not None:
+        name = with_submatches(name, context.submatches)
+        actual = context.node.attributes.get(name)
+    if operation in ("defined", "not_defined"):
+        if expression.value is not None:
+            return False
+        return (actual is not None) == (operation == "defined")
+    if operation not in _ORDERINGS or expression.value is None:
+        return False
+    if expression.value_source not in (None, "literal", "param", "meta"):
+        return False
+    return _compares(expression, operation, actual, _reference(expression, context))
+
+
+def resource_passes(expression: ResourceExpression, resource: Resource | None) -> bool:
+    """INP-105: each given part must equal exactly."""
+    if resource is None:
+        return False
+    pairs = (
+        (expression.standard, resource.standard),
+        (expression.provider, resource.provider),
+        (expression.type, resource.type),
+    )
+    return all(wanted is None or wanted == found for wanted, found in pairs)
+
+
+def operation_passes(
+    expression: OperationExpression, op: tuple[str, int] | None
+) -> bool:
+    """INP-105: name and, if given, interval must equal."""
+    if op is None or expression.name is None or expression.name != op[0]:
+        return False
+    return expression.interval is None or parse_interval(expression.interval) == op[1]
+
+
+def with_submatches(name: str, submatches: Sequence[str]) -> str:
+    """Replace %0 to %9 by what the resource pattern matched."""
+    if not submatches or "%" not in name:
+        return name
+
+    def found(match: re.Match[str]) -> str:
+        index = int(match[1])
+        return submatches[index] if index < len(submatches) else ""
+
+    return _SUBMATCH.sub(found, name)
+
+
+def _reference(expression: Expression, context: RuleContext) -> str | None:
+    """Return what the attribute is compared with."""
+    value = expression.value
+    assert value is not None
+    match expression.value_source:
+        case "param":
+            return (context.params or {}).get(value)
+        case "meta":
+            return context.resource.meta.get(value) if context.resource else None
+        case _:
+            return value
+
+
+def _compares(
+    expression: Expression, operation: str, actual: str | None, reference: str | None
+) -> bool:
+    """Compare, with a missing side equal only to a missing side."""
+    if actual is None or reference is None:
+        both = actual is None and reference is None
+        return both if operation == "eq" else operation == "ne" and not both
+    kind = expression.type or _default_type(operation, actual, reference)
+    if kind not in _TYPES:
+        return False
+    return _ORDERINGS[operation](_order(kind, actual, reference))
+
+
+def _default_type(operation: str, actual: str, reference: str) -> str:
+    if operation in ("eq", "ne"):
+        return "string"
+    return "number" if "." in actual or "." in reference else "integer"
+
+
+def _order(kind: str, left: str, right: str) -> int:
+    """Return a number below, at or above zero, as `left` is to `right`."""
+    match kind:
+        case "integer":
+            return _numeric(parse_int(left), parse_int(right), left, right)
+        case "number":
+            return _numeric(_parse_number(left), _parse_number(right), left, right)
+        case "version":
+            return _sign(_version(left), _version(right))
+        case _:
+            return _textual(left, right)
+
+
+def _numeric(one: float | None, other: float | None, left: str, right: str) -> int:
+    """Compare numbers; texts that are none are compared as text."""
+    if one is None or other is None:
+        return _textual(left, right)
+    return (one > other) - (one < other)
+
+
+def _parse_number(text: str) -> float | None:
+    match = _NUMBER.match(text)
+    return float(match[1]) if match else None
+
+
+def _version(text: str) -> tuple[int, ...]:
+    """Return the leading dotted numbers; missing parts count as zero."""
+    match = _VERSION.match(text)
+    parts = [int(part) for part in match[0].split(".")] if match else []
+    while parts and parts[-1] == 0:
+        parts.pop()
+    return tuple(parts)
+
+
+def _sign(left: tuple[int, ...], right: tuple[int, ...]) -> int:
+    return (left > right) - (left < right)
+
+
+def _textual(left: str, right: str) -> int:
+    """Compare as text, without regard to case."""
+    one, other = left.lower(), right.lower()
+    return (one > other) - (one < other)
+
+
+_PARTS: dict[str, Callable[[datetime], int]] = {
+    "years": lambda now: now.year,
+    "months": lambda now: now.month,
+    "monthdays": lambda now: now.day,
+    "hours": lambda now: now.hour,
+    "minutes": lambda now: now.minute,
+    "seconds": lambda now: now.second,
+    "yeardays": lambda now: now.timetuple().tm_yday,
+    "weekyears": lambda now: now.isocalendar().year,
+    "weeks": lambda now: now.isocalendar().week,
+    "weekdays": lambda now: now.isoweekday(),
+}
+
+
+def date_expression_passes(w: World, expression: DateExpression) -> bool:
+    """INP-102; what time alone will change is noted as a recheck (INP-106)."""
+    w.time_dependent = True
+    now = datetime.fromtimestamp(int(w.now), UTC)
+    match expression.operation or "in_range":
+        case "in_range":
+            return _in_range(w, expression, now)
+        case "gt":
+            return _after_start(w, expression, now)
+        case "lt":
+            return _before_end(w, expression, now)
+        case "date_spec":
+            return date_spec_passes(expression.spec or {}, now)
+        case _:
+            return False
+
+
+def date_spec_passes(spec: Mapping[str, str], now: datetime) -> bool:
+    """INP-103: every part given must contain now's value."""
+    return all(
+        _range_contains(text, _PARTS[name](now))
+        for name, text in spec.items()
+        if name in _PARTS
+    )
+
+
+def _range_contains(text: str, value: int) -> bool:
+    """Read "n", "a-b", "a-", "-b", inclusive; invalid contains nothing."""
+    low, dash, high = text.strip().partition("-")
+    if not dash:
+        return low.isdecimal() and int(low) == value
+    if not (low or high):
+        return False
+    if any(end and not end.isdecimal() for end in (low, high)):
+        return False
+    return (not low or int(low) <= value) and (not high or value <= int(high))
+
+
+def _in_range(w: World, expression: DateExpression, now: datetime) -> bool:
+    try:
+        start, end = _limits(expression, now)
+    except ValueError:
+        return False
+    if start is not None and now < start:
+        w.note_recheck(start.timestamp())
+        return False
+    if end is not None:
+        if now > end:
+            return False
+        w.note_recheck(end.timestamp() + 1)
+    return True
+
+
+def _limits(
+    expression: DateExpression, now: datetime
+) -> tuple[datetime | None, datetime | None]:
+    """Return both ends; raises ValueError if there are none or they are invalid."""
+    start = _date(expression.start, now)
+    end = _date(expression.end, now)
+    if end is None and expression.duration is not None:
+        end = plus_duration(start, expression.duration) if start else None
+        if end is None:
+            raise ValueError("a duration needs a start")
+    if start is None and end is None:
+        raise ValueError("a range needs a start or an end")
+    return start, end
+
+
+def _date(text: str | None, now: datetime) -> datetime | None:
+    if text is None:
+        return None
+    moment = parse_date(text, now)
+    if moment is None:
+        raise ValueError(f"`{text}` is no date")
+    return moment
+
+
+def _after_start(w: World, expression: DateExpression, now: datetime) -> bool:
+    start = parse_date(expression.start, now) if expression.start else None
+    if start is None:
+        return False
+    if now <= start:
+        w.note_recheck(start.timestamp() + 1)
+    return now > start
+
+
+def _before_end(w: World, expression: DateExpression, now: datetime) -> bool:
+    end = parse_date(expression.end, now) if expression.end else None
+    if end is None:
+        return False
+    if now < end:
+        w.note_recheck(end.timestamp())
+    return now < end
+
+
+class RuleInput(TypedDict, total=False):
     """What rules are evaluated for; the fields of `Context`."""
 
     node: Node | None
@@ -34,13 +298,13 @@ class Given(TypedDict, total=False):
     submatches: Sequence[str]
 
 
-def passes(w: World, rules: Iterable[Rule], **given: Unpack[Given]) -> bool:
+def rules_pass(w: World, rules: Iterable[Rule], **given: Unpack[RuleInput]) -> bool:
     """Tell whether all rules pass; without rules it is true."""
-    context = Context(**given)
+    context = RuleContext(**given)
     return all(_rule_passes(w, rule, context) for rule in rules)
 
 
-def _rule_passes(w: World, rule: Rule, context: Context) -> bool:
+def _rule_passes(w: World, rule: Rule, context: RuleContext) -> bool:
     """INP-100: "and" fails on the first failure, "or" passes on the first pass."""
     boolean_op = (rule.boolean_op or "and").lower()
     if boolean_op not in ("and", "or"):
@@ -52,12 +316,12 @@ def _rule_passes(w: World, rule: Rule, context: Context) -> bool:
     return not wanted or not rule.conditions
 
 
-def _condition_passes(w: World, condition: Condition, context: Context) -> bool:
+def _condition_passes(w: World, condition: Condition, context: RuleContext) -> bool:
     match condition:
         case Expression():
             return expression_passes(condition, context)
         case DateExpression():
-            return moment_passes(w, condition)
+            return date_expression_passes(w, condition)
         case ResourceExpression():
             return resource_passes(condition, context.resource)
         case OperationExpression():

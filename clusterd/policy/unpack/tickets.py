@@ -3,12 +3,12 @@
 from clusterd.model.cib import CibConstraint
 from clusterd.model.score import INFINITY
 from clusterd.policy.act.fence import fence
-from clusterd.policy.unpack.find import find_referenced, named_members
+from clusterd.policy.unpack.lookup import find_referenced, named_members
 from clusterd.policy.unpack.values import is_true, parse_role
-from clusterd.policy.world.bias import bias_all
 from clusterd.policy.world.constraint import Ticket, TicketConstraint
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Role
+from clusterd.policy.world.scores import add_score_everywhere
 from clusterd.policy.world.world import World
 
 _POLICIES = ("stop", "demote", "fence", "freeze")
@@ -36,13 +36,13 @@ def unpack_ticket_constraint(w: World, constraint: CibConstraint) -> None:
         for each in constraint.sets:
             role = parse_role(each.get("role"))
             for member in each.members:
-                _depend(w, constraint, ticket, member, role)
+                _add_dependency(w, constraint, ticket, member, role)
         return
     role = parse_role(constraint.get("rsc-role"))
-    _depend(w, constraint, ticket, constraint.get("rsc") or "", role)
+    _add_dependency(w, constraint, ticket, constraint.get("rsc") or "", role)
 
 
-def _depend(
+def _add_dependency(
     w: World, constraint: CibConstraint, ticket: Ticket, name: str, role: Role
 ) -> None:
     """Let a resource, or every member of a template or tag, need the ticket.
@@ -65,12 +65,12 @@ def _depend(
         w.ticket_constraints.append(needed)
         if not ticket.granted or ticket.standby:
             for leaf in resource.leaves():
-                _act(w, needed, leaf)
+                _apply_loss_policy(w, needed, leaf)
 
 
-def _loss_policy(w: World, wish: str | None, role: Role) -> str:
+def _loss_policy(w: World, configured: str | None, role: Role) -> str:
     """PLC-150."""
-    policy = (wish or "").lower()
+    policy = (configured or "").lower()
     if policy not in _POLICIES:
         return "demote" if role is Role.PROMOTED else "stop"
     if policy == "fence" and not w.options.fencing_enabled:
@@ -78,7 +78,7 @@ def _loss_policy(w: World, wish: str | None, role: Role) -> str:
     return policy
 
 
-def _act(w: World, needed: TicketConstraint, leaf: Resource) -> None:
+def _apply_loss_policy(w: World, needed: TicketConstraint, leaf: Resource) -> None:
     """PLC-151, for a ticket that is lost or in standby."""
     if needed.ticket.granted or not leaf.active:
         if needed.role is not Role.PROMOTED or needed.loss_policy == "stop":
@@ -103,4 +103,6 @@ def _act(w: World, needed: TicketConstraint, leaf: Resource) -> None:
 def _ban(w: World, needed: TicketConstraint, leaf: Resource) -> None:
     ticket = needed.ticket
     state = "in standby" if ticket.granted else "not granted"
-    bias_all(w, leaf, -INFINITY, f"ticket {ticket.id} is {state}", needed.id)
+    add_score_everywhere(
+        w, leaf, -INFINITY, f"ticket {ticket.id} is {state}", needed.id
+    )

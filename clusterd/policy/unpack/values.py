@@ -7,8 +7,8 @@ import re
 from functools import lru_cache
 
 from clusterd.model.score import INFINITY
-from clusterd.policy.unpack.dates import parse_duration
-from clusterd.policy.world.role import Role
+from clusterd.policy.unpack.iso8601 import parse_duration
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.world import Options, World
 
 _TRUE = frozenset({"true", "on", "yes", "y", "1"})

@@ -3,8 +3,8 @@
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
+from clusterd.policy.world.enums import Requires
 from clusterd.policy.world.node import Node
-from clusterd.policy.world.role import Requires
 
 if TYPE_CHECKING:
     from clusterd.policy.world.resource import Resource

@@ -3,8 +3,8 @@
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
+from clusterd.policy.world.enums import ProbeMode, Role
 from clusterd.policy.world.node import Node
-from clusterd.policy.world.role import ProbeMode, Role
 
 if TYPE_CHECKING:
     from clusterd.policy.world.resource import Resource

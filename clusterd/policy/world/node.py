@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from clusterd.policy.world.role import NodeKind, ProbeMode
+from clusterd.policy.world.enums import NodeKind, ProbeMode
 
 if TYPE_CHECKING:
     from clusterd.policy.world.resource import Resource

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 
 from clusterd.model.cib import Block, CibResource, Op
 from clusterd.model.score import INFINITY
-from clusterd.policy.world.role import Kind, MultipleActive, Requires, Role
-from clusterd.policy.world.table import Table
+from clusterd.policy.world.enums import Kind, MultipleActive, Requires, Role
+from clusterd.policy.world.score_table import ScoreTable
 
 if TYPE_CHECKING:
     from clusterd.policy.world.action import Action
@@ -140,13 +140,13 @@ class Resource:
     exclusive_probes: bool = False
     """Marked "exclusive discovery" (PLC-17)."""
     stop_unless_migrating: bool = False
-    table: Table = field(default_factory=Table)
+    table: ScoreTable = field(default_factory=ScoreTable)
     assigned: bool = False
     assigned_node: "Node | None" = None
     assigned_score: int = 0
     """The score of the entry it was assigned with (OVR-21)."""
     assigning: bool = False
-    spreading: bool = False
+    merging: bool = False
     this_with: "list[Colocation]" = field(default_factory=list)
     with_this: "list[Colocation]" = field(default_factory=list)
     locations: "list[Location]" = field(default_factory=list)
@@ -216,7 +216,7 @@ class Resource:
         return self.top_below_bundle.is_clone
 
     @property
-    def is_named_copy(self) -> bool:
+    def is_named_instance(self) -> bool:
         """Tell whether it is one of a clone's copies of which each is configured."""
         is_copy = self.parent is not None and self.parent.is_clone
         return is_copy and self.id == self.base_id
@@ -244,11 +244,11 @@ class Resource:
         """Return the role it shall have; of a collective, the highest of its parts."""
         return max((leaf.next_role for leaf in self.leaves()), default=Role.UNKNOWN)
 
-    def family(self) -> Iterator["Resource"]:
+    def subtree(self) -> Iterator["Resource"]:
         """Yield it and everything below, depth first."""
         yield self
         for child in self.children:
-            yield from child.family()
+            yield from child.subtree()
 
     def is_ancestor_of(self, other: "Resource") -> bool:
         """Tell whether `other` is below it."""

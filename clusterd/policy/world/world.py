@@ -11,9 +11,9 @@ from clusterd.policy.world.constraint import (
     Ticket,
     TicketConstraint,
 )
+from clusterd.policy.world.enums import QuorumPolicy
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import QuorumPolicy
 
 
 @dataclass(slots=True, kw_only=True)
@@ -115,7 +115,7 @@ class World:
     """Digest checks that wait for assignment (HIS-45, HIS-102)."""
     recheck: float | None = None
     """The earliest instant at which time alone changes the plan."""
-    dated: bool = False
+    time_dependent: bool = False
     """A condition on time was evaluated, whether or not it is noted in `recheck`."""
     balanced: set[Resource] = field(default_factory=set)
     """Top-level resources whose place depended on how many others a node has
@@ -133,7 +133,7 @@ class World:
     """INP-85 by resource and node (None: without a node's attributes)."""
     action_setups: dict[str, ActionSetup] = field(default_factory=dict)
     """By operation key: evaluated once, copied into each action."""
-    marks: int = 0
+    visit_mark: int = 0
     """Visit numbers for traversals (08): take the next with `marks += 1`."""
 
     @property

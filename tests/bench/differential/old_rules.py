@@ -11,16 +11,16 @@ from types import ModuleType
 
 from clusterd.policy.act import fence
 from clusterd.policy.assign import (
-    capacity,
+    colocation_effect,
+    colocation_lists,
+    colocation_scores,
     distribution,
-    effect,
     primitive,
     promotion_score,
-    spread,
-    visible,
+    utilization,
 )
-from clusterd.policy.history import active, online, remap
-from clusterd.policy.order import blocked, group, internal, probes
+from clusterd.policy.history import active_nodes, node_state, remap
+from clusterd.policy.order import colocation_blocking, group, internal, probes
 from clusterd.policy.unpack import locations, rules
 from tests.bench.differential import old_ways
 
@@ -89,14 +89,14 @@ OLD_RULES: tuple[OldRule, ...] = (
     OldRule(
         name="a chain of colocations is not attenuated",
         rules="PLC-57",
-        module=spread,
+        module=colocation_scores,
         function="nested_factor",
         before=old_ways.plain_factor,
     ),
     OldRule(
         name="negative wishes never count for a negative colocation",
         rules="PLC-59",
-        module=spread,
+        module=colocation_scores,
         function="_has_one_place",
         before=old_ways.no,
     ),
@@ -124,14 +124,14 @@ OLD_RULES: tuple[OldRule, ...] = (
     OldRule(
         name="monitors of a resource in maintenance go on elsewhere",
         rules="HIS-75, HIS-102",
-        module=active,
+        module=active_nodes,
         function="_note_on_node",
         before=old_ways.only_unmanaged,
     ),
     OldRule(
         name="only a primitive that cannot start holds back its dependents",
         rules="ORD-50",
-        module=blocked,
+        module=colocation_blocking,
         function="_is_lost",
         before=old_ways.lost_if_primitive,
     ),
@@ -145,14 +145,14 @@ OLD_RULES: tuple[OldRule, ...] = (
     OldRule(
         name="wishes pass through a group only while that is being assigned",
         rules="PLC-57, PLC-66",
-        module=spread,
+        module=colocation_scores,
         function="with_this",
         before=old_ways.while_assigned,
     ),
     OldRule(
         name="instances of a clone that fills the cluster need no room for dependents",
         rules="PLC-65, PLC-143",
-        module=capacity,
+        module=utilization,
         function="with_this",
         before=old_ways.without_wishes_of_others,
     ),
@@ -173,14 +173,14 @@ OLD_RULES: tuple[OldRule, ...] = (
     OldRule(
         name="a node may be pending for ever",
         rules="INP-35",
-        module=online,
+        module=node_state,
         function="_pending_too_long",
         before=old_ways.no,
     ),
     OldRule(
         name="negative colocations ask for no role",
         rules="PLC-47",
-        module=effect,
+        module=colocation_effect,
         function="_has_roles",
         before=old_ways.repelled_in_any_role,
     ),
@@ -194,7 +194,7 @@ OLD_RULES: tuple[OldRule, ...] = (
     OldRule(
         name="a member speaks without the locations of its group",
         rules="PLC-58",
-        module=spread,
+        module=colocation_scores,
         function="_scores_with_group",
         before=old_ways.scores_alone,
     ),
@@ -208,7 +208,7 @@ OLD_RULES: tuple[OldRule, ...] = (
     OldRule(
         name="the ends of a group do not hear what binds its other members",
         rules="PLC-66",
-        module=visible,
+        module=colocation_lists,
         function="_others",
         before=old_ways.nobody,
     ),

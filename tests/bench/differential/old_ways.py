@@ -6,40 +6,39 @@ from contextlib import contextmanager
 from clusterd.model.cib import ResourceExpression, Rule
 from clusterd.model.score import INFINITY, add_scores
 from clusterd.policy.assign import (
+    colocation_effect,
+    colocation_lists,
     distribution,
-    effect,
     primitive,
-    visible,
 )
-from clusterd.policy.assign.factor import factor_of
+from clusterd.policy.assign.colocation_scores import factor_of, merge_dependent
+from clusterd.policy.assign.node_assignment import unassign
 from clusterd.policy.assign.nodes import avail_scored
-from clusterd.policy.assign.settle import unsettle
-from clusterd.policy.assign.spread import merge_dependent
-from clusterd.policy.assign.this_with import apply_this_with
-from clusterd.policy.history import active, remap
+from clusterd.policy.assign.primitive import apply_this_with
+from clusterd.policy.history import active_nodes, remap
 from clusterd.policy.history.record import Rc, Record
-from clusterd.policy.order import blocked, group
 from clusterd.policy.order import clone as clone_orderings
+from clusterd.policy.order import colocation_blocking, group
 from clusterd.policy.order.orderings import order_resources
 from clusterd.policy.unpack import locations
-from clusterd.policy.unpack.conditions import resource_passes
+from clusterd.policy.unpack.rules import resource_passes
 from clusterd.policy.world.constraint import Colocation
-from clusterd.policy.world.flags import (
+from clusterd.policy.world.enums import Kind
+from clusterd.policy.world.node import Node
+from clusterd.policy.world.order_flags import (
     FIRST_BLOCKS_THEN,
     FIRST_FORCES_THEN,
     ORDERED,
     STOP_BETWEEN,
 )
-from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Kind
 from clusterd.policy.world.world import World
 
-_early = distribution._early
+_early = distribution._try_current_node
 _rule_scores = locations._rule_scores
-_note_on_node = active._note_on_node
-_is_lost = blocked._is_lost
-_has_roles = effect._has_roles
+_note_on_node = active_nodes._register_on_node
+_is_lost = colocation_blocking._is_fully_blocked
+_has_roles = colocation_effect._has_roles
 _effective = remap._effective
 
 
@@ -90,7 +89,7 @@ def lasting_attempt(
 ) -> bool:
     stays = _attempt(w, collective, instance, node, limits)
     if not stays and not instance.children:
-        unsettle(instance)
+        unassign(instance)
     return stays
 
 
@@ -112,7 +111,9 @@ def neighbours_in_order(
         clone_orderings._order_promotions(w, clone)
 
 
-def no_stop_before_inactive(w: World, place: group._Place, previous: Resource) -> None:
+def no_stop_before_inactive(
+    w: World, place: group._Position, previous: Resource
+) -> None:
     member, blocks = place.member, FIRST_FORCES_THEN | FIRST_BLOCKS_THEN
     between = ORDERED | STOP_BETWEEN
     order_resources(w, previous, "start", member, "start", blocks)
@@ -197,17 +198,17 @@ def _visible_now(name: str) -> Callable[[Resource], list[Colocation]]:
 def without_wishes_of_others(resource: Resource) -> list[Colocation]:
     clone = _full_clone(resource)
     if clone is None:
-        return visible.with_this(resource)
+        return colocation_lists.with_this(resource)
     with _narrowed(clone, "with_this", lambda c: c.score < 0):
-        return visible.with_this(resource)
+        return colocation_lists.with_this(resource)
 
 
 def without_own_wishes(resource: Resource) -> list[Colocation]:
     clone = _full_clone(resource)
     if clone is None:
-        return visible.this_with(resource)
+        return colocation_lists.this_with(resource)
     with _narrowed(clone, "this_with", lambda c: not 0 < c.score < INFINITY):
-        return visible.this_with(resource)
+        return colocation_lists.this_with(resource)
 
 
 def _full_clone(resource: Resource) -> Resource | None:

@@ -12,16 +12,16 @@ from clusterd.model.cib import (
     NodeState,
 )
 from clusterd.policy.events import (
+    ClearHistoryEvent,
     Event,
-    ForgetEvent,
-    Memory,
+    HistoryScope,
     NodeChange,
     NodeEvent,
-    NoSuchThing,
     OperationEvent,
     QuorumEvent,
     TicketChange,
     TicketEvent,
+    UnknownObjectError,
 )
 from clusterd.policy.inject import inject
 
@@ -82,8 +82,8 @@ def test_a_node_forgets_what_it_is_told_to() -> None:
     """First how often it failed, then that it ever ran."""
     failed = [_op("monitor", 10_000, 7)]
     failures, everything = (
-        ForgetEvent(memory=memory, resource="db", node="n1")
-        for memory in (Memory.FAILURES, Memory.EVERYTHING)
+        ClearHistoryEvent(scope=memory, resource="db", node="n1")
+        for memory in (HistoryScope.FAILURES, HistoryScope.EVERYTHING)
     )
 
     forgiven = _state(inject(CIB, [*failed, failures], NOW), "n1")
@@ -182,7 +182,7 @@ def test_quorum_and_tickets() -> None:
 )
 def test_events_about_nothing_are_refused(event: Event, known: tuple[str, ...]) -> None:
     """With the names that would have been understood."""
-    with pytest.raises(NoSuchThing) as caught:
+    with pytest.raises(UnknownObjectError) as caught:
         inject(CIB, [event], NOW)
 
     assert caught.value.known == known

@@ -2,8 +2,8 @@
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.act.collective import create_resource
+from clusterd.policy.world.enums import Kind, Role
 from clusterd.policy.world.resource import Replica
-from clusterd.policy.world.role import Kind, Role
 from tests.unit.policy.act.worlds import actions, collective, primitive, world
 
 

@@ -2,9 +2,9 @@
 
 import pytest
 
-from clusterd.policy.act.creation import act, named_pseudo, pseudo, start, stop
-from clusterd.policy.act.find import find_actions, find_first
-from clusterd.policy.world.role import QuorumPolicy, Requires, Role
+from clusterd.policy.act.actions import ensure_action, named_pseudo, pseudo, start, stop
+from clusterd.policy.act.lookup import find_actions, find_first
+from clusterd.policy.world.enums import QuorumPolicy, Requires, Role
 from tests.unit.policy.act.worlds import op, primitive, world
 
 
@@ -14,7 +14,7 @@ def test_the_same_request_finds_the_same_action() -> None:
     r = primitive(w, "r")
 
     first = stop(w, r, w.nodes[0], optional=True)
-    again = act(w, r, "R_STOP_0", "stop", w.nodes[0], optional=True)
+    again = ensure_action(w, r, "R_STOP_0", "stop", w.nodes[0], optional=True)
     elsewhere = stop(w, r, w.nodes[1], optional=True)
 
     assert again is first
@@ -54,7 +54,9 @@ def test_unmanaged_resources_are_left_alone() -> None:
     r.managed = False
 
     stopping = stop(w, r, w.nodes[0], optional=False)
-    watching = act(w, r, "r_monitor_10000", "monitor", w.nodes[0], optional=False)
+    watching = ensure_action(
+        w, r, "r_monitor_10000", "monitor", w.nodes[0], optional=False
+    )
 
     assert stopping.optional
     assert watching.required

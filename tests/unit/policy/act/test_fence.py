@@ -1,6 +1,6 @@
 """Who is fenced, and when that is possible."""
 
-from clusterd.policy.act.creation import start
+from clusterd.policy.act.actions import start
 from clusterd.policy.act.fence import (
     can_fence,
     fence,
@@ -8,8 +8,8 @@ from clusterd.policy.act.fence import (
     order_unfence,
     unfence_required,
 )
-from clusterd.policy.world.flags import FIRST_FORCES_THEN
-from clusterd.policy.world.role import QuorumPolicy, Requires
+from clusterd.policy.world.enums import QuorumPolicy, Requires
+from clusterd.policy.world.order_flags import FIRST_FORCES_THEN
 from tests.unit.policy.act.worlds import edges, primitive, remote, world
 
 

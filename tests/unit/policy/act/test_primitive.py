@@ -1,7 +1,7 @@
 """From role to role, from node to node."""
 
 from clusterd.policy.act.primitive import create_primitive
-from clusterd.policy.world.role import MultipleActive, Role
+from clusterd.policy.world.enums import MultipleActive, Role
 from tests.unit.policy.act.worlds import actions, orderings, primitive, world
 
 

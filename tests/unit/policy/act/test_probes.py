@@ -1,9 +1,9 @@
 """Who is asked about what."""
 
 from clusterd.policy.act.probes import create_probes
-from clusterd.policy.world.flags import FIRST_BLOCKS_THEN, ORDERED
+from clusterd.policy.world.enums import Kind, ProbeMode, Role
+from clusterd.policy.world.order_flags import FIRST_BLOCKS_THEN, ORDERED
 from clusterd.policy.world.resource import Replica
-from clusterd.policy.world.role import Kind, ProbeMode, Role
 from tests.unit.policy.act.worlds import (
     actions,
     collective,

@@ -3,12 +3,11 @@
 import pytest
 
 from clusterd.model.cib import Op
-from clusterd.policy.act.creation import act
-from clusterd.policy.act.recurring import create_recurring
-from clusterd.policy.act.recurring_ops import recurring_ops
-from clusterd.policy.world.flags import FIRST_BLOCKS_THEN, FIRST_FORCES_THEN
+from clusterd.policy.act.actions import ensure_action
+from clusterd.policy.act.recurring import create_recurring, recurring_ops
+from clusterd.policy.world.enums import Role
+from clusterd.policy.world.order_flags import FIRST_BLOCKS_THEN, FIRST_FORCES_THEN
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Role
 from clusterd.policy.world.world import World
 from tests.unit.policy.act.worlds import actions, op, orderings, primitive, world
 
@@ -38,7 +37,7 @@ def test_a_running_monitor_is_kept() -> None:
     """ACT-53: history made an optional action of it (HIS-81)."""
     w = world("n1")
     r = _running(w, op("monitor", "10s"))
-    act(w, r, "r_monitor_10000", "monitor", w.nodes[0], optional=True)
+    ensure_action(w, r, "r_monitor_10000", "monitor", w.nodes[0], optional=True)
 
     create_recurring(w, r)
 
@@ -49,7 +48,7 @@ def test_a_monitor_to_reschedule_is_required() -> None:
     """ACT-53."""
     w = world("n1")
     r = _running(w, op("monitor", "10s"))
-    known = act(w, r, "r_monitor_10000", "monitor", w.nodes[0], optional=True)
+    known = ensure_action(w, r, "r_monitor_10000", "monitor", w.nodes[0], optional=True)
     known.reschedule = True
 
     create_recurring(w, r)
@@ -62,7 +61,7 @@ def test_a_monitor_of_another_role_is_cancelled_before_the_promotion() -> None:
     w = world("n1")
     r = _running(w, op("monitor", "10s"), role=Role.UNPROMOTED)
     r.next_role = Role.PROMOTED
-    act(w, r, "r_monitor_10000", "monitor", w.nodes[0], optional=True)
+    ensure_action(w, r, "r_monitor_10000", "monitor", w.nodes[0], optional=True)
 
     create_recurring(w, r)
 
@@ -118,7 +117,7 @@ def test_a_monitor_of_the_stopped_role_watches_the_other_nodes() -> None:
     watch = op("monitor", "30s", role="Stopped")
     r = primitive(w, "r", to=w.nodes[0], ops=(watch,))
     r.next_role = Role.STARTED
-    act(w, r, "r_monitor_30000", "monitor", w.nodes[0], optional=True)
+    ensure_action(w, r, "r_monitor_30000", "monitor", w.nodes[0], optional=True)
 
     create_recurring(w, r)
 

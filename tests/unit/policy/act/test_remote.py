@@ -2,17 +2,21 @@
 
 import pytest
 
-from clusterd.policy.act.creation import act, clear_failcount, start, stop
-from clusterd.policy.act.remote import order_remote_actions, router_node
-from clusterd.policy.act.remote_state import RemoteState, remote_state
-from clusterd.policy.world.flags import (
+from clusterd.policy.act.actions import clear_failcount, ensure_action, start, stop
+from clusterd.policy.act.remote import (
+    RemoteState,
+    order_remote_actions,
+    remote_state,
+    router_node,
+)
+from clusterd.policy.world.enums import Role
+from clusterd.policy.world.order_flags import (
     FIRST_BLOCKS_THEN,
     FIRST_FORCES_THEN,
     GUEST_OK,
     ORDERED,
     THEN_FORCES_FIRST,
 )
-from clusterd.policy.world.role import Role
 from tests.unit.policy.act.worlds import orderings, primitive, remote, world
 
 _AFTER = GUEST_OK | FIRST_BLOCKS_THEN
@@ -62,7 +66,7 @@ def test_starts_follow_and_stops_precede_the_connection() -> None:
     r = primitive(w, "r", on=node, to=node)
     start(w, r, node, optional=True)
     stop(w, r, node, optional=True)
-    act(w, r, "r_monitor_5000", "monitor", node, optional=True)
+    ensure_action(w, r, "r_monitor_5000", "monitor", node, optional=True)
 
     order_remote_actions(w)
 
@@ -121,7 +125,7 @@ def test_on_a_guest_everything_waits_for_launcher_and_connection() -> None:
     r = primitive(w, "r", on=guest)
     start(w, r, guest, optional=True)
     stop(w, r, guest, optional=True)
-    act(w, r, "r_monitor_5000", "cancel", guest, optional=True)
+    ensure_action(w, r, "r_monitor_5000", "cancel", guest, optional=True)
 
     order_remote_actions(w)
 
@@ -143,7 +147,7 @@ def test_actions_go_through_the_host_that_still_has_the_connection(
     w = world("n1", "n2")
     _, node = remote(w, "rem", on=w.nodes[0], to=w.nodes[1])
     r = primitive(w, "r", on=node)
-    action = act(w, r, f"r_{task}_0", task, node, optional=True)
+    action = ensure_action(w, r, f"r_{task}_0", task, node, optional=True)
 
     found = router_node(w, action)
 

@@ -1,15 +1,15 @@
 """Nodes that are fenced, and nodes that shut down."""
 
+from clusterd.policy.act.fence_and_shutdown import fence_and_shut_down
 from clusterd.policy.act.primitive import create_primitive
-from clusterd.policy.act.shutdown import fence_and_shut_down
-from clusterd.policy.world.flags import (
+from clusterd.policy.world.enums import Requires, Role
+from clusterd.policy.world.node import Node
+from clusterd.policy.world.order_flags import (
     FIRST_BLOCKS_THEN,
     FIRST_FORCES_THEN,
     GUEST_OK,
     ORDERED,
 )
-from clusterd.policy.world.node import Node
-from clusterd.policy.world.role import Requires, Role
 from clusterd.policy.world.world import World
 from tests.unit.policy.act.worlds import (
     actions,

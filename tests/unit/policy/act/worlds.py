@@ -2,9 +2,9 @@
 
 from clusterd.model.cib import Cib, Op
 from clusterd.policy.world.action import Action
+from clusterd.policy.world.enums import Kind, NodeKind, Requires, Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Kind, NodeKind, Requires, Role
 from clusterd.policy.world.world import World
 
 

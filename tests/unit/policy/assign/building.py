@@ -5,9 +5,9 @@ from collections.abc import Mapping, Sequence
 from clusterd.model.cib import Cib
 from clusterd.policy.unpack.colocations import add_colocation
 from clusterd.policy.world.constraint import Colocation
+from clusterd.policy.world.enums import Kind, NodeKind, Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Kind, NodeKind, Role
 from clusterd.policy.world.world import World
 
 

@@ -2,9 +2,9 @@
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign.assignment import assign
+from clusterd.policy.world.enums import Kind, NodeKind
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Replica, Resource
-from clusterd.policy.world.role import Kind, NodeKind
 from clusterd.policy.world.world import World
 from tests.unit.policy.assign.building import (
     a_clone,

@@ -1,11 +1,9 @@
 """Utilization: who fits where."""
 
 from clusterd.model.score import INFINITY
-from clusterd.policy.assign.assignment import assign
-from clusterd.policy.assign.base_order import sort_resources
-from clusterd.policy.assign.capacity import ban_full_nodes, need_of, related
-from clusterd.policy.assign.hash_order import hash_order
-from clusterd.policy.assign.ranking import compare_capacity, ranked
+from clusterd.policy.assign.assignment import assign, sort_resources
+from clusterd.policy.assign.ranking import compare_capacity, hash_order, ranked
+from clusterd.policy.assign.utilization import ban_full_nodes, need_of, related
 from clusterd.policy.world.world import World
 from tests.unit.policy.assign.building import (
     a_clone,

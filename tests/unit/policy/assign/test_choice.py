@@ -2,7 +2,7 @@
 
 from clusterd.policy.assign.assignment import assign
 from clusterd.policy.assign.ranking import ranked
-from clusterd.policy.world.role import Role
+from clusterd.policy.world.enums import Role
 from tests.unit.policy.assign.building import a_node, a_primitive, a_world, names
 
 N1, N2, N3 = "n1", "n2", "n3"

@@ -3,11 +3,11 @@
 import pytest
 
 from clusterd.model.score import INFINITY
-from clusterd.policy.assign.criteria import apply_criteria
+from clusterd.policy.assign.initial_scores import apply_initial_scores
 from clusterd.policy.world.constraint import Location
+from clusterd.policy.world.enums import ProbeMode, Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import ProbeMode, Role
 from tests.unit.policy.assign.building import (
     a_clone,
     a_node,
@@ -22,7 +22,7 @@ def test_stickiness_counts_where_a_resource_runs() -> None:
     vip = a_primitive(w, "vip", active=[n2])
     vip.stickiness = 7
 
-    apply_criteria(w)
+    apply_initial_scores(w)
 
     assert vip.table.scores == {n1: 0, n2: 7}
 
@@ -34,7 +34,7 @@ def test_only_positive_stickiness_has_an_effect(stickiness: int) -> None:
     vip = a_primitive(w, "vip", active=[n1])
     vip.stickiness = stickiness
 
-    apply_criteria(w)
+    apply_initial_scores(w)
 
     assert vip.table.scores == {n1: 0}
 
@@ -46,7 +46,7 @@ def test_too_many_failures_ban_a_resource_from_the_node() -> None:
     vip = a_primitive(w, "vip")
     vip.threshold = 3
 
-    apply_criteria(w)
+    apply_initial_scores(w)
 
     assert vip.table.scores == {n1: -INFINITY, n2: 0}
 
@@ -57,7 +57,7 @@ def test_the_failures_of_an_instance_ban_its_whole_clone() -> None:
     n1.attributes["fail-count-dlm#monitor_10000"] = "INFINITY"
     clone = a_clone(w, "dlm", 2)
 
-    apply_criteria(w)
+    apply_initial_scores(w)
 
     assert clone.table.scores == {n1: -INFINITY}
     assert clone.children[1].table.scores == {n1: -INFINITY}
@@ -70,7 +70,7 @@ def test_a_threshold_of_zero_never_bans() -> None:
     vip = a_primitive(w, "vip")
     vip.threshold = 0
 
-    apply_criteria(w)
+    apply_initial_scores(w)
 
     assert vip.table.scores == {n1: 0}
 
@@ -82,7 +82,7 @@ def test_exclusive_discovery_closes_the_other_nodes() -> None:
     vip.exclusive_probes = True
     w.locations.append(Location("l", vip, Role.UNKNOWN, ProbeMode.EXCLUSIVE, [(n1, 0)]))
 
-    apply_criteria(w)
+    apply_initial_scores(w)
 
     assert vip.table.scores == {n1: 0, n2: -INFINITY}
 
@@ -94,7 +94,7 @@ def test_a_node_that_shuts_down_locks_what_it_runs() -> None:
     n1.shutdown, n1.attributes["shutdown"] = True, "990"
     vip = a_primitive(w, "vip", active=[n1])
 
-    apply_criteria(w)
+    apply_initial_scores(w)
 
     assert (vip.lock_node, vip.lock_time) == (n1, 990)
     assert vip.table.scores == {n1: 0, n2: -INFINITY}
@@ -107,7 +107,7 @@ def test_a_lock_ends_when_the_resource_runs_again() -> None:
     w.options.shutdown_lock = True
     vip = _locked(a_primitive(w, "vip", active=[n2]), n1)
 
-    apply_criteria(w)
+    apply_initial_scores(w)
 
     assert (vip.lock_node, vip.lock_time) == (None, 0)
     assert [(each.task, each.node) for each in vip.actions] == [("lrm_delete", n1)]
@@ -122,7 +122,7 @@ def test_clones_are_not_locked() -> None:
     clone = a_clone(w, "dlm", 1)
     clone.children[0].active = [n1]
 
-    apply_criteria(w)
+    apply_initial_scores(w)
 
     assert clone.children[0].lock_node is None
 

@@ -2,8 +2,8 @@
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign.assignment import assign
-from clusterd.policy.assign.instances import in_order
-from clusterd.policy.world.role import Role
+from clusterd.policy.assign.instance_order import sort_instances
+from clusterd.policy.world.enums import Role
 from tests.unit.policy.assign.building import a_clone, a_node, a_world
 
 
@@ -89,7 +89,7 @@ def test_active_instances_come_first() -> None:
     idle, runs = clone.children
     runs.active = [n1]
 
-    assert in_order(w, clone.children) == [runs, idle]
+    assert sort_instances(w, clone.children) == [runs, idle]
 
 
 def test_an_instance_on_a_node_it_may_not_use_comes_last() -> None:
@@ -99,7 +99,7 @@ def test_an_instance_on_a_node_it_may_not_use_comes_last() -> None:
     banned, idle = clone.children
     banned.active, banned.table.scores = [n1], {n1: -1}
 
-    assert in_order(w, clone.children) == [idle, banned]
+    assert sort_instances(w, clone.children) == [idle, banned]
 
 
 def test_failed_instances_come_after_good_ones() -> None:
@@ -110,4 +110,4 @@ def test_failed_instances_come_after_good_ones() -> None:
     failed.active, good.active = [n1], [n2]
     failed.failed = True
 
-    assert in_order(w, clone.children) == [good, failed]
+    assert sort_instances(w, clone.children) == [good, failed]

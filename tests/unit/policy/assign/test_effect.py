@@ -4,7 +4,7 @@ import pytest
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign.assignment import assign
-from clusterd.policy.world.role import Role
+from clusterd.policy.world.enums import Role
 from tests.unit.policy.assign.building import (
     a_clone,
     a_group,

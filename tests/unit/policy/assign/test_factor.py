@@ -2,7 +2,12 @@
 
 import pytest
 
-from clusterd.policy.assign.factor import f32, factor_of, nested_factor, weighted
+from clusterd.policy.assign.colocation_scores import (
+    f32,
+    factor_of,
+    nested_factor,
+    weighted,
+)
 
 
 def test_a_factor_has_only_32_bits() -> None:

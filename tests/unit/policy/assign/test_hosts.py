@@ -2,12 +2,16 @@
 
 import pytest
 
-from clusterd.policy.assign.compatible import compatible_instance
-from clusterd.policy.assign.hosts import attribute_of, colocation_value, host_of
+from clusterd.policy.assign.instance_matching import compatible_instance
+from clusterd.policy.assign.node_attributes import (
+    attribute_of,
+    colocation_value,
+    host_of,
+)
 from clusterd.policy.assign.nodes import current_node
+from clusterd.policy.world.enums import Kind, NodeKind, Requires, Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Kind, NodeKind, Requires, Role
 from clusterd.policy.world.world import World
 from tests.unit.policy.assign.building import a_clone, a_node, a_primitive, a_world
 

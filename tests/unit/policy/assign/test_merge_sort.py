@@ -1,6 +1,6 @@
 """Sorting pair by pair."""
 
-from clusterd.policy.assign.merge_sort import merge_sorted
+from clusterd.policy.assign.ranking import merge_sorted
 from clusterd.policy.world.node import Node
 from tests.unit.policy.assign.building import a_node, names
 

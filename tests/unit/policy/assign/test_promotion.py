@@ -7,9 +7,9 @@ from clusterd.policy.assign.assignment import assign
 from clusterd.policy.assign.promotion import avail_guest, reset_priorities
 from clusterd.policy.assign.promotion_score import promotion_score
 from clusterd.policy.world.constraint import Location, Ticket, TicketConstraint
+from clusterd.policy.world.enums import NodeKind, ProbeMode, QuorumPolicy, Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import NodeKind, ProbeMode, QuorumPolicy, Role
 from clusterd.policy.world.world import World
 from tests.unit.policy.assign.building import (
     a_clone,

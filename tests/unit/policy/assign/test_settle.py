@@ -1,9 +1,9 @@
 """Giving nodes and taking them back."""
 
-from clusterd.policy.assign.settle import settle, unsettle
+from clusterd.policy.assign.node_assignment import set_assigned_node, unassign
 from clusterd.policy.world.action import Action
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Role
 from tests.unit.policy.assign.building import a_group, a_node, a_primitive, a_world
 
 
@@ -14,7 +14,7 @@ def test_settling_counts_the_resource_and_consumes_capacity() -> None:
     vip = a_primitive(w, "vip")
     vip.utilization = {"cpu": 3, "ram": 1}
 
-    changed = settle(w, vip, n1, forced=False)
+    changed = set_assigned_node(w, vip, n1, forced=False)
 
     assert changed
     assert (n1.assigned_count, n1.free) == (1, {"cpu": 1})
@@ -26,9 +26,9 @@ def test_undoing_gives_everything_back() -> None:
     n1.free = {"cpu": 4}
     vip = a_primitive(w, "vip")
     vip.utilization = {"cpu": 3}
-    settle(w, vip, n1, forced=False)
+    set_assigned_node(w, vip, n1, forced=False)
 
-    unsettle(vip)
+    unassign(vip)
 
     assert not vip.assigned
     assert (n1.assigned_count, n1.free) == (0, {"cpu": 4})
@@ -38,9 +38,9 @@ def test_settling_again_on_the_same_node_changes_nothing() -> None:
     """PLC-40: the old assignment is undone first."""
     w = a_world(n1 := a_node("n1"))
     vip = a_primitive(w, "vip")
-    settle(w, vip, n1, forced=False)
+    set_assigned_node(w, vip, n1, forced=False)
 
-    assert not settle(w, vip, n1, forced=False)
+    assert not set_assigned_node(w, vip, n1, forced=False)
     assert n1.assigned_count == 1
 
 
@@ -49,10 +49,10 @@ def test_a_negative_score_needs_force() -> None:
     w = a_world(n1 := a_node("n1"))
     vip = a_primitive(w, "vip", scores={n1: -1})
 
-    settle(w, vip, n1, forced=False)
+    set_assigned_node(w, vip, n1, forced=False)
     assert vip.assigned_node is None
 
-    settle(w, vip, n1, forced=True)
+    set_assigned_node(w, vip, n1, forced=True)
     assert vip.assigned_node is n1
 
 
@@ -61,7 +61,7 @@ def test_a_tentative_failure_does_not_stop_the_resource() -> None:
     w = a_world(n1 := a_node("n1"))
     vip = a_primitive(w, "vip", scores={n1: -1})
 
-    settle(w, vip, n1, forced=False, final=False)
+    set_assigned_node(w, vip, n1, forced=False, final=False)
 
     assert vip.assigned
     assert vip.next_role is Role.UNKNOWN
@@ -72,7 +72,7 @@ def test_a_collective_settles_every_child() -> None:
     w = a_world(n1 := a_node("n1"))
     group = a_group(w, "web", 2)
 
-    settle(w, group, n1, forced=True)
+    set_assigned_node(w, group, n1, forced=True)
 
     assert [member.assigned_node for member in group.children] == [n1, n1]
 
@@ -85,7 +85,7 @@ def test_without_a_node_existing_actions_adapt() -> None:
     monitor, watch = _action(vip, "monitor", 10), _action(vip, "monitor", 20)
     watch.meta["op_target_rc"] = "7"
 
-    settle(w, vip, None, forced=True)
+    set_assigned_node(w, vip, None, forced=True)
 
     assert stop.required
     assert not start.runnable

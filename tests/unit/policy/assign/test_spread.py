@@ -1,11 +1,11 @@
 """Dependents' wishes flow to their primaries."""
 
 from clusterd.model.score import INFINITY
-from clusterd.policy.assign.spread import (
-    Mode,
+from clusterd.policy.assign.colocation_scores import (
+    MergeMode,
     merge_dependent,
+    merge_into,
     scratch_scores,
-    spread_into,
 )
 from tests.unit.policy.assign.building import (
     a_clone,
@@ -134,10 +134,10 @@ def test_a_chain_that_comes_back_stops() -> None:
     colocate(w, b, c, INFINITY)
     colocate(w, c, b, INFINITY)
 
-    spread_into(w, a, colocate(w, b, a, INFINITY), Mode.ACTIVE)
+    merge_into(w, a, colocate(w, b, a, INFINITY), MergeMode.ACTIVE)
 
     assert a.table.scores == {n1: 111}
-    assert not b.spreading
+    assert not b.merging
 
 
 def test_the_first_member_carries_the_whole_group() -> None:

@@ -1,7 +1,7 @@
 """Which colocations a resource sees."""
 
 from clusterd.model.score import INFINITY
-from clusterd.policy.assign.visible import this_with, with_this
+from clusterd.policy.assign.colocation_lists import this_with, with_this
 from clusterd.policy.world.constraint import Colocation
 from tests.unit.policy.assign.building import (
     a_clone,

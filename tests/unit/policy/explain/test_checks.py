@@ -10,7 +10,7 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Meta
 from clusterd.model.score import INFINITY
 from clusterd.model.status import Hold, HoldKind
-from clusterd.policy.events import NoSuchThing
+from clusterd.policy.events import UnknownObjectError
 from clusterd.policy.explain.findings import Subject, WhyNot
 from clusterd.policy.explain.report import why_not
 from tests.unit.policy.cluster import (
@@ -186,9 +186,9 @@ def test_unknown_names_come_with_the_known_ones() -> None:
     """So that whoever asks can say what was near."""
     decision, words = spoken(cluster(["n1"], [primitive("vip")]).state())
 
-    with pytest.raises(NoSuchThing) as resource:
+    with pytest.raises(UnknownObjectError) as resource:
         why_not(decision, "vpi", "n1", words)
-    with pytest.raises(NoSuchThing) as node:
+    with pytest.raises(UnknownObjectError) as node:
         why_not(decision, "vip", "n9", words)
 
     assert (resource.value.what, resource.value.known) == ("resource", ("vip",))

@@ -5,8 +5,8 @@ from dataclasses import replace
 from clusterd.model.cib import Cib, HistoryOp, HistoryResource, NodeState
 from clusterd.model.history import HistoryEntry
 from clusterd.policy.explain.durations import durations_of_cib, durations_of_state
+from clusterd.policy.world.enums import Kind
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Kind
 from tests.unit.policy.cluster import cluster, primitive
 from tests.unit.policy.output.scene import add, online, world
 

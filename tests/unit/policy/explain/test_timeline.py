@@ -4,9 +4,9 @@ from dataclasses import replace
 
 from clusterd.policy.explain.durations import Durations
 from clusterd.policy.explain.timeline import interruptions, timeline
-from clusterd.policy.output.aftermath import aftermath
-from clusterd.policy.output.execute import execute
-from clusterd.policy.world.role import Role
+from clusterd.policy.output.locations import locations_after
+from clusterd.policy.output.simulation import execute
+from clusterd.policy.world.enums import Role
 from tests.unit.policy.output.scene import (
     add,
     before,
@@ -29,7 +29,7 @@ def test_a_step_begins_when_what_it_waits_for_has_ended() -> None:
     places = {db: {n1: Role.STARTED}}
 
     times = timeline(execution, MEASURED)
-    (found,) = interruptions(times, places, aftermath(places, [stop, start]))
+    (found,) = interruptions(times, places, locations_after(places, [stop, start]))
 
     assert (times[start].begin, times[start].end) == (2.0, 7.0)
     assert (found.resource, found.seconds, found.is_known) == (db, 7.0, True)
@@ -56,7 +56,7 @@ def test_what_does_not_come_back_has_no_end() -> None:
     places = {db: {n1: Role.STARTED}}
 
     times = timeline(execute(graph_of(stop)), MEASURED)
-    (found,) = interruptions(times, places, aftermath(places, [stop]))
+    (found,) = interruptions(times, places, locations_after(places, [stop]))
 
     assert found.seconds is None
 

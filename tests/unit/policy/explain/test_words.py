@@ -3,8 +3,8 @@
 import pytest
 
 from clusterd.policy.explain.words import PlainWords
+from clusterd.policy.world.enums import Requires
 from clusterd.policy.world.node import Node
-from clusterd.policy.world.role import Requires
 from tests.unit.policy.output.scene import add, online, primitive, world
 
 

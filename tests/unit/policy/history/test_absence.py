@@ -3,9 +3,9 @@
 import pytest
 
 from clusterd.model.cib import HistoryOp
-from clusterd.policy.history.absence import is_absence
+from clusterd.policy.history.node_history import is_only_negative_probe
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Role
 from tests.unit.policy.history.remembered import after, did, history
 
 PROBE = did("monitor", 7)
@@ -40,13 +40,13 @@ def test_a_probe_means_the_same_on_both_ways(meta: dict[str, str]) -> None:
 )
 def test_anything_else_goes_the_long_way(operation: HistoryOp) -> None:
     """HIS-40 to HIS-59 have more to say about these."""
-    assert not is_absence(RSC, history("rsc", operation))
+    assert not is_only_negative_probe(RSC, history("rsc", operation))
 
 
 def test_one_operation_is_all_that_an_absence_has() -> None:
     """A probe says nothing after a start."""
-    assert is_absence(RSC, history("rsc", PROBE))
-    assert not is_absence(RSC, history("rsc", PROBE, did("start", call=2)))
+    assert is_only_negative_probe(RSC, history("rsc", PROBE))
+    assert not is_only_negative_probe(RSC, history("rsc", PROBE, did("start", call=2)))
 
 
 def _left(resource: Resource) -> tuple[object, ...]:

@@ -5,7 +5,7 @@ from collections.abc import Mapping
 import pytest
 
 from clusterd.model.cib import HistoryOp
-from clusterd.policy.history.changes import process_changes, process_deferred
+from clusterd.policy.history.config_changes import process_changes, process_deferred
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 from tests.unit.policy.history.remembered import (

@@ -6,7 +6,7 @@ import pytest
 
 from clusterd.model.cib import HistoryOp
 from clusterd.policy.history.digest import (
-    Match,
+    DigestMatch,
     compare_digests,
     device_digests,
     digests,
@@ -72,14 +72,14 @@ def test_only_recurring_operations_add_their_timeout() -> None:
 @pytest.mark.parametrize(
     ("entry", "expected"),
     [
-        (recorded(op_digest=hashed(' <parameters a="1"/>\n')), Match.MATCH),
-        (recorded(op_digest="other"), Match.MISMATCH),
-        (recorded(), Match.UNKNOWN),
+        (recorded(op_digest=hashed(' <parameters a="1"/>\n')), DigestMatch.MATCH),
+        (recorded(op_digest="other"), DigestMatch.MISMATCH),
+        (recorded(), DigestMatch.UNKNOWN),
         (
             recorded(
                 op_digest=hashed(' <parameters a="1"/>\n'), op_restart_digest="other"
             ),
-            Match.RESTART,
+            DigestMatch.RESTART,
         ),
         (
             recorded(
@@ -87,12 +87,12 @@ def test_only_recurring_operations_add_their_timeout() -> None:
                 op_restart_digest=hashed(" <parameters/>\n"),
                 op_force_restart=" state ",
             ),
-            Match.MISMATCH,
+            DigestMatch.MISMATCH,
         ),
     ],
 )
 def test_a_changed_restart_parameter_outweighs_the_rest(
-    entry: HistoryOp, expected: Match
+    entry: HistoryOp, expected: DigestMatch
 ) -> None:
     """HIS-104, in the order of its cases."""
     w = world(a="1")

@@ -4,7 +4,7 @@ import pytest
 
 from clusterd.model.cib import HistoryOp
 from clusterd.model.score import INFINITY
-from clusterd.policy.world.role import Role
+from clusterd.policy.world.enums import Role
 from tests.unit.policy.history.remembered import NOW, after, did
 
 STARTED = did("start", call=2)

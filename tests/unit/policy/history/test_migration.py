@@ -1,8 +1,8 @@
 """Live migrations in the history (HIS-115 to HIS-119); one migrates to two."""
 
 from clusterd.model.cib import HistoryOp
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Role
 from clusterd.policy.world.world import World
 from tests.unit.policy.history.remembered import (
     did,

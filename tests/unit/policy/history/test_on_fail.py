@@ -4,9 +4,9 @@ from collections.abc import Mapping
 
 import pytest
 
-from clusterd.policy.history.on_fail import OnFail, resolve, role_after_failure
+from clusterd.policy.history.on_fail import OnFail, resolve_on_fail, role_after_failure
 from clusterd.policy.history.record import Record
-from clusterd.policy.world.role import Role
+from clusterd.policy.world.enums import Role
 from tests.unit.policy.history.remembered import configured, did, primitive, state
 
 PROMOTED_MONITOR = {
@@ -28,7 +28,7 @@ def answer(
     """Return what a failure of that task means with these operations configured."""
     rsc = primitive("rsc", ops=ops, agent=agent, is_managed=managed)
     w = configured([rsc], [state("one")], stonith_enabled=str(fencing))
-    return resolve(w, w.by_id["rsc"], Record(did(task, 1, interval=interval)))
+    return resolve_on_fail(w, w.by_id["rsc"], Record(did(task, 1, interval=interval)))
 
 
 @pytest.mark.parametrize(

@@ -5,9 +5,9 @@ from collections.abc import Mapping
 import pytest
 
 from clusterd.model.score import INFINITY
-from clusterd.policy.history.effective import start_and_stop
 from clusterd.policy.history.record import Record
-from clusterd.policy.world.role import Role
+from clusterd.policy.history.recurring import start_and_stop
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.world import World
 from tests.unit.policy.history.remembered import (
     clone,

@@ -1,7 +1,7 @@
 """Remote and guest nodes: their state follows from their connection (02 section 10)."""
 
 from clusterd.model.cib import HistoryOp, NodeState
-from clusterd.policy.world.role import Role
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.world import World
 from tests.unit.policy.history.remembered import (
     did,

@@ -3,11 +3,11 @@
 import pytest
 
 from clusterd.model.cib import HistoryOp
-from clusterd.policy.history.record import Record
-from clusterd.policy.history.sorting import (
+from clusterd.policy.history.record import (
     EQUAL,
     NEWER,
     OLDER,
+    Record,
     compare,
     oldest_first,
 )

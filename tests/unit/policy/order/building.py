@@ -1,11 +1,11 @@
 """Small worlds for tests of orderings."""
 
 from clusterd.model.cib import Cib
-from clusterd.policy.act.creation import act, pseudo
+from clusterd.policy.act.actions import ensure_action, pseudo
 from clusterd.policy.world.action import Action, Edge, Ordering
+from clusterd.policy.world.enums import Kind, NodeKind, Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Kind, NodeKind, Role
 from clusterd.policy.world.world import World
 
 
@@ -56,7 +56,7 @@ def an_action(
     """Return an action of a primitive or, without node, of a collective."""
     if resource.is_collective:
         return pseudo(w, resource, task, optional=optional, runnable=True)
-    return act(w, resource, f"{resource.id}_{task}_0", task, node, optional)
+    return ensure_action(w, resource, f"{resource.id}_{task}_0", task, node, optional)
 
 
 def edge_between(first: Action, then: Action) -> Edge | None:

@@ -5,13 +5,13 @@ from clusterd.policy.order.apply import apply_orderings
 from clusterd.policy.order.internal import internal_constraints
 from clusterd.policy.order.orderings import order_actions, order_resources
 from clusterd.policy.unpack.colocations import add_colocation
-from clusterd.policy.world.flags import (
+from clusterd.policy.world.enums import Kind
+from clusterd.policy.world.order_flags import (
     ANTI_SAME_NODE,
     FIRST_BLOCKS_THEN,
     FIRST_FORCES_THEN,
     ORDERED,
 )
-from clusterd.policy.world.role import Kind
 from tests.unit.policy.order.building import (
     a_collective,
     a_node,

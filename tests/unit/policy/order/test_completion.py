@@ -2,8 +2,8 @@
 
 import pytest
 
-from clusterd.policy.order.completion import completion_of
-from clusterd.policy.world.role import Kind
+from clusterd.policy.order.propagate import completion_of
+from clusterd.policy.world.enums import Kind
 from tests.unit.policy.order.building import (
     a_collective,
     a_primitive,

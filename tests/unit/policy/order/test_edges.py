@@ -1,7 +1,7 @@
 """Edges between actions."""
 
 from clusterd.policy.order.edges import add_edge
-from clusterd.policy.world.flags import FIRST_BLOCKS_THEN, GRAPH_THEN, ORDERED
+from clusterd.policy.world.order_flags import FIRST_BLOCKS_THEN, GRAPH_THEN, ORDERED
 from tests.unit.policy.order.building import a_node, a_primitive, a_world, an_action
 
 

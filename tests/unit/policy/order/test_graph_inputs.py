@@ -4,7 +4,7 @@ import pytest
 
 from clusterd.policy.order.edges import add_edge
 from clusterd.policy.order.graph_inputs import inputs
-from clusterd.policy.world.flags import (
+from clusterd.policy.world.order_flags import (
     ANTI_SAME_NODE,
     FIRST_BLOCKS_THEN,
     GRAPH_THEN,

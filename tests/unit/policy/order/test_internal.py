@@ -2,7 +2,7 @@
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.order.internal import internal_constraints
-from clusterd.policy.world.role import Kind
+from clusterd.policy.world.enums import Kind
 from tests.unit.policy.order.building import (
     a_collective,
     a_node,

@@ -2,8 +2,8 @@
 
 from clusterd.policy.order.orderings import order_anti_colocation, order_resources
 from clusterd.policy.world.constraint import Colocation
-from clusterd.policy.world.flags import ANTI_SAME_NODE, ORDERED, UNLESS_MIGRATING
-from clusterd.policy.world.role import Kind, Role
+from clusterd.policy.world.enums import Kind, Role
+from clusterd.policy.world.order_flags import ANTI_SAME_NODE, ORDERED, UNLESS_MIGRATING
 from tests.unit.policy.order.building import (
     a_collective,
     a_node,

@@ -2,11 +2,13 @@
 
 import pytest
 
-from clusterd.policy.act.creation import named_pseudo
+from clusterd.policy.act.actions import named_pseudo
 from clusterd.policy.order.edges import add_edge
 from clusterd.policy.order.propagate import update
 from clusterd.policy.world.action import Action
-from clusterd.policy.world.flags import (
+from clusterd.policy.world.enums import Role
+from clusterd.policy.world.node import Node
+from clusterd.policy.world.order_flags import (
     ASYMMETRIC,
     CANCELS_FIRST,
     ELSE_REAL,
@@ -23,8 +25,6 @@ from clusterd.policy.world.flags import (
     THEN_FORCES_FIRST,
     UNFENCE_SAME_NODE,
 )
-from clusterd.policy.world.node import Node
-from clusterd.policy.world.role import Role
 from clusterd.policy.world.world import World
 from tests.unit.policy.order.building import (
     a_node,

@@ -1,8 +1,9 @@
 """`rsc_order` of the user."""
 
 from clusterd.model.cib import CibConstraint, ResourceSet
-from clusterd.policy.order.user import unpack_order
-from clusterd.policy.world.flags import (
+from clusterd.policy.order.constraints import unpack_order
+from clusterd.policy.world.enums import Kind
+from clusterd.policy.world.order_flags import (
     ASYMMETRIC,
     FIRST_BLOCKS_THEN,
     FIRST_FORCES_THEN,
@@ -12,7 +13,6 @@ from clusterd.policy.world.flags import (
     SERIALIZE,
     THEN_FORCES_FIRST,
 )
-from clusterd.policy.world.role import Kind
 from clusterd.policy.world.world import World
 from tests.unit.policy.order.building import (
     a_collective,

@@ -3,10 +3,10 @@
 from clusterd.model.cib import Cib
 from clusterd.policy.output.graph import Graph, Synapse
 from clusterd.policy.world.action import Action, Edge
-from clusterd.policy.world.flags import ORDERED
+from clusterd.policy.world.enums import Kind, NodeKind
 from clusterd.policy.world.node import Node
+from clusterd.policy.world.order_flags import ORDERED
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Kind, NodeKind
 from clusterd.policy.world.world import World
 
 

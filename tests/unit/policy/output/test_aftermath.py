@@ -1,7 +1,7 @@
 """Where everything is once a transition is over."""
 
-from clusterd.policy.output.aftermath import aftermath, whereabouts
-from clusterd.policy.world.role import Role
+from clusterd.policy.output.locations import current_locations, locations_after
+from clusterd.policy.world.enums import Role
 from tests.unit.policy.output.scene import add, online, primitive, world
 
 
@@ -15,7 +15,7 @@ def test_a_migration_ends_where_it_went() -> None:
         add(w, vm, "stop", one),
     ]
 
-    after = aftermath({vm: {one: Role.STARTED}}, steps)
+    after = locations_after({vm: {one: Role.STARTED}}, steps)
 
     assert after == {vm: {two: Role.STARTED}}
 
@@ -28,9 +28,11 @@ def test_promoted_and_demoted_again() -> None:
     start, promote = add(w, db, "start", one), add(w, db, "promote", one)
     demote = add(w, db, "demote", one)
 
-    assert aftermath({db: {}}, [start]) == {db: {one: Role.UNPROMOTED}}
-    assert aftermath({db: {}}, [start, promote]) == {db: {one: Role.PROMOTED}}
-    assert aftermath({db: {}}, [start, promote, demote]) == {db: {one: Role.UNPROMOTED}}
+    assert locations_after({db: {}}, [start]) == {db: {one: Role.UNPROMOTED}}
+    assert locations_after({db: {}}, [start, promote]) == {db: {one: Role.PROMOTED}}
+    assert locations_after({db: {}}, [start, promote, demote]) == {
+        db: {one: Role.UNPROMOTED}
+    }
 
 
 def test_a_fenced_host_takes_its_guests_along() -> None:
@@ -42,7 +44,7 @@ def test_a_fenced_host_takes_its_guests_along() -> None:
     fencing = add(w, None, "stonith", host)
     fencing.fence_mode = "reboot"
 
-    after = aftermath(
+    after = locations_after(
         {vm: {host: Role.STARTED}, inside: {guest: Role.STARTED}}, [fencing]
     )
 
@@ -56,7 +58,7 @@ def test_unfencing_stops_nothing() -> None:
     fencing = add(w, None, "stonith", one)
     fencing.fence_mode = "on"
 
-    assert aftermath({rsc: {one: Role.STARTED}}, [fencing]) == {
+    assert locations_after({rsc: {one: Role.STARTED}}, [fencing]) == {
         rsc: {one: Role.STARTED}
     }
 
@@ -68,4 +70,4 @@ def test_what_is_active_in_the_role_stopped_counts_as_started() -> None:
     rsc.role = Role.STOPPED
     w.resources = [rsc]
 
-    assert whereabouts(w) == {rsc: {one: Role.STARTED}}
+    assert current_locations(w) == {rsc: {one: Role.STARTED}}

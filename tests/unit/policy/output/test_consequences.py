@@ -3,14 +3,14 @@
 import pytest
 
 from clusterd.policy.events import (
+    ClearHistoryEvent,
     Event,
-    ForgetEvent,
-    Memory,
+    HistoryScope,
     NodeChange,
     NodeEvent,
     OperationEvent,
 )
-from clusterd.policy.output.consequences import consequences
+from clusterd.policy.output.result_events import result_events
 from clusterd.policy.world.action import Action
 from tests.unit.policy.output.scene import add, online, primitive, world
 
@@ -30,20 +30,20 @@ def test_operations_end_as_expected_but_for_those_that_fail() -> None:
     probe, start = _action("monitor"), _action("start")
     probe.meta["op_target_rc"] = "7"
 
-    found = list(consequences([probe, start], {start: 1}))
+    found = list(result_events([probe, start], {start: 1}))
 
     assert found == [_ended("monitor", 7, 7), _ended("start", 1)]
 
 
 @pytest.mark.parametrize(
     ("task", "memory"),
-    [("clear_failcount", Memory.FAILURES), ("delete", Memory.EVERYTHING)],
+    [("clear_failcount", HistoryScope.FAILURES), ("delete", HistoryScope.EVERYTHING)],
 )
-def test_what_is_cleaned_up_is_forgotten(task: str, memory: Memory) -> None:
+def test_what_is_cleaned_up_is_forgotten(task: str, memory: HistoryScope) -> None:
     """Else the next plan would clean up again."""
-    forgotten = ForgetEvent(memory=memory, resource="db", node="n1")
+    forgotten = ClearHistoryEvent(scope=memory, resource="db", node="n1")
 
-    assert list(consequences([_action(task)])) == [forgotten]
+    assert list(result_events([_action(task)])) == [forgotten]
 
 
 def test_a_monitor_that_is_cancelled_is_forgotten_alone() -> None:
@@ -51,10 +51,10 @@ def test_a_monitor_that_is_cancelled_is_forgotten_alone() -> None:
     cancel = _action("cancel", 10_000)
     cancel.cancel_of = "monitor"
 
-    [event] = consequences([cancel])
+    [event] = result_events([cancel])
 
-    assert event == ForgetEvent(
-        memory=Memory.OPERATION,
+    assert event == ClearHistoryEvent(
+        scope=HistoryScope.OPERATION,
         resource="db",
         node="n1",
         task="monitor",
@@ -73,7 +73,7 @@ def test_a_fenced_node_is_off_and_an_unfenced_one_is_not(
     fence = add(world(), None, "stonith", online("n1"))
     fence.fence_mode = mode
 
-    assert list(consequences([fence])) == events
+    assert list(result_events([fence])) == events
 
 
 def test_joints_leave_nothing_behind() -> None:
@@ -81,4 +81,4 @@ def test_joints_leave_nothing_behind() -> None:
     joint = _action("start")
     joint.pseudo = True
 
-    assert list(consequences([joint])) == []
+    assert list(result_events([joint])) == []

@@ -1,7 +1,7 @@
 """The picture of a graph (OUT-56)."""
 
 from clusterd.policy.output.dot import dot_lines
-from clusterd.policy.world.flags import LOAD_SAME_NODE, ORDERED
+from clusterd.policy.world.order_flags import LOAD_SAME_NODE, ORDERED
 from tests.unit.policy.output.scene import add, before, online, primitive, world
 
 NODE = online("n1")

@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from clusterd.model.score import INFINITY
-from clusterd.policy.output.execute import execute
+from clusterd.policy.output.simulation import execute
 from tests.unit.policy.output.scene import (
     add,
     before,

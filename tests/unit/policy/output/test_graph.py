@@ -1,8 +1,8 @@
 """The order in which actions enter the graph (OUT-2, OUT-3)."""
 
 from clusterd.policy.output.graph import build_graph
+from clusterd.policy.world.enums import Kind
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Kind
 from tests.unit.policy.output.scene import add, before, online, primitive, world
 
 NODE = online("n1")

@@ -2,16 +2,17 @@
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.output.notify import (
+    NotifyLists,
     create_notifications,
     fence_notifications,
+    lists_text,
     order_notifications,
 )
-from clusterd.policy.output.notify_lists import Lists, lists_text
 from clusterd.policy.world.action import Action
-from clusterd.policy.world.flags import FIRST_FORCES_THEN, ORDERED
+from clusterd.policy.world.enums import Kind, Role
 from clusterd.policy.world.node import Node
+from clusterd.policy.world.order_flags import FIRST_FORCES_THEN, ORDERED
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Kind, Role
 from clusterd.policy.world.world import World
 from tests.unit.policy.output.scene import add, online, primitive, world
 
@@ -216,7 +217,7 @@ def test_lists_name_each_instance_once_in_order() -> None:
     """ACT-105: sorted by resource, then node; an empty list is a blank."""
     w = world()
     b, a = primitive("b"), primitive("a")
-    lists = Lists()
+    lists = NotifyLists()
     lists.note("start", b, ONE)
     lists.note("start", a, TWO)
     lists.note("start", a, ONE)

@@ -3,9 +3,9 @@
 from clusterd.policy.output.summary import summarize
 from clusterd.policy.output.summary_line import Line, ResourceLine, Verb
 from clusterd.policy.world.action import Action
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Role
 from clusterd.policy.world.world import World
 from tests.unit.policy.output.scene import add, online, primitive, world
 

@@ -3,7 +3,7 @@
 import pytest
 
 from clusterd.policy.output.summary_line import NodeLine, ResourceLine, Verb, texts
-from clusterd.policy.world.role import Role
+from clusterd.policy.world.enums import Role
 
 STOPPED, STARTED = Role.STOPPED, Role.STARTED
 UNPROMOTED, PROMOTED = Role.UNPROMOTED, Role.PROMOTED

@@ -5,8 +5,8 @@ from dataclasses import replace
 from clusterd.config.cib.reader import read_cib
 from clusterd.model.cib import Block, Cib, CibConstraint
 from clusterd.policy.events import NodeChange, NodeEvent
+from clusterd.policy.incremental.decide import IncrementalDecision, decide_incrementally
 from clusterd.policy.inject import inject
-from clusterd.policy.reuse.again import Again, decide_again
 from tests.bench.loads import Scenario, load
 
 NOW = 1_800_000_000.0
@@ -16,13 +16,13 @@ def _quiet() -> Cib:
     return read_cib(load(3, 20, Scenario.QUIET))
 
 
-def _after(old: Cib, new: Cib) -> Again:
-    memory = decide_again(old, NOW, None).memory
+def _after(old: Cib, new: Cib) -> IncrementalDecision:
+    memory = decide_incrementally(old, NOW, None).memory
     assert memory is not None
-    return decide_again(new, NOW + 1, memory)
+    return decide_incrementally(new, NOW + 1, memory)
 
 
-def _decided(again: Again) -> set[str]:
+def _decided(again: IncrementalDecision) -> set[str]:
     return {each.id for each in again.decision.world.resources}
 
 
@@ -65,7 +65,7 @@ def test_a_lost_node_is_everybodys_business() -> None:
 
     again = _after(cib, inject(cib, [lost], NOW))
 
-    assert not again.left_out
+    assert not again.skipped
 
 
 def test_what_is_being_done_stays_in_sight() -> None:
@@ -74,7 +74,7 @@ def test_what_is_being_done_stays_in_sight() -> None:
     stopping = _stopped(cib, "single1")
     first = _after(cib, stopping)
 
-    second = decide_again(stopping, NOW + 2, first.memory)
+    second = decide_incrementally(stopping, NOW + 2, first.memory)
 
     assert _decided(second) == {"single1"}
 
@@ -82,9 +82,9 @@ def test_what_is_being_done_stays_in_sight() -> None:
 def test_a_clock_that_went_back_leaves_nothing_out() -> None:
     """What could not become true with time may have been true before."""
     cib = _quiet()
-    memory = decide_again(cib, NOW, None).memory
+    memory = decide_incrementally(cib, NOW, None).memory
 
-    again = decide_again(cib, NOW - 1, memory)
+    again = decide_incrementally(cib, NOW - 1, memory)
 
     assert memory is not None
-    assert not again.left_out
+    assert not again.skipped

@@ -1,7 +1,7 @@
 """Blocks of nvpairs as one table."""
 
 from clusterd.model.cib import Block, Expression, Rule
-from clusterd.policy.unpack.blocks import flatten, merge
+from clusterd.policy.unpack.attribute_sets import flatten, merge
 from tests.unit.policy.unpack.cibs import unpacked
 
 

@@ -2,7 +2,7 @@
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.unpack.parameters import parameters
-from clusterd.policy.world.role import ProbeMode
+from clusterd.policy.world.enums import ProbeMode
 from clusterd.policy.world.world import World
 from tests.unit.policy.unpack.cibs import ids, node, primitive, scores, unpacked
 

@@ -3,7 +3,7 @@
 import pytest
 
 from clusterd.policy.unpack.colocations import add_colocation
-from clusterd.policy.world.role import Role
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.world import World
 from tests.unit.policy.unpack.cibs import constrained, meta, primitive, unpacked
 

@@ -3,15 +3,15 @@
 import pytest
 
 from clusterd.model.cib import Expression, OperationExpression, ResourceExpression
-from clusterd.policy.unpack.conditions import (
-    Context,
+from clusterd.policy.unpack.rules import (
+    RuleContext,
     expression_passes,
     operation_passes,
     resource_passes,
 )
+from clusterd.policy.world.enums import Kind, NodeKind
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Kind, NodeKind
 
 _NODE = Node(
     id="1",
@@ -32,7 +32,7 @@ def _passes(
     *,
     kind: str | None = None,
     source: str | None = None,
-    context: Context | None = None,
+    context: RuleContext | None = None,
 ) -> bool:
     expression = Expression(
         attribute=attribute,
@@ -41,7 +41,7 @@ def _passes(
         type=kind,
         value_source=source,
     )
-    return expression_passes(expression, context or Context(node=_NODE))
+    return expression_passes(expression, context or RuleContext(node=_NODE))
 
 
 def test_equality_is_textual_and_without_case() -> None:
@@ -94,7 +94,7 @@ def test_definedness_takes_no_value() -> None:
 def test_the_reference_may_be_a_parameter_or_a_meta_attribute() -> None:
     """INP-101."""
     resource = Resource(id="r", kind=Kind.PRIMITIVE, cib=None, meta={"home": "A"})
-    context = Context(node=_NODE, resource=resource, params={"shelf": "A"})
+    context = RuleContext(node=_NODE, resource=resource, params={"shelf": "A"})
 
     assert _passes("rack", "eq", "shelf", source="param", context=context)
     assert _passes("rack", "eq", "home", source="meta", context=context)
@@ -103,7 +103,7 @@ def test_the_reference_may_be_a_parameter_or_a_meta_attribute() -> None:
 
 def test_submatches_complete_the_name() -> None:
     """INP-101: %1 is what the pattern's first group matched."""
-    context = Context(node=_NODE, submatches=("dc-1", "dc"))
+    context = RuleContext(node=_NODE, submatches=("dc-1", "dc"))
 
     assert _passes("%1-site", "eq", "west", context=context)
 
@@ -121,7 +121,7 @@ def test_a_malformed_expression_fails(
 
 def test_without_a_node_there_are_no_attributes() -> None:
     """INP-40, INP-85."""
-    assert _passes("rack", "not_defined", context=Context())
+    assert _passes("rack", "not_defined", context=RuleContext())
 
 
 def test_given_parts_of_an_agent_must_equal() -> None:

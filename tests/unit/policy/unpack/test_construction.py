@@ -1,6 +1,6 @@
 """Trees of resources."""
 
-from clusterd.policy.unpack.instances import new_instance
+from clusterd.policy.unpack.builders import new_instance
 from tests.unit.policy.unpack.cibs import (
     ids,
     meta,

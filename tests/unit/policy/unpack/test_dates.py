@@ -4,7 +4,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from clusterd.policy.unpack.dates import parse_date, parse_duration, plus_duration
+from clusterd.policy.unpack.iso8601 import parse_date, parse_duration, plus_duration
 
 _DAY = datetime(2024, 2, 29, tzinfo=UTC)
 

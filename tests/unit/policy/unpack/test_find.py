@@ -1,6 +1,6 @@
 """Resources by what others call them."""
 
-from clusterd.policy.unpack.find import find_referenced, find_resource, named_members
+from clusterd.policy.unpack.lookup import find_referenced, find_resource, named_members
 from tests.unit.policy.unpack.cibs import primitive, unpacked
 
 

@@ -3,7 +3,7 @@
 from clusterd.model.score import INFINITY
 from clusterd.policy.unpack.locations import apply_location
 from clusterd.policy.world.constraint import Location
-from clusterd.policy.world.role import ProbeMode, Role
+from clusterd.policy.world.enums import ProbeMode, Role
 from clusterd.policy.world.world import World
 from tests.unit.policy.unpack.cibs import (
     constrained,

@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 import pytest
 
 from clusterd.model.cib import DateExpression
-from clusterd.policy.unpack.moments import moment_passes, spec_passes
+from clusterd.policy.unpack.rules import date_expression_passes, date_spec_passes
 from tests.unit.policy.unpack.cibs import NOW, unpacked
 
 _MOMENT = datetime(2024, 2, 29, 12, 30, 5, tzinfo=UTC)
@@ -30,7 +30,7 @@ def test_a_range_includes_its_ends(
     """INP-102."""
     expression = DateExpression(start=start, end=end)
 
-    assert moment_passes(unpacked(), expression) is passes
+    assert date_expression_passes(unpacked(), expression) is passes
 
 
 def test_a_duration_stands_for_the_end() -> None:
@@ -39,7 +39,7 @@ def test_a_duration_stands_for_the_end() -> None:
         start="2024-02-29T11:00:00Z", duration={"minutes": "59"}
     )
 
-    assert not moment_passes(unpacked(), expression)
+    assert not date_expression_passes(unpacked(), expression)
 
 
 @pytest.mark.parametrize(("operation", "passes"), [("gt", False), ("lt", False)])
@@ -51,15 +51,15 @@ def test_after_and_before_are_strict(
     now = "2024-02-29T12:00:00Z"
     expression = DateExpression(operation=operation, start=now, end=now)
 
-    assert moment_passes(unpacked(), expression) is passes
+    assert date_expression_passes(unpacked(), expression) is passes
 
 
 def test_what_time_alone_will_change_is_a_recheck() -> None:
     """INP-106: the earliest counts."""
     w = unpacked()
 
-    moment_passes(w, DateExpression(start="2024-02-29T14:00:00Z"))
-    moment_passes(w, DateExpression(end="2024-02-29T13:00:00Z"))
+    date_expression_passes(w, DateExpression(start="2024-02-29T14:00:00Z"))
+    date_expression_passes(w, DateExpression(end="2024-02-29T13:00:00Z"))
 
     assert w.recheck == NOW + 3601
 
@@ -81,4 +81,4 @@ def test_every_part_must_contain_now(
     passes: bool,  # noqa: FBT001  # The expectation itself.
 ) -> None:
     """INP-103."""
-    assert spec_passes(spec, _MOMENT) is passes
+    assert date_spec_passes(spec, _MOMENT) is passes

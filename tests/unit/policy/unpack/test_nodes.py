@@ -2,8 +2,8 @@
 
 import pytest
 
-from clusterd.policy.unpack.node_order import node_rank
-from clusterd.policy.world.role import NodeKind
+from clusterd.policy.unpack.nodes import node_rank
+from clusterd.policy.world.enums import NodeKind
 from tests.unit.policy.unpack.cibs import meta, node, primitive, unpacked
 
 _REMOTE = 'class="ocf" provider="pacemaker" type="remote"'

@@ -2,7 +2,7 @@
 
 import pytest
 
-from clusterd.policy.world.role import QuorumPolicy
+from clusterd.policy.world.enums import QuorumPolicy
 from tests.unit.policy.unpack.cibs import unpacked
 
 

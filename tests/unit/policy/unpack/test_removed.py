@@ -2,7 +2,7 @@
 
 from clusterd.model.cib import HistoryResource
 from clusterd.model.score import INFINITY
-from clusterd.policy.unpack.removed import new_removed
+from clusterd.policy.unpack.removed_resources import new_removed
 from tests.unit.policy.unpack.cibs import ids, node, primitive, scores, unpacked
 
 

@@ -3,9 +3,9 @@
 import pytest
 
 from clusterd.model.cib import Expression, Malformed, Rule
-from clusterd.policy.unpack.rules import passes
+from clusterd.policy.unpack.rules import rules_pass
+from clusterd.policy.world.enums import NodeKind
 from clusterd.policy.world.node import Node
-from clusterd.policy.world.role import NodeKind
 from tests.unit.policy.unpack.cibs import unpacked
 
 _NODE = Node(id="1", name="n1", kind=NodeKind.CLUSTER, score=0, attributes={"a": "1"})
@@ -38,11 +38,11 @@ def test_conditions_are_joined(
     passing: bool,  # noqa: FBT001  # The expectation itself.
 ) -> None:
     """INP-100."""
-    assert passes(unpacked(), [rule], node=_NODE) is passing
+    assert rules_pass(unpacked(), [rule], node=_NODE) is passing
 
 
 def test_all_rules_of_a_block_must_pass() -> None:
     """INP-17."""
     rules = [Rule(conditions=(_TRUE,)), Rule(conditions=(_FALSE,))]
 
-    assert not passes(unpacked(), rules, node=_NODE)
+    assert not rules_pass(unpacked(), rules, node=_NODE)

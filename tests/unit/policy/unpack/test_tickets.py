@@ -4,8 +4,8 @@ import pytest
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.unpack.configuration import unpack_constraints
+from clusterd.policy.world.enums import Role
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import Role
 from clusterd.policy.world.world import World
 from tests.unit.policy.unpack.cibs import node, primitive, scores, unpacked
 

@@ -3,8 +3,8 @@
 import pytest
 
 from clusterd.model.score import INFINITY
+from clusterd.policy.world.enums import MultipleActive, Requires, Role
 from clusterd.policy.world.resource import Resource
-from clusterd.policy.world.role import MultipleActive, Requires, Role
 from tests.unit.policy.unpack.cibs import meta, params, primitive, unpacked
 
 _DEFAULTS = """<rsc_defaults><meta_attributes id="d">

@@ -13,7 +13,7 @@ from clusterd.policy.unpack.values import (
     parse_timeout,
     seconds,
 )
-from clusterd.policy.world.role import Role
+from clusterd.policy.world.enums import Role
 from tests.unit.policy.unpack.cibs import unpacked
 
 

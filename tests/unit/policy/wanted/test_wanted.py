@@ -2,7 +2,7 @@
 
 from clusterd.config.loader import load
 from clusterd.model.cib import Cib, CibBundle, CibClone, CibGroup, CibPrimitive
-from clusterd.policy.wanted.cib import wanted_cib
+from clusterd.policy.to_cib.cib import configuration_to_cib
 
 
 def wanted(text: str) -> Cib:
@@ -10,7 +10,7 @@ def wanted(text: str) -> Cib:
     loaded = load(text, file="test.yaml", metadata=None)
 
     assert loaded.configuration is not None, loaded.diagnostics
-    return wanted_cib(loaded.configuration)
+    return configuration_to_cib(loaded.configuration)
 
 
 A = "resources: {a: {agent: pacemaker:Dummy}, b: {agent: pacemaker:Dummy}}\n"

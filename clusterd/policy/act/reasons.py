@@ -1,0 +1,43 @@
+"""Reasons of actions: first writer wins, and people get the whole trail (ACT-6)."""
+
+from clusterd.policy.world.action import Action
+
+
+def set_reason(
+    action: Action,
+    text: str,
+    *,
+    overwrite: bool = False,
+    rule: str = "",
+    source: str = "",
+) -> None:
+    """Give `action` a reason; replaces an earlier one only with `overwrite`."""
+    entry = (text, rule, source)
+    if action.reason and not overwrite:
+        if entry not in action.reasons:
+            action.reasons.append(entry)
+        return
+    action.reason = text
+    if entry in action.reasons:
+        action.reasons.remove(entry)
+    action.reasons.insert(0, entry)
+
+
+def set_cause(
+    action: Action,
+    other: Action,
+    what: str,
+    *,
+    overwrite: bool = False,
+    rule: str = "ACT-6",
+) -> None:
+    """Blame `other`, an action of a different resource (ACT-6).
+
+    `what`: required, unrunnable or unmigrateable. The same resource blames nothing.
+    """
+    if other.resource is not None and other.resource is action.resource:
+        return
+    whose = other.resource.id if other.resource is not None else ""
+    words = [what, *([whose] if whose else []), other.task]
+    source = other.key
+    set_reason(action, " ".join(words), overwrite=overwrite, rule=rule, source=source)

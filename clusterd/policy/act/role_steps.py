@@ -1,0 +1,158 @@
+"""The actions of one step: stop, start, promote, demote (ACT-26 to ACT-30)."""
+
+from enum import Enum
+
+from clusterd.policy.act.actions import (
+    demote,
+    promote,
+    promote_key,
+    start,
+    start_key,
+    stop,
+)
+from clusterd.policy.act.fence import fence_op, order_unfence
+from clusterd.policy.act.lookup import find_actions
+from clusterd.policy.act.reasons import set_reason
+from clusterd.policy.order.edges import add_edge
+from clusterd.policy.world.action import Action
+from clusterd.policy.world.enums import Requires, Role
+from clusterd.policy.world.node import Node
+from clusterd.policy.world.order_flags import FIRST_FORCES_THEN, THEN_FORCES_FIRST
+from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.world import World
+
+
+class Step(Enum):
+    """What takes a resource one step further."""
+
+    START = "start"
+    STOP = "stop"
+    PROMOTE = "promote"
+    DEMOTE = "demote"
+    NOTHING = "nothing"
+
+
+_TO_STOPPED = (Role.STOPPED, Step.STOP)
+_TO_UNPROMOTED = (Role.UNPROMOTED, Step.DEMOTE)
+_TO_PROMOTED = (Role.PROMOTED, Step.PROMOTE)
+_UP = (Role.UNPROMOTED, Step.START)
+
+_STEPS: dict[tuple[Role, Role], tuple[Role, Step]] = {
+    (Role.STOPPED, Role.STARTED): (Role.STARTED, Step.START),
+    (Role.STOPPED, Role.UNPROMOTED): _UP,
+    (Role.STOPPED, Role.PROMOTED): _UP,
+    (Role.STARTED, Role.STOPPED): _TO_STOPPED,
+    (Role.STARTED, Role.UNPROMOTED): (Role.UNPROMOTED, Step.NOTHING),
+    (Role.STARTED, Role.PROMOTED): _TO_PROMOTED,
+    (Role.UNPROMOTED, Role.STOPPED): _TO_STOPPED,
+    (Role.UNPROMOTED, Role.STARTED): _TO_STOPPED,
+    (Role.UNPROMOTED, Role.PROMOTED): _TO_PROMOTED,
+    (Role.PROMOTED, Role.STOPPED): _TO_UNPROMOTED,
+    (Role.PROMOTED, Role.STARTED): _TO_UNPROMOTED,
+    (Role.PROMOTED, Role.UNPROMOTED): _TO_UNPROMOTED,
+}
+
+
+def next_step(role: Role, target: Role) -> tuple[Role, Step]:
+    """Return the role one step closer to `target`, and what leads there (ACT-12).
+
+    `target` is a known role other than `role`.
+    """
+    if role is Role.UNKNOWN:
+        return _TO_STOPPED
+    return _STEPS[role, target]
+
+
+def create_step(w: World, resource: Resource, step: Step, *, optional: bool) -> None:
+    """Create the actions of one step.
+
+    Going down concerns every active node, going up the assigned one.
+    """
+    match step:
+        case Step.STOP:
+            _stop_everywhere(w, resource, optional=optional)
+        case Step.DEMOTE:
+            _demote_everywhere(w, resource, optional=optional)
+        case Step.START:
+            _start(w, resource, resource.assigned_node, optional=optional)
+        case Step.PROMOTE:
+            _promote(w, resource, resource.assigned_node, optional=optional)
+        case Step.NOTHING:
+            pass
+
+
+def _is_expected(resource: Resource, node: Node | None) -> bool:
+    """Tell whether the resource is just where it belongs while others are stopped."""
+    return (
+        resource.stop_unexpected
+        and resource.restarting
+        and resource.next_role > Role.STOPPED
+        and node is not None
+        and node is resource.assigned_node
+    )
+
+
+def _stop_everywhere(w: World, resource: Resource, *, optional: bool) -> None:
+    """Stop the resource on every active node (ACT-26)."""
+    target = resource.partial_target
+    for node in resource.active:
+        if _is_expected(resource, node):
+            continue
+        if target is not None:
+            if node is target and node is resource.assigned_node:
+                continue
+            optional = False
+        action = stop(w, resource, node, optional=optional)
+        _explain_stop(resource, action)
+        if not resource.managed:
+            action.runnable = False
+        if resource.requires is Requires.UNFENCING:
+            unfence = fence_op(w, node, "on", optional=True, reason="")
+            add_edge(w, action, unfence, THEN_FORCES_FIRST, "unfencing")
+
+
+def _explain_stop(resource: Resource, action: Action) -> None:
+    """Say why it stops where that is known already (ACT-26)."""
+    reason = ""
+    if resource.assigned_node is None:
+        reason = "node availability"
+    elif resource.stop_unexpected and resource.restarting:
+        reason = "being multiply active"
+    if reason:
+        set_reason(action, reason, overwrite=True, rule="ACT-26", source=resource.id)
+
+
+def _start(w: World, resource: Resource, node: Node | None, *, optional: bool) -> None:
+    """Start the resource; a start that cannot run stays optional (ACT-27).
+
+    Whether the resource is managed is not asked: what cannot be touched still forces
+    the group or clone around it.
+    """
+    action = start(w, resource, node, optional=True)
+    if node is not None:
+        order_unfence(w, resource, node, action, FIRST_FORCES_THEN)
+    if action.runnable and not optional:
+        action.optional = False
+    if _is_expected(resource, node):
+        action.pseudo = True
+
+
+def _promote(
+    w: World, resource: Resource, node: Node | None, *, optional: bool
+) -> None:
+    """Promote the resource unless it cannot be started first (ACT-28)."""
+    starts = find_actions(resource, start_key(resource), node)
+    if all(action.runnable for action in starts):
+        action = promote(w, resource, node, optional=optional)
+        if _is_expected(resource, node):
+            action.pseudo = True
+        return
+    for action in find_actions(resource, promote_key(resource), node):
+        action.runnable = False
+
+
+def _demote_everywhere(w: World, resource: Resource, *, optional: bool) -> None:
+    """Demote the resource on every active node (ACT-29)."""
+    for node in resource.active:
+        if not _is_expected(resource, node):
+            demote(w, resource, node, optional=optional)

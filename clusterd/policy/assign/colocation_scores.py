@@ -1,0 +1,248 @@
+"""Merging the wishes of those who depend on a resource into its table (PLC-56 ff.).
+
+Tables are plain dicts of scores here: this is where a large cluster spends its time.
+"""
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from enum import Flag, auto
+from math import trunc
+from struct import Struct
+
+from clusterd.model.score import INFINITY, add_scores
+from clusterd.policy.assign.colocation_lists import has_influence, this_with, with_this
+from clusterd.policy.assign.node_attributes import colocation_value
+from clusterd.policy.assign.nodes import any_avail
+from clusterd.policy.unpack.locations import apply_location
+from clusterd.policy.world.constraint import Colocation
+from clusterd.policy.world.node import Node
+from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.world import World
+
+_FLOAT = Struct("f")
+
+
+def f32(value: float) -> float:
+    """Round to the nearest 32-bit float."""
+    rounded: float = _FLOAT.unpack(_FLOAT.pack(value))[0]
+    return rounded
+
+
+def factor_of(score: int) -> float:
+    """Return the factor of a colocation's score."""
+    return f32(score / INFINITY)
+
+
+def nested_factor(factor: float, score: int) -> float:
+    """Return the factor of a colocation met with `factor`."""
+    return f32(f32(factor * score) / INFINITY)
+
+
+def weighted(factor: float, score: int) -> int:
+    """Return what `score` is worth (PLC-60).
+
+    Rounded away from zero at one half; never nothing for something: then its sign is
+    the factor's.
+    """
+    if factor == 1.0:
+        return score
+    product = f32(factor * score)
+    delta = trunc(product - 0.5) if product < 0 else trunc(product + 0.5)
+    if delta == 0 and score != 0:
+        return 1 if factor > 0 else -1
+    return delta
+
+
+Scores = dict[Node, int]
+_MARKER = -100 * INFINITY
+"""Below every score: a node whose positive score became negative (PLC-61)."""
+
+
+class MergeMode(Flag):
+    """How wishes are merged (PLC-56, PLC-57)."""
+
+    NONE = 0
+    ACTIVE = auto()
+    """Undo a merge that leaves no available node."""
+    NONNEG = auto()
+    """Do not let a score that was positive become negative."""
+    THIS_WITH = auto()
+    """Follow primaries instead of dependents (PLC-29)."""
+
+
+@dataclass(slots=True, kw_only=True)
+class Merge:
+    """One merge: whose table it is, and how."""
+
+    w: World
+    target: Resource
+    mode: MergeMode
+
+
+def merge_dependent(w: World, c: Colocation, resource: Resource) -> None:
+    """Let the dependent of `c` influence the primary's table (PLC-56)."""
+    if not has_influence(c):
+        return
+    mode = MergeMode.ACTIVE | (
+        MergeMode.NONNEG if resource.is_clone else MergeMode.NONE
+    )
+    merge_into(w, resource, c, mode)
+
+
+def merge_into(w: World, resource: Resource, c: Colocation, mode: MergeMode) -> None:
+    """Spread the dependent of `c` over the table of `resource`."""
+    before = resource.table.scores
+    merge = Merge(w=w, target=resource, mode=mode)
+    after = merge_scores(merge, c.dependent, before, c, factor_of(c.score))
+    if after is before:
+        return
+    if w.trail:
+        _note(resource, before, after, c)
+    resource.table.scores = after
+
+
+def scratch_scores(w: World, resource: Resource) -> Scores:
+    """Return its own table influenced by what it depends on (PLC-29)."""
+    source = _representative(resource, MergeMode.THIS_WITH)
+    merge = Merge(w=w, target=source, mode=MergeMode.THIS_WITH)
+    if source.merging:
+        return source.table.scores
+    source.merging = True
+    try:
+        work = dict(source.table.scores)
+        return _follow(merge, source, work, 1.0) if any_avail(work) else work
+    finally:
+        source.merging = False
+
+
+def merge_scores(
+    merge: Merge, source: Resource, scores: Scores, c: Colocation, factor: float
+) -> Scores:
+    """Return `scores` after the wishes of `source`, and of those behind it (PLC-57).
+
+    The same object comes back if nothing may change.
+    """
+    source = _representative(source, merge.mode)
+    if source.merging:
+        return scores
+    source.merging = True
+    try:
+        work = _add_preferences(merge, source, scores, c, factor)
+        if any_avail(work):
+            return _finish(merge, _follow(merge, source, work, factor))
+        if MergeMode.ACTIVE in merge.mode:
+            return scores
+        return _finish(merge, work)
+    finally:
+        source.merging = False
+
+
+def _representative(source: Resource, mode: MergeMode) -> Resource:
+    """PLC-77: a group speaks through its first, or for PLC-29 its last member."""
+    if not source.is_group:
+        return source
+    return source.children[-1 if MergeMode.THIS_WITH in mode else 0]
+
+
+def _follow(merge: Merge, source: Resource, work: Scores, factor: float) -> Scores:
+    """Go on with those who depend on `source` (or whom it depends on: PLC-29)."""
+    deeper = Merge(w=merge.w, target=merge.target, mode=merge.mode | MergeMode.ACTIVE)
+    if MergeMode.THIS_WITH in merge.mode:
+        for c in this_with(source):
+            work = merge_scores(
+                deeper, c.primary, work, c, nested_factor(factor, c.score)
+            )
+        return work
+    for c in with_this(source):
+        if has_influence(c):
+            work = merge_scores(
+                deeper, c.dependent, work, c, nested_factor(factor, c.score)
+            )
+    return work
+
+
+def _finish(merge: Merge, work: Scores) -> Scores:
+    """Turn markers into the smallest positive score."""
+    if MergeMode.NONNEG in merge.mode:
+        for node, score in work.items():
+            if score == _MARKER:
+                work[node] = 1
+    return work
+
+
+def _add_preferences(
+    merge: Merge, source: Resource, scores: Scores, c: Colocation, factor: float
+) -> Scores:
+    """PLC-58 to PLC-61 for every node, in a copy."""
+    work = dict(scores)
+    best = _best_scores(merge, source, scores, c)
+    nonneg = MergeMode.NONNEG in merge.mode
+    repels = factor < 0
+    ignored_below = (
+        c.primary.stickiness if repels and _has_one_allowed_node(c) else INFINITY
+    )
+    for node, old in scores.items():
+        score = best.get(node, -INFINITY)
+        if score == 0 or old == _MARKER or (repels and 0 < -score <= ignored_below):
+            continue
+        new = add_scores(weighted(factor, score), old)
+        if not nonneg or new >= 0 or old < 0:
+            work[node] = new
+        elif old > 0:
+            work[node] = _MARKER
+    return work
+
+
+def _has_one_allowed_node(c: Colocation) -> bool:
+    """PLC-59: negative wishes repelled count only if the dependent has one place."""
+    if not has_influence(c):
+        return False
+    return sum(1 for score in c.dependent.table.scores.values() if score >= 0) == 1
+
+
+def _best_scores(
+    merge: Merge, source: Resource, nodes: Iterable[Node], c: Colocation
+) -> Scores:
+    """Return for nodes the best score of `source` where the attribute is the same.
+
+    None is -INFINITY (PLC-58). Names are unique, so for `#uname` without guests a node
+    compares with itself only.
+    """
+    scores = _scores_with_group(merge.w, source, c)
+    if c.attribute == "#uname" and not merge.w.has_remote_nodes:
+        return {node: score for node, score in scores.items() if node.avail}
+    by_value: dict[str | None, int] = {}
+    for node, score in scores.items():
+        if node.avail:
+            value = colocation_value(source, node, c.attribute)
+            by_value[value] = max(by_value.get(value, -INFINITY), score)
+    return {
+        node: by_value.get(colocation_value(merge.target, node, c.attribute), -INFINITY)
+        for node in nodes
+    }
+
+
+def _scores_with_group(w: World, source: Resource, c: Colocation) -> Scores:
+    """Return the scores of `source`.
+
+    With its group's locations if the constraint names a later member (PLC-58).
+    """
+    group = source.parent
+    named = c.explicit and source is c.dependent and group is not None
+    if not named or group is None or not group.is_group or source is group.children[0]:
+        return source.table.scores
+    table, trail = source.table, w.trail
+    source.table, w.trail = table.copy(), False
+    for location in reversed(group.locations):
+        apply_location(w, source, location)
+    scores = source.table.scores
+    source.table, w.trail = table, trail
+    return scores
+
+
+def _note(resource: Resource, before: Scores, after: Scores, c: Colocation) -> None:
+    text = f"colocation of {c.dependent.id}"
+    for node, score in after.items():
+        if score != before[node]:
+            added = score if score <= -INFINITY else score - before[node]
+            resource.score_parts.append((node, text, added, c.id))

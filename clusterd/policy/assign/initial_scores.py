@@ -1,0 +1,99 @@
+"""Scores before the first assignment: locks, locations, stickiness, bans (PLC-14)."""
+
+from clusterd.model.score import INFINITY
+from clusterd.policy.act.actions import lrm_delete
+from clusterd.policy.assign.migration_threshold import ban_where_failed
+from clusterd.policy.history.failcount import has_fail_counts
+from clusterd.policy.unpack.locations import apply_location
+from clusterd.policy.unpack.values import parse_int
+from clusterd.policy.world.enums import ProbeMode
+from clusterd.policy.world.node import Node
+from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.scores import add_node_score
+from clusterd.policy.world.world import World
+
+
+def apply_locks(w: World) -> None:
+    """Keep or take locks, and ban locked resources everywhere else."""
+    if not w.options.shutdown_lock:
+        return
+    for resource in w.resources:
+        if resource.is_clone or resource.is_bundle:
+            continue
+        for leaf in resource.leaves():
+            if not (leaf.fence_device or leaf.remote_connection):
+                _lock(w, leaf)
+
+
+def _lock(w: World, leaf: Resource) -> None:
+    """PLC-20."""
+    if leaf.lock_node is not None:
+        if leaf.active:
+            lrm_delete(w, leaf, leaf.lock_node)
+            leaf.lock_node = None
+            leaf.lock_time = 0
+            return
+    elif len(leaf.active) == 1 and _leaves_cleanly(leaf.active[0]):
+        leaf.lock_node = leaf.active[0]
+        leaf.lock_time = _shutdown_time(w, leaf.active[0])
+    if leaf.lock_node is not None:
+        _ban_elsewhere(w, leaf, leaf.lock_node)
+
+
+def _leaves_cleanly(node: Node) -> bool:
+    return node.shutdown and not node.unclean
+
+
+def _shutdown_time(w: World, node: Node) -> int:
+    """Return when the shutdown was asked for, in seconds since 1970."""
+    asked = parse_int(node.attributes.get("shutdown", ""))
+    return asked if asked is not None and asked > 0 else int(w.now)
+
+
+def _ban_elsewhere(w: World, leaf: Resource, lock_node: Node) -> None:
+    """PLC-21."""
+    for node in w.nodes:
+        if node is not lock_node:
+            add_node_score(w, leaf, node, -INFINITY, f"locked to {lock_node.name}")
+    limit = w.options.shutdown_lock_limit
+    if limit > 0:
+        w.note_recheck(leaf.lock_time + limit / 1000 + 1)
+
+
+def apply_initial_scores(w: World) -> None:
+    """Fill the tables from all that does not depend on other resources."""
+    apply_locks(w)
+    for location in reversed(w.locations):
+        apply_location(w, location.resource, location)
+    for resource in w.resources:
+        _apply_stickiness(w, resource)
+    for node in w.nodes:
+        has_failures = has_fail_counts(node)
+        for resource in w.resources:
+            if has_failures:
+                ban_where_failed(w, resource, node)
+            _ban_undiscovered(w, resource, node)
+
+
+def _apply_stickiness(w: World, resource: Resource) -> None:
+    """Prefer the node a leaf is on (PLC-22)."""
+    for leaf in resource.leaves():
+        if not leaf.managed or leaf.stickiness <= 0 or len(leaf.active) != 1:
+            continue
+        node = leaf.active[0]
+        if w.options.symmetric or node in leaf.table.scores:
+            add_node_score(w, leaf, node, leaf.stickiness, "stickiness")
+
+
+def _ban_undiscovered(w: World, resource: Resource, node: Node) -> None:
+    """Ban it where exclusive discovery does not look for it (PLC-27)."""
+    if not (resource.exclusive_probes or resource.top_below_bundle.exclusive_probes):
+        return
+    for child in resource.children:
+        _ban_undiscovered(w, child, node)
+    table = resource.table
+    if node in table.scores and table.mode(node) is not ProbeMode.EXCLUSIVE:
+        table.scores[node] = -INFINITY
+        if w.trail:
+            text = "resource-discovery is exclusive to other nodes"
+            resource.score_parts.append((node, text, -INFINITY, ""))

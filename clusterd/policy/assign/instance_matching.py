@@ -1,0 +1,70 @@
+"""Which instance goes with a resource (PLC-105)."""
+
+from clusterd.policy.assign.node_attributes import colocation_value
+from clusterd.policy.assign.nodes import any_blocked, assigned_nodes
+from clusterd.policy.assign.ranking import ranked, tied
+from clusterd.policy.world.enums import Role
+from clusterd.policy.world.node import Node
+from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.world import World
+
+_NAME = "#uname"
+
+
+def compatible_instance(
+    w: World,
+    resource: Resource,
+    collective: Resource,
+    role: Role,
+    *,
+    current: bool,
+    attribute: str = _NAME,
+) -> Resource | None:
+    """Return the instance of `collective` that is where `resource` is (PLC-105).
+
+    `current`: where and what they are, else what they shall be. Role UNKNOWN: any.
+    Without one definite node of its own, its table decides, best node first.
+    """
+    candidates = instances_of(collective)
+    for node in _places(w, resource, current=current):
+        for instance in candidates:
+            if matches(instance, node, role, current=current, attribute=attribute):
+                return instance
+    return None
+
+
+def instances_of(collective: Resource) -> list[Resource]:
+    """Return a clone's instances, or the containers of a bundle, in order."""
+    if collective.is_bundle:
+        return [replica.container for replica in collective.replicas]
+    return collective.children
+
+
+def matches(
+    instance: Resource,
+    node: Node,
+    role: Role,
+    *,
+    current: bool,
+    attribute: str = _NAME,
+) -> bool:
+    """Tell whether the instance is on one node like `node`, in that role."""
+    its_role = instance.role if current else instance.next_role
+    if role not in {Role.UNKNOWN, Role.STARTED, its_role} or any_blocked(instance):
+        return False
+    places = instance.active if current else assigned_nodes(instance)
+    if len(places) != 1:
+        return False
+    if attribute == _NAME:
+        return places[0] is node
+    value = colocation_value(instance, places[0], attribute)
+    return value == colocation_value(instance, node, attribute)
+
+
+def _places(w: World, resource: Resource, *, current: bool) -> list[Node]:
+    places = resource.active if current else assigned_nodes(resource)
+    if len(places) == 1:
+        return places
+    if tied(resource.table.scores, list(resource.table.scores)):
+        w.balanced.add(resource.top)
+    return ranked(w, resource.table.scores)

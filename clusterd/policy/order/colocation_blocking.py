@@ -1,0 +1,55 @@
+"""Who is colocated with something that cannot start cannot start either (ORD-50)."""
+
+from clusterd.model.score import INFINITY
+from clusterd.policy.act.lookup import find_first
+from clusterd.policy.act.reasons import set_reason
+from clusterd.policy.order.propagation_types import Propagation
+from clusterd.policy.world.action import Action
+from clusterd.policy.world.constraint import Colocation
+from clusterd.policy.world.enums import Role
+from clusterd.policy.world.resource import Resource
+
+
+def block_colocated(p: Propagation, action: Action) -> None:
+    """Block what must be with a resource whose start or promote cannot run."""
+    resource = action.resource
+    if action.runnable or resource is None or action.task not in {"start", "promote"}:
+        return
+    whole = resource.top
+    if not _is_fully_blocked(whole, action.task):
+        return
+    for colocation in whole.with_this:
+        if colocation.score < INFINITY:
+            continue
+        if action.task == "promote" and colocation.primary_role is not Role.PROMOTED:
+            continue
+        _block(p, colocation.dependent, _task(colocation), resource)
+
+
+def _is_fully_blocked(whole: Resource, task: str) -> bool:
+    """Tell whether no part of it can do the task."""
+    for child in whole.children:
+        part = find_first(child, task, None)
+        if part is None or part.runnable:
+            return False
+    return True
+
+
+def _task(colocation: Colocation) -> str:
+    return "promote" if colocation.dependent_role is Role.PROMOTED else "start"
+
+
+def _block(p: Propagation, resource: Resource, task: str, cause: Resource) -> None:
+    """Block the task of a dependent and of everything in it."""
+    actions = resource.actions
+    for index in range(len(actions) - 1, -1, -1):
+        action = actions[index]
+        if action.task != task or not action.runnable:
+            continue
+        action.runnable = False
+        text = f"colocation with {cause.id}"
+        set_reason(action, text, rule="ORD-50", source=cause.id)
+        block_colocated(p, action)
+        p.update(action)
+    for child in resource.children:
+        _block(p, child, task, cause)

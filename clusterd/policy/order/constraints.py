@@ -1,0 +1,437 @@
+"""Orderings of the user with resource sets (ORD-6, ORD-7)."""
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from enum import Enum
+from itertools import pairwise
+
+from clusterd.model.cib import CibConstraint, ResourceSet
+from clusterd.policy.act.actions import named_pseudo
+from clusterd.policy.order.keys import INVERSE, task_key
+from clusterd.policy.order.orderings import order, order_resources
+from clusterd.policy.unpack.lookup import find_referenced, named_members
+from clusterd.policy.unpack.values import parse_bool, parse_int, parse_score
+from clusterd.policy.world.order_flags import (
+    ASYMMETRIC,
+    FIRST_BLOCKS_THEN,
+    FIRST_FORCES_THEN,
+    GRAPH_THEN,
+    MIN_RUNNABLE,
+    ORDERED,
+    SERIALIZE,
+    THEN_FORCES_FIRST,
+)
+from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.world import World
+
+Getter = Callable[[str], str | None]
+"""Reads an XML attribute of a constraint or of a set."""
+
+
+class OrderKind(Enum):
+    """`kind` of an ordering."""
+
+    MANDATORY = "Mandatory"
+    OPTIONAL = "Optional"
+    SERIALIZE = "Serialize"
+
+
+def order_kind(w: World, get: Getter) -> OrderKind:
+    """Read the kind; without one, the legacy score tells (ORD-1)."""
+    written = get("kind")
+    if written is not None:
+        return _named_kind(w, written)
+    score = get("score")
+    if score is not None and parse_score(w, score) == 0:
+        return OrderKind.OPTIONAL
+    return OrderKind.MANDATORY
+
+
+def kind_of_set(w: World, get: Getter, default: OrderKind) -> OrderKind:
+    """Read the kind a set has of its own (ORD-6)."""
+    written = get("kind")
+    return default if written is None else _named_kind(w, written)
+
+
+def _named_kind(w: World, written: str) -> OrderKind:
+    for kind in OrderKind:
+        if written.lower() == kind.value.lower():
+            return kind
+    w.notices.append(
+        f"kind '{written}' of an ordering is none of Optional, Mandatory, Serialize:"
+        " taken as Mandatory"
+    )
+    return OrderKind.MANDATORY
+
+
+def is_symmetric(kind: OrderKind, *written: str | None) -> bool:
+    """Tell whether the inverse ordering holds, too (ORD-2).
+
+    `written`: the values of `symmetrical` that apply, the nearest first.
+    """
+    if kind is OrderKind.SERIALIZE:
+        return False
+    for text in written:
+        if text is not None and (value := parse_bool(text)) is not None:
+            return value
+    return True
+
+
+def forward_flags(kind: OrderKind, first_task: str, *, symmetric: bool) -> int:
+    """Return the flags of an ordering as it is written (ORD-3)."""
+    match kind:
+        case OrderKind.OPTIONAL:
+            return ORDERED
+        case OrderKind.SERIALIZE:
+            return ORDERED | SERIALIZE
+        case OrderKind.MANDATORY:
+            if not symmetric:
+                return ORDERED | ASYMMETRIC
+            if first_task in {"start", "promote", "migrate_from"}:
+                return ORDERED | FIRST_FORCES_THEN | FIRST_BLOCKS_THEN
+            return ORDERED | FIRST_FORCES_THEN
+
+
+def inverse_flags(kind: OrderKind) -> int:
+    """Return the flags of the inverse of a symmetric ordering (ORD-3)."""
+    if kind is OrderKind.MANDATORY:
+        return ORDERED | THEN_FORCES_FIRST
+    return ORDERED
+
+
+def inverse_task(w: World, task: str, constraint_id: str) -> str | None:
+    """Return the task that undoes `task`; None, with a notice, if there is none."""
+    found = INVERSE.get(task)
+    if found is None:
+        w.notices.append(
+            f"ordering '{constraint_id}': action '{task}' has no inverse,"
+            " so there is no ordering the other way round"
+        )
+    return found
+
+
+def _find_constrained(
+    w: World, constraint: CibConstraint, name: str | None
+) -> Resource | None:
+    """Find the resource a constraint means; an instance means its clone (ORD-9).
+
+    None, with a notice, if there is none.
+    """
+    found = find_referenced(w, name) if name else None
+    if found is None:
+        w.notices.append(
+            f"ordering '{constraint.id}' (line {constraint.line}) ignored:"
+            f" there is no resource '{name or ''}'"
+        )
+    return found
+
+
+def _expand_tags(w: World, constraint: CibConstraint) -> CibConstraint:
+    """Replace templates and tags by their members; with sets if need be (ORD-8)."""
+    if constraint.sets:
+        sets = tuple(_expanded(w, each) for each in constraint.sets)
+        return replace(constraint, sets=sets)
+    first, then = constraint.get("first"), constraint.get("then")
+    if first is None or then is None:
+        return constraint
+    if named_members(w, first) is None and named_members(w, then) is None:
+        return constraint
+    sets = (_side(w, constraint, "first", first), _side(w, constraint, "then", then))
+    return replace(constraint, sets=sets)
+
+
+def _expanded(w: World, one: ResourceSet) -> ResourceSet:
+    members: list[str] = []
+    for name in one.members:
+        members.extend(named_members(w, name) or (name,))
+    return replace(one, members=tuple(members))
+
+
+def _side(w: World, constraint: CibConstraint, side: str, name: str) -> ResourceSet:
+    """Make a set of one side of a simple ordering."""
+    attributes: dict[str, str] = {}
+    members = named_members(w, name)
+    if members is not None:
+        attributes["sequential"] = "false"
+    action = constraint.get(f"{side}-action")
+    if action is not None:
+        attributes["action"] = action
+    return ResourceSet(
+        id=f"{constraint.id}-{side}",
+        members=(name,) if members is None else members,
+        attributes=attributes,
+    )
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Set:
+    """A resource set whose members were found."""
+
+    id: str
+    members: tuple[Resource, ...]
+    task: str
+    sequential: bool | None
+    """None: not written (ORD-7 differs from ORD-6 there)."""
+    require_all: bool
+    kind: OrderKind
+    symmetric: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Pair:
+    """Two consecutive sets in the order in which they are to act."""
+
+    id: str
+    first: _Set
+    first_task: str
+    then: _Set
+    then_task: str
+    flags: int
+    inverted: bool
+
+
+def unpack_sets(w: World, constraint: CibConstraint) -> None:
+    """Queue the orderings within and between the sets."""
+    kind = order_kind(w, constraint.get)
+    sets: list[_Set] = []
+    for each in constraint.sets:
+        found = _read_set(w, constraint, each, kind)
+        if found is None:
+            return
+        sets.append(found)
+    previous: _Set | None = None
+    for one in sets:
+        _order_within(w, constraint.id, one)
+        if previous is not None:
+            _order_between(w, constraint, kind, previous, one)
+        previous = one
+
+
+def _read_set(
+    w: World, constraint: CibConstraint, one: ResourceSet, kind: OrderKind
+) -> _Set | None:
+    """Find the members; None if one of them is unknown (ORD-9)."""
+    members: list[Resource] = []
+    for name in one.members:
+        resource = _find_constrained(w, constraint, name)
+        if resource is None:
+            return None
+        members.append(resource)
+    own_kind = kind_of_set(w, one.get, kind)
+    own, common = one.get("symmetrical"), constraint.get("symmetrical")
+    return _Set(
+        id=one.id,
+        members=tuple(members),
+        task=one.get("action") or "start",
+        sequential=_flag(one, "sequential"),
+        require_all=_flag(one, "require-all") is not False,
+        kind=own_kind,
+        symmetric=is_symmetric(own_kind, own, common),
+    )
+
+
+def _flag(one: ResourceSet, name: str) -> bool | None:
+    written = one.get(name)
+    return None if written is None else parse_bool(written)
+
+
+def _order_within(w: World, constraint_id: str, one: _Set) -> None:
+    """ORD-6."""
+    flags = forward_flags(one.kind, one.task, symmetric=one.symmetric)
+    if one.kind is OrderKind.SERIALIZE:
+        for index, first in enumerate(one.members):
+            for then in one.members[index + 1 :]:
+                order_resources(
+                    w, first, one.task, then, one.task, flags, constraint_id
+                )
+        return
+    if one.sequential is False or len(one.members) <= 1:
+        return
+    inverse = inverse_task(w, one.task, constraint_id) if one.symmetric else None
+    for first, then in pairwise(one.members):
+        order_resources(w, first, one.task, then, one.task, flags, constraint_id)
+        if inverse is not None:
+            backward = inverse_flags(one.kind)
+            order_resources(w, then, inverse, first, inverse, backward, constraint_id)
+
+
+def _order_between(
+    w: World, constraint: CibConstraint, kind: OrderKind, first: _Set, then: _Set
+) -> None:
+    """ORD-7: kind and symmetry are the constraint's; the inverse swaps the sets."""
+    symmetric = is_symmetric(kind, constraint.get("symmetrical"))
+    forward = _Pair(
+        id=constraint.id,
+        first=first,
+        first_task=first.task,
+        then=then,
+        then_task=then.task,
+        flags=forward_flags(kind, first.task, symmetric=symmetric),
+        inverted=False,
+    )
+    _order_pair(w, forward)
+    if not symmetric:
+        return
+    first_task = inverse_task(w, then.task, constraint.id)
+    then_task = inverse_task(w, first.task, constraint.id)
+    if first_task is None or then_task is None:
+        return
+    backward = _Pair(
+        id=constraint.id,
+        first=then,
+        first_task=first_task,
+        then=first,
+        then_task=then_task,
+        flags=inverse_flags(kind),
+        inverted=True,
+    )
+    _order_pair(w, backward)
+
+
+def _order_pair(w: World, pair: _Pair) -> None:
+    if _one_is_enough(pair):
+        _order_after_one(w, pair)
+        return
+    for first in _leading(pair):
+        for then in _following(pair):
+            order_resources(
+                w, first, pair.first_task, then, pair.then_task, pair.flags, pair.id
+            )
+
+
+def _one_is_enough(pair: _Pair) -> bool:
+    """require-all=false counts for what starts, not for what stops (ORD-7)."""
+    ending = {"stop", "demote"}
+    return not pair.first.require_all and ending.isdisjoint(
+        (pair.first.task, pair.first_task)
+    )
+
+
+def _order_after_one(w: World, pair: _Pair) -> None:
+    enough = named_pseudo(w, f"one-or-more:{pair.first.id}")
+    enough.required_runnable = 1
+    for first in pair.first.members:
+        key = task_key(first, pair.first_task)
+        flags = MIN_RUNNABLE | GRAPH_THEN
+        order(w, first, None, key, None, enough, "", flags, pair.id)
+    for then in pair.then.members:
+        key = task_key(then, pair.then_task)
+        flags = pair.flags | FIRST_BLOCKS_THEN
+        order(w, None, enough, "", then, None, key, flags, pair.id)
+
+
+def _leading(pair: _Pair) -> tuple[Resource, ...]:
+    """Return the members of the first set that others wait for."""
+    members = pair.first.members
+    if pair.first.sequential is not True:
+        return members
+    return members[:1] if pair.inverted else members[-1:]
+
+
+def _following(pair: _Pair) -> tuple[Resource, ...]:
+    """Return the members of the second set that wait."""
+    members = pair.then.members
+    if pair.then.sequential is not True:
+        return members
+    return members[-1:] if pair.inverted else members[:1]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Simple:
+    """An `rsc_order` without sets."""
+
+    id: str
+    first: Resource
+    first_task: str
+    then: Resource
+    then_task: str
+    kind: OrderKind
+    symmetric: bool
+
+
+def unpack_order(w: World, constraint: CibConstraint) -> None:
+    """Queue what an `rsc_order` asks for (ORD-1 to ORD-9)."""
+    constraint = _expand_tags(w, constraint)
+    if constraint.sets:
+        unpack_sets(w, constraint)
+        return
+    simple = _read_simple(w, constraint)
+    if simple is None:
+        return
+    needed = _needed_instances(constraint, simple.first)
+    if needed:
+        _order_after_some(w, simple, needed)
+    else:
+        _order_forward(w, simple)
+    if simple.symmetric:
+        _order_backward(w, simple)
+
+
+def _read_simple(w: World, constraint: CibConstraint) -> _Simple | None:
+    first = _find_constrained(w, constraint, constraint.get("first"))
+    then = _find_constrained(w, constraint, constraint.get("then"))
+    if first is None or then is None:
+        return None
+    kind = order_kind(w, constraint.get)
+    first_task = constraint.get("first-action") or "start"
+    return _Simple(
+        id=constraint.id,
+        first=first,
+        first_task=first_task,
+        then=then,
+        then_task=constraint.get("then-action") or first_task,
+        kind=kind,
+        symmetric=is_symmetric(kind, constraint.get("symmetrical")),
+    )
+
+
+def _order_forward(w: World, simple: _Simple) -> None:
+    flags = forward_flags(simple.kind, simple.first_task, symmetric=simple.symmetric)
+    order_resources(
+        w,
+        simple.first,
+        simple.first_task,
+        simple.then,
+        simple.then_task,
+        flags,
+        simple.id,
+    )
+
+
+def _order_backward(w: World, simple: _Simple) -> None:
+    """ORD-4: the inverse actions in the inverse order."""
+    first_task = inverse_task(w, simple.then_task, simple.id)
+    then_task = inverse_task(w, simple.first_task, simple.id)
+    if first_task is None or then_task is None:
+        return
+    flags = inverse_flags(simple.kind)
+    order_resources(
+        w, simple.then, first_task, simple.first, then_task, flags, simple.id
+    )
+
+
+def _needed_instances(constraint: CibConstraint, first: Resource) -> int:
+    """Return how many instances of the first resource suffice; 0: all (ORD-5)."""
+    if not first.is_clone:
+        return 0
+    minimum = first.meta.get("clone-min")
+    if minimum is not None and (number := parse_int(minimum)) is not None:
+        return max(number, 0)
+    written = constraint.get("require-all")
+    if written is not None and parse_bool(written) is False:
+        return 1
+    return 0
+
+
+def _order_after_some(w: World, simple: _Simple, needed: int) -> None:
+    """ORD-5: a pseudo-action stands for "enough instances have done it"."""
+    enough = named_pseudo(w, f"clone-one-or-more:{simple.id}")
+    enough.required_runnable = needed
+    for instance in simple.first.children:
+        key = task_key(instance, simple.first_task)
+        flags = MIN_RUNNABLE | GRAPH_THEN
+        order(w, instance, None, key, None, enough, "", flags, simple.id)
+    flags = forward_flags(simple.kind, simple.first_task, symmetric=simple.symmetric)
+    key = task_key(simple.then, simple.then_task)
+    flags |= FIRST_BLOCKS_THEN
+    order(w, None, enough, "", simple.then, None, key, flags, simple.id)

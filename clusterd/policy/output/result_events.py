@@ -1,0 +1,85 @@
+"""What a plan leaves behind, as events: its last state is where the next one begins."""
+
+from collections.abc import Iterable, Iterator, Mapping
+
+from clusterd.policy.events import (
+    ClearHistoryEvent,
+    Event,
+    HistoryScope,
+    NodeChange,
+    NodeEvent,
+    OperationEvent,
+)
+from clusterd.policy.output.naming import printed_id
+from clusterd.policy.world.action import Action
+from clusterd.policy.world.enums import Role
+from clusterd.policy.world.node import Node
+from clusterd.policy.world.resource import Resource
+
+_RECORDED = frozenset(
+    {"start", "stop", "promote", "demote", "monitor", "migrate_to", "migrate_from"}
+)
+_CLEARED = {
+    "clear_failcount": HistoryScope.FAILURES,
+    "delete": HistoryScope.EVERYTHING,
+    "lrm_delete": HistoryScope.EVERYTHING,
+}
+
+
+def result_events(
+    fired: Iterable[Action], codes: Mapping[Action, int] | None = None
+) -> Iterator[Event]:
+    """Yield what has happened after `fired`, in that order.
+
+    `codes`: the exit codes of those that failed; the others end as expected.
+    """
+    for action in fired:
+        if action.node is None:
+            continue
+        if action.resource is None:
+            if _takes_node_down(action):
+                yield NodeEvent(change=NodeChange.DOWN, node=action.node.name)
+        elif not action.pseudo:
+            code = (codes or {}).get(action)
+            yield from _of_resource(action, action.resource, action.node, code)
+
+
+def _takes_node_down(action: Action) -> bool:
+    """Tell whether the node is off afterwards."""
+    fenced = action.task == "stonith" and action.fence_mode != "on"
+    return fenced or action.task == "do_shutdown"
+
+
+def _of_resource(
+    action: Action, resource: Resource, node: Node, code: int | None
+) -> Iterator[Event]:
+    name = resource.history_id or printed_id(resource)
+    if action.task in _RECORDED:
+        expected = int(action.meta.get("op_target_rc", "0"))
+        yield OperationEvent(
+            resource=name,
+            task=action.task,
+            interval=action.interval,
+            node=node.name,
+            code=expected if code is None else code,
+            expected=expected,
+            source=action.meta.get("migrate_source", ""),
+            target=action.meta.get("migrate_target", ""),
+        )
+    elif action.task == "reload-agent":
+        # The agent has its new parameters now: they are recorded with its last rise.
+        task = "promote" if resource.role is Role.PROMOTED else "start"
+        yield OperationEvent(
+            resource=name, task=task, interval=0, node=node.name, code=code or 0
+        )
+    elif action.task == "cancel":
+        yield ClearHistoryEvent(
+            scope=HistoryScope.OPERATION,
+            resource=name,
+            node=node.name,
+            task=action.cancel_of,
+            interval=action.interval,
+        )
+    elif action.task in _CLEARED:
+        memory = _CLEARED[action.task]
+        yield ClearHistoryEvent(scope=memory, resource=name, node=node.name)

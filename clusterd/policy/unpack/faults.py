@@ -1,5 +1,0 @@
-"""Why a resource cannot be used (INP-39)."""
-
-
-class Unusable(ValueError):
-    """The configuration of a resource makes no sense; the resource is ignored."""

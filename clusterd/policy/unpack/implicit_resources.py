@@ -1,0 +1,225 @@
+"""Parameters of a bundle's container resource (INP-74).
+
+They enter the digests that tell whether a running container is still the one wanted:
+every blank counts.
+"""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
+
+from clusterd.model.cib import Block, CibClone, CibPrimitive, Op
+from clusterd.policy.unpack.bundle_settings import BundleSettings
+
+_AUTHKEY = "/etc/pacemaker/authkey"
+_LOG_ROOT = "/var/log/pacemaker/bundles"
+_LOG_TARGET = "/var/log"
+_EXECUTOR = "/usr/sbin/pacemaker-remoted"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Mount:
+    source: str
+    target: str
+    options: str | None = None
+    is_own: bool = False
+    """The source is this replica's own directory below a root."""
+
+
+def container_parameters(bundle: BundleSettings, number: int) -> dict[str, str]:
+    """Return the parameters of one replica's container."""
+    mounts = list(_mounts(bundle, number))
+    pieces = (*_options(bundle, number, mounts), _host_options(bundle))
+    table = {
+        "image": bundle.container("image") or "",
+        "allow_pull": "true",
+        "force_kill": "false",
+        "reuse": "false",
+        "run_opts": "".join(f" {piece}" for piece in pieces),
+        "mount_points": ",".join(each.source for each in mounts if each.is_own),
+        "monitor_cmd": "/bin/true",
+    }
+    command = bundle.container("run-command")
+    if command is None and bundle.cib.child is not None:
+        command = _EXECUTOR
+    if command is not None:
+        table["run_cmd"] = command
+    return table
+
+
+def _options(
+    bundle: BundleSettings, number: int, mounts: list[_Mount]
+) -> Iterator[str]:
+    """Yield the pieces 1 to 8 of run_opts."""
+    if bundle.cib.engine == "docker":
+        yield "--restart=no"
+    if bundle.addresses:
+        yield f"-h {bundle.node_name(number)}"
+    yield "-e PCMK_stderr=1"
+    network = bundle.container("network")
+    if network is not None:
+        yield f"--net={network}"
+    yield f"-e PCMK_remote_port={bundle.port}"
+    for mount in mounts:
+        options = "" if mount.options is None else f":{mount.options}"
+        yield f"-v {mount.source}:{mount.target}{options}"
+    for source, target in _ports(bundle):
+        if bundle.addresses:
+            yield f"-p {bundle.addresses[number]}:{source}:{target}"
+        elif network != "host":
+            yield f"-p {source}:{target}"
+    options_given = bundle.container("options")
+    if options_given is not None:
+        yield options_given
+
+
+def _host_options(bundle: BundleSettings) -> str:
+    """Return piece 9: how the replicas know each other's addresses."""
+    pieces = [
+        f" --add-host={bundle.node_name(number)}:{address}"
+        if bundle.add_host
+        else f" --hosts-entry={address}={bundle.node_name(number)}"
+        for number, address in enumerate(bundle.addresses)
+    ]
+    return "".join(pieces)
+
+
+def _mounts(bundle: BundleSettings, number: int) -> Iterator[_Mount]:
+    """Yield the configured mounts, then those that a resource inside needs."""
+    name = bundle.node_name(number)
+    for each in bundle.cib.storage:
+        if each.target_dir is None:
+            continue
+        if each.source_dir is not None:
+            yield _Mount(
+                source=each.source_dir, target=each.target_dir, options=each.options
+            )
+        elif each.source_dir_root is not None:
+            yield _own_mount(each.source_dir_root, name, each.target_dir, each.options)
+    if bundle.cib.child is None:
+        return
+    yield _Mount(source=_AUTHKEY, target=_AUTHKEY)
+    if all(each.target_dir != _LOG_TARGET for each in bundle.cib.storage):
+        yield _own_mount(_LOG_ROOT, name, _LOG_TARGET, None)
+
+
+def _own_mount(root: str, name: str, target: str, options: str | None) -> _Mount:
+    return _Mount(source=f"{root}/{name}", target=target, options=options, is_own=True)
+
+
+def _ports(bundle: BundleSettings) -> Iterator[tuple[str, str]]:
+    """Yield (outside, inside) of every port, the executor's own last."""
+    for each in bundle.cib.ports:
+        if each.port is not None:
+            yield each.port, each.internal_port or each.port
+        elif each.range is not None:
+            yield each.range, each.range
+    if bundle.cib.child is not None:
+        yield bundle.port, bundle.port
+
+
+def connection_element(
+    name: str,
+    launcher: str,
+    params: Mapping[str, str],
+    *,
+    meta: Mapping[str, str],
+    connect_timeout: str = "60s",
+) -> CibPrimitive:
+    """Return the connection to a guest that the resource `launcher` starts.
+
+    `meta`: what it has beside its launcher. `connect_timeout`: of its start.
+    """
+    own = {"internal_rsc": "true", "container": launcher, **meta}
+    return CibPrimitive(
+        id=name,
+        standard="ocf",
+        provider="pacemaker",
+        type="remote",
+        meta=(_block(f"{name}-meta_attributes", own),),
+        params=(_block(f"{name}-instance_attributes", params),) if params else (),
+        operations=(
+            _op(name, "monitor", interval="30s", timeout="30s"),
+            _op(name, "start", interval="0", timeout=connect_timeout),
+        ),
+    )
+
+
+def container_element(bundle: BundleSettings, number: int) -> CibPrimitive:
+    """Return a replica's container; what the resource inside uses is its (PLC-147)."""
+    engine, child = bundle.cib.engine, bundle.cib.child
+    name = f"{bundle.id}-{engine}-{number}"
+    params = container_parameters(bundle, number)
+    return CibPrimitive(
+        id=name,
+        standard="ocf",
+        provider="heartbeat",
+        type=engine,
+        params=(_block(f"{name}-instance_attributes", params),),
+        operations=(_op(name, "monitor", interval="60s"),),
+        utilization=() if child is None else child.utilization,
+    )
+
+
+def address_element(bundle: BundleSettings, number: int) -> CibPrimitive:
+    """Return a replica's IP address."""
+    address = bundle.addresses[number]
+    name = f"{bundle.id}-ip-{address}"
+    params = {"ip": address}
+    interface = bundle.network("host-interface")
+    if interface is not None:
+        params["nic"] = interface
+    params["cidr_netmask"] = bundle.network("host-netmask") or "32"
+    return CibPrimitive(
+        id=name,
+        standard="ocf",
+        provider="heartbeat",
+        type="IPaddr2",
+        params=(_block(f"{name}-instance_attributes", params),),
+        operations=(_op(name, "monitor", interval="60s"),),
+    )
+
+
+def bundle_connection_element(bundle: BundleSettings, number: int) -> CibPrimitive:
+    """Return the connection to the executor inside a replica.
+
+    Without an address of its own it is reached where the container runs: `#uname`.
+    """
+    address = bundle.addresses[number] if bundle.addresses else "#uname"
+    return connection_element(
+        bundle.node_name(number),
+        f"{bundle.id}-{bundle.cib.engine}-{number}",
+        {"addr": address, "port": bundle.port},
+        meta={},
+    )
+
+
+def bundled_clone_element(bundle: BundleSettings, child: CibPrimitive) -> CibClone:
+    """Return the clone around the resource inside (INP-71)."""
+    suffix = "master" if bundle.promoted_max > 0 else "clone"
+    name = f"{bundle.id}-{suffix}"
+    meta = {
+        "ordered": "true",
+        "clone-max": str(bundle.replicas),
+        "clone-node-max": str(bundle.per_host),
+        "globally-unique": "true" if bundle.per_host > 1 else "false",
+    }
+    if bundle.promoted_max > 0:
+        meta["promotable"] = "true"
+        meta["promoted-max"] = str(bundle.promoted_max)
+    return CibClone(
+        id=name,
+        meta=(_block(f"{name}-meta_attributes", meta),),
+        child=replace(child, utilization=()),
+        line=bundle.cib.line,
+    )
+
+
+def _block(name: str, pairs: Mapping[str, str]) -> Block:
+    return Block(id=name, pairs=tuple(pairs.items()))
+
+
+def _op(resource: str, name: str, **attributes: str) -> Op:
+    return Op(
+        id=f"{resource}-{name}-{attributes['interval']}",
+        attributes={"name": name, **attributes},
+    )

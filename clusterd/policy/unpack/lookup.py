@@ -1,0 +1,43 @@
+"""Resources by what a constraint or a history calls them (INP-107)."""
+
+from clusterd.model.cib import primitives_within
+from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.world import World
+
+
+def find_resource(w: World, name: str) -> Resource | None:
+    """Find a resource anywhere in the tree by its id, else by its history name."""
+    found = w.by_id.get(name)
+    if found is not None:
+        return found
+    known = w.by_history.get(name)
+    return known[0] if known else None
+
+
+def find_referenced(w: World, name: str) -> Resource | None:
+    """Find what a constraint names; an instance means its whole clone (INP-107).
+
+    Not one with an id of its own, as only a live cluster has it.
+    """
+    found = find_resource(w, name)
+    if found is None:
+        return None
+    top = found.top_below_bundle
+    return top if top.is_clone and not found.is_named_instance else found
+
+
+def named_members(w: World, name: str) -> tuple[str, ...] | None:
+    """Return the ids a template or tag stands for, in order (INP-107).
+
+    None if it is neither, or if a resource has that name.
+    """
+    if find_resource(w, name) is not None:
+        return None
+    if name in w.cib.templates:
+        return tuple(
+            each.id
+            for resource in w.cib.resources
+            for each in primitives_within(resource)
+            if each.template == name
+        )
+    return w.tags.get(name)

@@ -1,0 +1,153 @@
+"""What a resource's meta-attributes make of it (INP-41, 42, 45, 50)."""
+
+from clusterd.model.score import INFINITY
+from clusterd.policy.unpack.attribute_sets import merge
+from clusterd.policy.unpack.parameters import parameters
+from clusterd.policy.unpack.values import (
+    is_true,
+    parse_bool,
+    parse_interval,
+    parse_role,
+    parse_score,
+    seconds,
+    valid_score,
+)
+from clusterd.policy.world.enums import MultipleActive, QuorumPolicy, Requires, Role
+from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.world import World
+
+_CLONE_STICKINESS = "1"
+
+
+def final_meta(w: World, resource: Resource) -> dict[str, str]:
+    """Return the table: element, own blocks, ancestors', defaults, then the parent's.
+
+    The first value wins. Rules see the time and the resource, no node.
+    """
+    assert resource.cib is not None
+    table = dict(resource.cib.attributes)
+    each: Resource | None = resource
+    while each is not None:
+        if each.cib is not None:
+            merge(w, table, each.cib.meta, resource=resource)
+        each = each.parent
+    merge(w, table, w.cib.rsc_defaults, resource=resource)
+    if resource.is_clone:
+        # What keeps instances from being shuffled around for nothing (PLC-22).
+        table.setdefault("resource-stickiness", _CLONE_STICKINESS)
+    if resource.parent is not None:
+        for name, value in resource.parent.meta.items():
+            table.setdefault(name, value)
+    return table
+
+
+def meta_value(resource: Resource, name: str) -> str | None:
+    """Return a meta-attribute; the word "default" means unset (INP-42)."""
+    value = resource.meta.get(name)
+    return None if value is None or value.lower() == "default" else value
+
+
+_MULTIPLE = {each.value: each for each in MultipleActive}
+_REQUIRES = {
+    "nothing": Requires.NOTHING,
+    "quorum": Requires.QUORUM,
+    "fencing": Requires.FENCING,
+    "unfencing": Requires.UNFENCING,
+}
+
+
+def apply_meta_attributes(w: World, resource: Resource) -> None:
+    """Fill the fields that follow from the final table of meta-attributes."""
+    meta = resource.meta
+    resource.priority = parse_score(w, meta.get("priority"))
+    resource.critical = parse_bool(meta.get("critical")) is not False
+    resource.notify = is_true(meta.get("notify"))
+    resource.interleave = is_true(meta.get("interleave"))
+    resource.allow_unhealthy = is_true(meta.get("allow-unhealthy-nodes"))
+    resource.stickiness = parse_score(w, meta_value(resource, "resource-stickiness"))
+    resource.threshold = _threshold(w, resource)
+    resource.multiple_active = _MULTIPLE.get(
+        meta.get("multiple-active", "").lower(), MultipleActive.STOP_START
+    )
+    resource.allow_migrate = resource.migratable = _may_migrate(resource)
+    resource.failure_timeout = parse_interval(meta.get("failure-timeout"))
+    if resource.remote_connection:
+        _set_reconnect(w, resource)
+    _set_managed(w, resource)
+    resource.requires = _requires(w, resource)
+    resource.next_role = max(resource.next_role, target_role(w, resource))
+
+
+def target_role(w: World, resource: Resource) -> Role:
+    """Return the role that target-role restricts it to, UNKNOWN for none (INP-41)."""
+    text = resource.meta.get("target-role")
+    if text is None or text.lower() == "default":
+        return Role.UNKNOWN
+    try:
+        role = parse_role(text)
+    except ValueError as error:
+        w.notices.append(f"{resource.id}: target-role ignored: {error}")
+        return Role.UNKNOWN
+    if role is Role.STOPPED:
+        return role
+    if role > Role.STARTED and not resource.top_below_bundle.promotable:
+        w.notices.append(f"{resource.id}: target-role `{text}` ignored: not promotable")
+        return Role.UNKNOWN
+    return role if role is Role.UNPROMOTED else Role.UNKNOWN
+
+
+def _threshold(w: World, resource: Resource) -> int:
+    """INP-42: negative or invalid is INFINITY; 0 never bans."""
+    score = valid_score(w, meta_value(resource, "migration-threshold"))
+    return INFINITY if score is None or score < 0 else score
+
+
+def _may_migrate(resource: Resource) -> bool:
+    """INP-42: by default only connections to remote (not guest) nodes."""
+    allowed = resource.meta.get("allow-migrate")
+    if allowed is not None:
+        return is_true(allowed)
+    return resource.remote_connection and "container" not in resource.meta
+
+
+def _set_reconnect(w: World, resource: Resource) -> None:
+    """INP-42: a connection's failures last until it is tried again."""
+    text = parameters(w, resource, None).get("reconnect_interval")
+    interval = parse_interval(text)
+    if interval > 0:
+        resource.reconnect_interval = seconds(interval)
+        resource.failure_timeout = interval
+
+
+def _set_managed(w: World, resource: Resource) -> None:
+    """INP-45: maintenance of resource or cluster outweighs is-managed."""
+    managed = parse_bool(meta_value(resource, "is-managed"))
+    resource.managed = managed is not False
+    if w.options.maintenance or is_true(resource.meta.get("maintenance")):
+        resource.managed = False
+        resource.in_maintenance = True
+
+
+def _requires(w: World, resource: Resource) -> Requires:
+    """INP-50."""
+    wanted = _REQUIRES.get(resource.meta.get("requires", "").lower())
+    if wanted is None:
+        return _requires_by_default(w, resource)
+    if wanted is Requires.UNFENCING and (
+        resource.fence_device or not w.options.fencing_enabled
+    ):
+        return Requires.QUORUM
+    return wanted
+
+
+def _requires_by_default(w: World, resource: Resource) -> Requires:
+    if resource.fence_device or resource.remote_connection:
+        return Requires.QUORUM
+    if w.unfencing:
+        # The default is judged like a value that is written.
+        return Requires.UNFENCING if w.options.fencing_enabled else Requires.QUORUM
+    if w.options.fencing_enabled:
+        return Requires.FENCING
+    if w.options.no_quorum_policy is QuorumPolicy.IGNORE:
+        return Requires.NOTHING
+    return Requires.QUORUM

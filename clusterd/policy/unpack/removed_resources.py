@@ -1,0 +1,35 @@
+"""Resources that are known from the history only (HIS-14)."""
+
+from clusterd.model.cib import CibPrimitive, HistoryResource
+from clusterd.model.score import INFINITY
+from clusterd.policy.unpack.builders import build_primitive, register
+from clusterd.policy.unpack.nodes import remote_node
+from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.scores import add_score_everywhere
+from clusterd.policy.world.world import World
+
+
+def new_removed(w: World, history: HistoryResource) -> Resource:
+    """Make a resource of what a node remembers; it may run nowhere.
+
+    It comes after all others (PLC-28). A connection brings its node, which shuts down.
+    """
+    cib = CibPrimitive(
+        id=history.id,
+        standard=history.get("class") or "",
+        provider=history.get("provider") or "",
+        type=history.get("type") or "",
+        line=history.line,
+    )
+    if (cib.standard, cib.provider, cib.type) == ("ocf", "pacemaker", "remote"):
+        remote_node(w, cib.id).shutdown = True
+    resource = build_primitive(w, cib, None)
+    resource.removed = True
+    resource.removed_launched = history.get("container") is not None
+    w.resources.append(resource)
+    register(w, resource)
+    if w.options.stop_removed_resources:
+        add_score_everywhere(w, resource, -INFINITY, "it is removed")
+    else:
+        resource.managed = False
+    return resource

@@ -1,0 +1,70 @@
+"""Adding to scores (PLC-2, PLC-8)."""
+
+from clusterd.model.score import INFINITY, add_scores
+from clusterd.policy.world.node import Node
+from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.world import World
+
+NODE_SCORE = "score of the node"
+PROMOTED_ROLE = "location of the promoted role"
+"""Parts of who is promoted, not of where an instance runs."""
+
+
+def set_score(
+    w: World,
+    resource: Resource,
+    node: Node,
+    score: int,
+    what: str,
+    source: str = "",
+) -> None:
+    """Replace the entry for `node`; what it was made of before is forgotten."""
+    resource.table.scores[node] = score
+    if w.trail:
+        parts = resource.score_parts
+        parts[:] = [each for each in parts if each[0] is not node]
+        parts.append((node, what, score, source))
+
+
+def record_node_score(w: World, resource: Resource, node: Node) -> None:
+    """Tell with which score of the node itself an entry begins (PLC-5)."""
+    if w.trail and node.score:
+        resource.score_parts.append((node, NODE_SCORE, node.score, node.name))
+
+
+def add_node_score(
+    world: World,
+    resource: Resource,
+    node: Node,
+    score: int,
+    what: str,
+    source: str = "",
+) -> None:
+    """Add `score` to the resource's entry for `node`, children first (PLC-8).
+
+    `what` and `source` go to the trail.
+    """
+    for child in resource.children:
+        add_node_score(world, child, node, score, what, source)
+    scores = resource.table.scores
+    old = scores.get(node)
+    if old is None:
+        record_node_score(world, resource, node)
+        resource.table.add_node(node)
+        old = node.score
+    scores[node] = add_scores(old, score)
+    if world.trail:
+        resource.score_parts.append((node, what, score, source))
+
+
+def add_score_everywhere(
+    world: World, resource: Resource, score: int, what: str, source: str = ""
+) -> None:
+    """PLC-8 for every node.
+
+    A ban also forgets the assigned node (the mark "assigned" stays).
+    """
+    for node in world.nodes:
+        add_node_score(world, resource, node, score, what, source)
+    if score <= -INFINITY:
+        resource.assigned_node = None

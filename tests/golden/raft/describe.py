@@ -8,6 +8,25 @@ from clusterd.raft.ready import Ready
 from clusterd.raft.status import PeerStatus
 from clusterd.raft.voters import Change, ConfChange
 
+_ESCAPES = dict(zip('\a\b\f\n\r\t\v"\\', 'abfnrtv"\\', strict=True))
+
+
+def quote(data: bytes) -> str:
+    """Quote bytes like Go's `%q`, which etcd uses for the data of an entry."""
+    text = data.decode(errors="surrogateescape")
+    return f'"{"".join(map(_escape, text))}"'
+
+
+def _escape(char: str) -> str:
+    if char in _ESCAPES:
+        return f"\\{_ESCAPES[char]}"
+    if char.isprintable():
+        return char
+    code = ord(char)
+    if code < 0x80 or 0xDC80 <= code <= 0xDCFF:  # ASCII control, or invalid UTF-8.
+        return f"\\x{code & 0xFF:02x}"
+    return f"\\u{code:04x}" if code <= 0xFFFF else f"\\U{code:08x}"
+
 
 def changes(steps: Iterable[Change]) -> str:
     """Draw voter changes: `v1 l2 r3`."""
@@ -18,7 +37,7 @@ def entry(it: Entry) -> str:
     """Draw one entry: `1/3 EntryNormal "data"`."""
     head = f"{it.term}/{it.index} Entry{it.kind.value}"
     if it.kind is EntryKind.NORMAL:
-        return f'{head} "{it.data.decode()}"'
+        return f"{head} {quote(it.data)}"
     return f"{head} {changes(ConfChange.from_bytes(it.data).changes)}".rstrip()
 
 

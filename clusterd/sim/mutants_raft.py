@@ -7,6 +7,7 @@ from clusterd.model.dice import Dice
 from clusterd.node.codec import Codec
 from clusterd.node.effects import Effect, Persist, SendRaft
 from clusterd.node.inputs import Input, Persisted, RaftReceived
+from clusterd.node.ledger import Applied, Ledger
 from clusterd.node.machine import NodeMachine
 from clusterd.node.settings import NodeSettings
 from clusterd.raft.entry import ConfState, Entry, Snapshot
@@ -217,6 +218,12 @@ class KeepsConflicts(_Tampered):
         replica.log.__class__ = _KeepsConflicts
 
 
+class _ForgetsRequests(Ledger):
+    def apply(self, entry: Entry) -> Applied | None:
+        self.state = replace(self.state, done=(), named=())
+        return super().apply(entry)
+
+
 class AppliesTwice(NodeMachine):
     """A proposal that was made again is applied again."""
 
@@ -229,14 +236,7 @@ class AppliesTwice(NodeMachine):
         now: float,
     ) -> None:
         super().__init__(settings, codec, restored, dice, now)
-        ledger = self._ledger
-        forgetful = ledger.apply
-
-        def apply_again(entry: Entry) -> object:
-            ledger.state = replace(ledger.state, done=(), named=())
-            return forgetful(entry)
-
-        ledger.apply = apply_again  # type: ignore[method-assign, assignment]
+        self._ledger.__class__ = _ForgetsRequests
 
 
 class DecidesByItself(NodeMachine):

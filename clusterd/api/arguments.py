@@ -10,8 +10,8 @@ from clusterd.api.errors import (
 )
 from clusterd.api.protocol import Json
 from clusterd.model.names import NodeName, ResourceName
-from clusterd.state.presence import all_names
 from clusterd.state.replicated import Replicated
+from clusterd.state.resource_state import all_names
 
 NAME_MAX = 64
 MESSAGE_MAX = 500

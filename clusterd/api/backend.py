@@ -14,11 +14,11 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.transition import Transition
 from clusterd.state.balancers import Balancer
 from clusterd.state.command import Command
-from clusterd.state.live import Live
+from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
 from clusterd.state.usage import Usage
-from clusterd.state.vitals import Examined
+from clusterd.state.vitals import VitalsResponse
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -86,7 +86,7 @@ class Backend(Protocol):
         """Return the newest state this node has applied."""
         ...
 
-    def live(self) -> Live:
+    def live(self) -> LocalView:
         """Return what this node knows beside the log, as of now."""
         ...
 
@@ -121,7 +121,7 @@ class Backend(Protocol):
         """Return the metrics in the text format of Prometheus."""
         ...
 
-    async def collect_vitals(self) -> tuple[Examined, ...]:
+    async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
         """Ask every member how it is doing; this node comes first."""
         ...
 

@@ -63,7 +63,7 @@ def _fencing_errors(
     properties = configuration.properties
     yield from refusals(
         wanted.configure,
-        properties.usual_fencing,
+        properties.default_fence_action,
     )
 
 

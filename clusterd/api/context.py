@@ -18,9 +18,9 @@ from clusterd.api.errors import (
 from clusterd.api.protocol import Request
 from clusterd.model.transition import Transition
 from clusterd.state.command import Command
+from clusterd.state.deduplication import cached_reply, idempotency_id
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refused
-from clusterd.state.requests import named, told
 
 T = TypeVar("T")
 
@@ -51,7 +51,9 @@ class RequestContext:
     def previous_reply(self) -> Accepted | None:
         """Return what this request was answered when it was made before, by its id."""
         name = self.arguments.name("request_id")
-        reply = told(self.state(), named(name, left=1)) if name else None
+        reply = (
+            cached_reply(self.state(), idempotency_id(name, left=1)) if name else None
+        )
         return reply if isinstance(reply, Accepted) else None
 
     def require_quorum(self) -> None:
@@ -60,7 +62,7 @@ class RequestContext:
         Between two coordinators it can: whoever asks then only waits a little longer.
         """
         live = self.backend.live()
-        if not live.may_decide:
+        if not live.has_majority:
             raise no_quorum(live)
 
     async def commit(self, command: Command, left: int = 1) -> Accepted:
@@ -70,7 +72,7 @@ class RequestContext:
         """
         self.require_quorum()
         name = self.arguments.name("request_id")
-        request = named(name, left) if name else ""
+        request = idempotency_id(name, left) if name else ""
         reply = await self.await_change(self.backend.propose(command, request))
         if isinstance(reply, Refused):
             raise from_refusal(reply)
@@ -89,7 +91,7 @@ class RequestContext:
 
     async def plan(self, state: Replicated) -> Transition:
         """Plan a state, real or imagined. Raises RequestRefused when it takes long."""
-        has_quorum = self.backend.live().may_decide
+        has_quorum = self.backend.live().has_majority
         view = state.view(has_quorum=has_quorum, now_wall=self.backend.now_wall())
         return await self.await_read(self.backend.plan(view), "nothing was planned")
 

@@ -6,7 +6,7 @@ from typing import assert_never
 from clusterd.api.close_match import closest_match
 from clusterd.api.protocol import Exit, Fault
 from clusterd.model.names import NodeName
-from clusterd.state.live import REMOVED_HINT, Live, removed_text
+from clusterd.state.local_view import REMOVED_HINT, LocalView, removed_text
 from clusterd.state.reply import Refusal, Refused
 
 
@@ -103,7 +103,7 @@ def already_member(cluster: str) -> RequestRefusedError:
     )
 
 
-def no_quorum(live: Live, *, is_unknown: bool = False) -> RequestRefusedError:
+def no_quorum(live: LocalView, *, is_unknown: bool = False) -> RequestRefusedError:
     """Return the refusal of a change that no majority can agree on now."""
     if live.removal:
         return RequestRefusedError(
@@ -136,8 +136,8 @@ def no_quorum(live: Live, *, is_unknown: bool = False) -> RequestRefusedError:
     )
 
 
-def _silence_duration(live: Live, unseen: list[NodeName]) -> str:
-    ages = [live.heard[each] for each in unseen if each in live.heard]
+def _silence_duration(live: LocalView, unseen: list[NodeName]) -> str:
+    ages = [live.heartbeat_ages[each] for each in unseen if each in live.heartbeat_ages]
     return f" for {min(ages):.0f} s" if len(ages) == len(unseen) else ""
 
 

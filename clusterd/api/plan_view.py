@@ -6,8 +6,8 @@ from clusterd.model.reason import NodeScore, Placement, Reason, ScorePart
 from clusterd.model.resource import primitives_of
 from clusterd.model.score import score_text
 from clusterd.model.transition import Action, Summary, Transition, Verb
-from clusterd.state.presence import names_within
 from clusterd.state.replicated import Replicated
+from clusterd.state.resource_state import names_within
 
 _MOVING = (Verb.MOVE, Verb.MIGRATE, Verb.RECOVER)
 

@@ -7,11 +7,11 @@ from clusterd.api.protocol import Exit, Fault
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Resource
-from clusterd.state.live import Live
-from clusterd.state.places import is_banned
-from clusterd.state.presence import in_standby
+from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
-from clusterd.state.resource_view import resource_document
+from clusterd.state.resource_state import in_standby
+from clusterd.state.views.bans import is_banned
+from clusterd.state.views.resources import resource_document
 
 
 def require_other_eligible_node(nodes: frozenset[NodeName], state: Replicated) -> None:
@@ -56,7 +56,7 @@ def _has_eligible_node(
     )
 
 
-def require_quorum_after_leave(live: Live) -> None:
+def require_quorum_after_leave(live: LocalView) -> None:
     """Raise RequestRefused when the voters left behind would be no majority."""
     rest = [each for each in live.voters if each != live.node]
     reachable = [each for each in rest if live.reaches(each)]

@@ -18,9 +18,9 @@ from clusterd.model.status import Move, NodeHistory, history_key
 from clusterd.model.transition import Transition
 from clusterd.state.apply import apply
 from clusterd.state.command import Command, Proposal
-from clusterd.state.presence import parts_of
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refused
+from clusterd.state.resource_state import parts_of
 
 
 def simulate_commands(state: Replicated, commands: Iterable[Command]) -> Replicated:

@@ -12,7 +12,7 @@ from clusterd.model.cib import (
     CibResource,
 )
 from clusterd.model.cluster import ClusterState
-from clusterd.policy.live.configured import defaults, resources
+from clusterd.policy.live.cib_configuration import defaults, resources
 
 Table = dict[str, str]
 

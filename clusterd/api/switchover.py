@@ -11,8 +11,8 @@ from clusterd.model.result import OperationResult
 from clusterd.model.status import Move, NodeHistory, history_key
 from clusterd.model.transition import Transition
 from clusterd.state.activity import is_active, is_promoted
-from clusterd.state.presence import parts_of
 from clusterd.state.replicated import Replicated
+from clusterd.state.resource_state import parts_of
 
 
 def promoted_nodes(clone: Clone, state: Replicated) -> list[NodeName]:

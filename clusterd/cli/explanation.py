@@ -12,7 +12,7 @@ from clusterd.model.names import InstanceName, history_name
 from clusterd.policy.events import NodeEvent
 from clusterd.policy.explain.findings import Check, Explanation, InstanceFinding, WhyNot
 from clusterd.policy.explain.report import explain, resources_named, why_not
-from clusterd.policy.explain.what_if import Curiosity, Imagined, WhatIf
+from clusterd.policy.explain.what_if import HypotheticalDecision, WhatIf, WhatIfAnalysis
 
 
 class WhyNotDocument(TypedDict):
@@ -59,14 +59,16 @@ class Answer:
 def answer(scene: Scene, name: str, node: str | None, *, curious: bool) -> Answer:
     """Explain `name`. `curious`: also what node losses would do. Raises NoSuchThing."""
     imagined = scene.after(()).imagined
-    decision, words = imagined.decision, imagined.words
+    decision, words = imagined.decision, imagined.describer
     explanation = explain(decision, name, words)
     asked = () if node is None else why_not(decision, name, node, words)
 
-    def imagine(event: NodeEvent) -> Imagined:
+    def imagine(event: NodeEvent) -> HypotheticalDecision:
         return scene.after((event,)).imagined
 
-    curiosity = Curiosity(decision=decision, durations=scene.durations, imagine=imagine)
+    curiosity = WhatIfAnalysis(
+        decision=decision, durations=scene.durations, imagine=imagine
+    )
     names = {
         each.base_id
         for top in resources_named(decision.world, name)
@@ -78,7 +80,7 @@ def answer(scene: Scene, name: str, node: str | None, *, curious: bool) -> Answe
         is_live=isinstance(scene, LiveScene),
         explanation=explanation,
         asked=asked,
-        what_if=tuple(curiosity.about(name)) if curious else (),
+        what_if=tuple(curiosity.analyze(name)) if curious else (),
         changed=_latest(scene, names),
     )
 

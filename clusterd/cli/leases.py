@@ -2,9 +2,9 @@
 
 from clusterd.model.fencing import FencingState
 from clusterd.model.names import NodeName
-from clusterd.safety.lease import wait
-from clusterd.safety.timing import timing_named
-from clusterd.state.holdings import leased, release_bound
+from clusterd.safety.lease import takeover_wait
+from clusterd.safety.timing import parse_timing
+from clusterd.state.held_resources import leased_resources, release_bound
 from clusterd.state.replicated import Replicated
 
 
@@ -17,14 +17,14 @@ def lease_waits(state: Replicated, timing: str) -> dict[tuple[str, str], float |
     """
     if not timing:
         return {}
-    profile = timing_named(timing)
+    profile = parse_timing(timing)
     found: dict[tuple[str, str], float | None] = {}
     for member in state.members:
         fenced = _fenced(state, member.name)
         known = [] if fenced is None else [profile.loss + fenced]
-        for name, release in leased(state, member.name).items():
+        for name, release in leased_resources(state, member.name).items():
             bound = release_bound(state, member, release)
-            by_lease = [] if bound is None else [wait(profile, bound)]
+            by_lease = [] if bound is None else [takeover_wait(profile, bound)]
             found[member.name, name] = min((*known, *by_lease), default=None)
     return found
 
@@ -36,6 +36,8 @@ def _fenced(state: Replicated, node: NodeName) -> float | None:
     times = (
         each.ended_wall - each.began_wall
         for each in reversed(state.fencings)
-        if each.target == node and each.harms and each.state is FencingState.SUCCEEDED
+        if each.target == node
+        and each.stops_resources
+        and each.state is FencingState.SUCCEEDED
     )
     return next(times, None)

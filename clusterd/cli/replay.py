@@ -19,7 +19,7 @@ from clusterd.host.transition_store import (
     UnknownTransition,
     transition_digest,
 )
-from clusterd.policy.live.result import to_transition
+from clusterd.policy.live.transition import to_transition
 
 
 class SavedInputDocument(TypedDict):

@@ -12,17 +12,17 @@ from clusterd.model.cluster import ClusterState
 from clusterd.model.history import HistoryEntry
 from clusterd.policy.decide import Decision, decide, execution_date
 from clusterd.policy.events import Event
+from clusterd.policy.explain.describer import CibDescriber
 from clusterd.policy.explain.durations import (
     Durations,
     durations_of_cib,
     durations_of_state,
 )
-from clusterd.policy.explain.imagined import Votes, imagined, votes_of
-from clusterd.policy.explain.live import LiveWords
-from clusterd.policy.explain.what_if import Imagined
-from clusterd.policy.explain.words import PlainWords
+from clusterd.policy.explain.hypothetical import Votes, apply_events, votes_of
+from clusterd.policy.explain.live_describer import LiveDescriber
+from clusterd.policy.explain.what_if import HypotheticalDecision
 from clusterd.policy.inject import inject
-from clusterd.policy.live.observed import to_cib
+from clusterd.policy.live.cib import to_cib
 from clusterd.state.documents import StatusDocument
 from clusterd.state.replicated import Replicated
 from clusterd.wire.codec import from_data
@@ -32,7 +32,7 @@ from clusterd.wire.codec import from_data
 class View:
     """A decision about a scene after some events. `votes` None: nobody counts."""
 
-    imagined: Imagined
+    imagined: HypotheticalDecision
     votes: Votes | None
 
 
@@ -55,7 +55,7 @@ class FileScene:
         cib = inject(self.cib, events, self.at)
         # Who keeps CIBs in files has often stripped them of passwords.
         decision = decide(cib, self.at, scores=scores, sanitized=True)
-        found = Imagined(decision=decision, words=PlainWords())
+        found = HypotheticalDecision(decision=decision, describer=CibDescriber())
         return View(imagined=found, votes=None)
 
 
@@ -77,10 +77,10 @@ class LiveScene:
 
     def after(self, events: Sequence[Event], *, scores: bool = False) -> View:
         """Decide after `events`. Raises NoSuchThing."""
-        state, cib = imagined(self.state, events)
+        state, cib = apply_events(self.state, events)
         decision = self._decide(cib, scores=scores)
-        words = LiveWords(state, decision)
-        found = Imagined(decision=decision, words=words)
+        words = LiveDescriber(state, decision)
+        found = HypotheticalDecision(decision=decision, describer=words)
         return View(imagined=found, votes=votes_of(state))
 
     def as_it_is(self) -> Decision:

@@ -4,8 +4,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TypedDict
 
+from clusterd.policy.explain.describer import Describer
 from clusterd.policy.explain.timeline import Timeline
-from clusterd.policy.explain.words import Words
 from clusterd.policy.output.graph import Synapse
 from clusterd.policy.output.naming import is_notification
 from clusterd.policy.output.simulation import Execution
@@ -45,7 +45,7 @@ class StepDocument(TypedDict):
 
 
 def steps_of(
-    execution: Execution, times: Timeline, words: Words, codes: Mapping[Action, int]
+    execution: Execution, times: Timeline, words: Describer, codes: Mapping[Action, int]
 ) -> list[StepDocument]:
     """Return what is really done, wave by wave. `codes`: of what fails."""
     waits = _real_inputs(execution)
@@ -60,13 +60,13 @@ def is_step(action: Action) -> bool:
     return not action.pseudo or action.task == "stonith"
 
 
-def waiting_text(action: Action, words: Words) -> str:
+def waiting_text(action: Action, words: Describer) -> str:
     """Return a step that is not done, with its node."""
     what = _what(action, words)
     return f"{what} on {action.node.name}" if action.node is not None else what
 
 
-def _name(action: Action, words: Words) -> str | None:
+def _name(action: Action, words: Describer) -> str | None:
     return None if action.resource is None else words.name(action.resource)
 
 
@@ -87,7 +87,7 @@ def _real_inputs(execution: Execution) -> dict[Action, set[int]]:
 class _Teller:
     waits: dict[Action, set[int]]
     times: Timeline
-    words: Words
+    words: Describer
     codes: Mapping[Action, int]
 
     def step(self, synapse: Synapse, wave: int) -> StepDocument:
@@ -127,7 +127,7 @@ _WORDS = {
 }
 
 
-def _what(action: Action, words: Words) -> str:
+def _what(action: Action, words: Describer) -> str:
     """Return the step in words, without its node."""
     if action.task == "stonith":
         return f"fence ({words.fence_mode(action.fence_mode)})"

@@ -16,15 +16,15 @@ from clusterd.cli.simulated_steps import (
 )
 from clusterd.policy.decide import Decision
 from clusterd.policy.events import Event, OperationEvent
-from clusterd.policy.explain.failing import failing
-from clusterd.policy.explain.imagined import Votes
+from clusterd.policy.explain.describer import Describer
+from clusterd.policy.explain.hypothetical import Votes
+from clusterd.policy.explain.injected_failures import failing_actions
 from clusterd.policy.explain.timeline import (
     Interruption,
-    carried_out,
     interruptions,
+    simulate_execution,
     timeline,
 )
-from clusterd.policy.explain.words import Words
 from clusterd.policy.output.locations import (
     Locations,
     current_locations,
@@ -117,9 +117,9 @@ def simulate_failing(
     Raises NoSuchThing.
     """
     first = simulate(scene, events)
-    decision, words = first.decision, first.view.imagined.words
-    codes = failing(decision, words, failures)
-    execution = carried_out(decision, words, codes.keys())
+    decision, words = first.decision, first.view.imagined.describer
+    codes = failing_actions(decision, words, failures)
+    execution = simulate_execution(decision, words, codes.keys())
     fired = [each.action for each in execution.fired]
     later = scene.after((*events, *result_events(fired, codes)))
     return first._replace(codes=codes), Simulation(scene, tuple(failures), later, {})
@@ -127,9 +127,9 @@ def simulate_failing(
 
 def simulation_document(simulation: Simulation) -> SimulationDocument:
     """Return what a program needs to know about `simulation`."""
-    decision, words = simulation.decision, simulation.view.imagined.words
+    decision, words = simulation.decision, simulation.view.imagined.describer
     w = decision.world
-    execution = carried_out(decision, words, simulation.codes.keys())
+    execution = simulate_execution(decision, words, simulation.codes.keys())
     done = [each.action for each in execution.done]
     before = current_locations(w)
     after = locations_after(before, done)
@@ -160,7 +160,10 @@ def simulation_document(simulation: Simulation) -> SimulationDocument:
         else [
             _interruption(each, words) for each in interruptions(times, before, after)
         ],
-        stuck=[*(waiting_text(each, words) for each in stuck), *words.held_up()],
+        stuck=[
+            *(waiting_text(each, words) for each in stuck),
+            *words.blocked_actions(),
+        ],
         recheck_at=w.recheck,
         warnings=[*simulation.scene.warnings, *w.notices],
     )
@@ -174,7 +177,7 @@ def _is_so(told: Line, simulation: Simulation, done: Sequence[Action]) -> bool:
     return isinstance(told, NodeLine) or told.resource in named
 
 
-def _renamed(told: Line, w: World, words: Words) -> Line:
+def _renamed(told: Line, w: World, words: Describer) -> Line:
     """Return a line of the summary with the words people know."""
     if isinstance(told, NodeLine):
         return replace(told, mode=told.mode and words.fence_mode(told.mode))
@@ -191,7 +194,7 @@ def _votes(votes: Votes | None) -> VotesDocument | None:
     )
 
 
-def _interruption(found: Interruption, words: Words) -> BreakDocument:
+def _interruption(found: Interruption, words: Describer) -> BreakDocument:
     return BreakDocument(
         resource=words.name(found.resource),
         seconds=found.seconds,
@@ -252,7 +255,7 @@ def _node_state(node: Node) -> str:
 
 
 def _place(
-    leaf: Resource, before: Locations, after: Locations, words: Words
+    leaf: Resource, before: Locations, after: Locations, words: Describer
 ) -> PlaceDocument:
     return PlaceDocument(
         resource=words.name(leaf),

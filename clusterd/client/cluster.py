@@ -22,7 +22,7 @@ from clusterd.state.documents import (
     IncidentDocument,
     StatusDocument,
 )
-from clusterd.state.incidents import incidents
+from clusterd.state.views.incidents import incidents
 
 DEFAULT_TIMEOUT = 5.0
 """How long an answer may take: an election takes a few heartbeats."""

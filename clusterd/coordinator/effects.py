@@ -22,16 +22,16 @@ class Plan:
     `transition`: the id the plan will have in history and logs.
     """
 
-    ticket: int
+    correlation_id: int
     state: ClusterState
     transition: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Mention:
+class LogNote:
     """A fact for the journal."""
 
     note: Note
 
 
-Effect: TypeAlias = Propose | Plan | Mention
+Effect: TypeAlias = Propose | Plan | LogNote

@@ -16,18 +16,18 @@ carries out at once it sees to itself. It gets more when half of them are done: 
 one by one would cost more than they do."""
 FEW_IN_FLIGHT = 16
 """With so many under way, or fewer, whatever gets ready is ordered at once."""
-PER_OPERATION = 0.004
+BATCH_DELAY_PER_OPERATION = 0.004
 """Seconds that an order waits for others to go with it, for each operation under way:
 about what that costs its node."""
-SEEN_WITHIN = 10.0
+COMMIT_TIMEOUT = 10.0
 """Seconds after which orders that the log does not have are taken for lost."""
-PATIENCE = (0.05, 0.25)
+BATCH_DELAY_RANGE = (0.05, 0.25)
 """Seconds that it waits at least and at most."""
-ORDERED_AT_ONCE = 200
+OPERATIONS_PER_ENTRY = 200
 """Operations of one order: a larger entry of the log would hold up heartbeats."""
 
 
-class Progress:
+class TransitionProgress:
     """One transition on its way. `name` is its id in history and logs."""
 
     def __init__(self, name: str, transition: Transition) -> None:
@@ -35,13 +35,13 @@ class Progress:
         self.name = name
         self.transition = transition
         self._waiting = {each.number: each for each in transition.actions}
-        self._ordered: dict[str, Action] = {}
+        self._dispatched: dict[str, Action] = {}
         self._fencing: dict[NodeName, Action] = {}
         self._done: set[int] = set()
         self._failed: set[int] = set()
         self.has_begun = False
         """Its first orders are proposed, and with them what it is about."""
-        self._unseen = 0
+        self._uncommitted = 0
         """Proposals on their way into the log."""
         self._proposed_at = 0.0
         self.due_at: float | None = None
@@ -53,7 +53,7 @@ class Progress:
 
         Before, another plan would order it once more.
         """
-        return not self._unseen and len(self._done) == len(self.transition.actions)
+        return not self._uncommitted and len(self._done) == len(self.transition.actions)
 
     def ready(self, now: float, *, per_node: int = 0, batch: int = 0) -> list[Action]:
         """Return the actions whose predecessors are done, within the limits.
@@ -64,12 +64,14 @@ class Progress:
         next change. That ends at `due_at`.
         """
         due_at, self.due_at = self.due_at, None
-        if self._unseen:
+        if self._uncommitted:
             return []
-        chosen = list(islice(self._possible(per_node, batch), ORDERED_AT_ONCE))
-        if self._should_gather(chosen):
-            least, most = PATIENCE
-            wait = min(most, max(least, len(self._ordered) * PER_OPERATION))
+        chosen = list(islice(self._possible(per_node, batch), OPERATIONS_PER_ENTRY))
+        if self._should_batch(chosen):
+            least, most = BATCH_DELAY_RANGE
+            wait = min(
+                most, max(least, len(self._dispatched) * BATCH_DELAY_PER_OPERATION)
+            )
             due_at = now + wait if due_at is None else due_at
             if now < due_at:
                 self.due_at = due_at
@@ -78,12 +80,12 @@ class Progress:
 
     def _possible(self, per_node: int, batch: int) -> Iterator[Action]:
         limit = per_node or IN_FLIGHT_PER_NODE
-        load = Counter(each.node for each in self._ordered.values())
+        load = Counter(each.node for each in self._dispatched.values())
         busy = () if per_node else {n for n, count in load.items() if count > limit / 2}
         for action in self._waiting.values():
             if not self._done.issuperset(action.after):
                 continue
-            if _occupies(action):
+            if _counts_toward_limit(action):
                 if action.node in busy or load[action.node] >= limit:
                     continue
                 if batch and load.total() >= batch:
@@ -91,17 +93,17 @@ class Progress:
                 load[action.node] += 1
             yield action
 
-    def _should_gather(self, chosen: list[Action]) -> bool:
+    def _should_batch(self, chosen: list[Action]) -> bool:
         """Tell whether more will be ready before anybody misses these orders."""
-        if not self._ordered or not chosen:
+        if not self._dispatched or not chosen:
             return False
         if all(each.kind is ActionKind.MONITOR for each in chosen):
             return True
-        flying = len(self._ordered)
-        is_little = len(chosen) < min(flying / 2, ORDERED_AT_ONCE)
-        return flying > FEW_IN_FLIGHT and is_little
+        in_flight = len(self._dispatched)
+        is_little = len(chosen) < min(in_flight / 2, OPERATIONS_PER_ENTRY)
+        return in_flight > FEW_IN_FLIGHT and is_little
 
-    def order(self, action: Action, operation_id: str, session: int) -> Operation:
+    def dispatch(self, action: Action, operation_id: str, session: int) -> Operation:
         """Note that `action` is ordered; return its operation, complete."""
         operation = action.operation
         assert operation is not None, "only actions with an operation are ordered"
@@ -115,23 +117,23 @@ class Progress:
         if operation.interval:
             self._done.add(action.number)  # It recurs; nobody waits for it.
         else:
-            self._ordered[operation_id] = action
+            self._dispatched[operation_id] = action
         return operation
 
     def proposed(self, now: float) -> None:
         """Note that orders are on their way into the log."""
         self.has_begun = True
-        self._unseen += 1
+        self._uncommitted += 1
         self._proposed_at = now
 
-    def is_unseen(self, now: float) -> bool:
+    def awaits_commit(self, now: float) -> bool:
         """Tell whether orders may still come into the log that no plan knows of."""
-        return self._unseen > 0 and now - self._proposed_at < SEEN_WITHIN
+        return self._uncommitted > 0 and now - self._proposed_at < COMMIT_TIMEOUT
 
-    def logged(self, transition: str) -> None:
+    def committed(self, transition: str) -> None:
         """Note that orders of this transition stand in the log."""
         if transition == self.name:
-            self._unseen = max(0, self._unseen - 1)
+            self._uncommitted = max(0, self._uncommitted - 1)
 
     def cancel(self, action: Action) -> Operation:
         """Note that a recurring operation is ended; return it."""
@@ -157,13 +159,13 @@ class Progress:
         self._done.add(action.number)
         return True
 
-    def owed(self) -> list[tuple[Operation, frozenset[str]]]:
+    def unsent_post_notifications(self) -> list[tuple[Operation, frozenset[str]]]:
         """Return what copies must still be told of changes that are ordered.
 
         Each with the ids of the operations that have to succeed before. What was
         not ordered will not happen: nobody needs to hear of that.
         """
-        flying = {each.number: key for key, each in self._ordered.items()}
+        in_flight = {each.number: key for key, each in self._dispatched.items()}
         found: list[tuple[Operation, frozenset[str]]] = []
         for action in self._waiting.values():
             operation = action.operation
@@ -173,24 +175,24 @@ class Progress:
                 continue
             if not self._failed.isdisjoint(action.after):
                 continue
-            if all(each in self._done or each in flying for each in action.after):
-                waits = frozenset(flying[n] for n in action.after if n in flying)
+            if all(each in self._done or each in in_flight for each in action.after):
+                waits = frozenset(in_flight[n] for n in action.after if n in in_flight)
                 found.append((operation, waits))
         return found
 
-    def take(self, result: OperationResult) -> bool:
+    def record_result(self, result: OperationResult) -> bool:
         """Note an answer; tell whether it is what the plan counted on."""
-        action = self._ordered.pop(result.operation_id, None)
+        action = self._dispatched.pop(result.operation_id, None)
         if action is None:
             return not result.is_failure and bool(result.interval)
         self._done.add(action.number)
-        fits = _fits(action, result)
+        fits = _is_expected(action, result)
         if not fits:
             self._failed.add(action.number)
         return fits
 
 
-def _fits(action: Action, result: OperationResult) -> bool:
+def _is_expected(action: Action, result: OperationResult) -> bool:
     """Tell whether an answer is what the plan counted on."""
     if action.kind is ActionKind.NOTIFY:
         return True  # Nobody waits for more than that it was told.
@@ -202,7 +204,7 @@ def _fits(action: Action, result: OperationResult) -> bool:
     return not result.is_failure
 
 
-def _occupies(action: Action) -> bool:
+def _counts_toward_limit(action: Action) -> bool:
     return action.kind not in (
         ActionKind.FENCE,
         ActionKind.FORGET,

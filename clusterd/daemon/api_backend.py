@@ -33,16 +33,16 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.transition import Transition
 from clusterd.net.statistics import LinkStatistics
 from clusterd.node.facts import Facts
-from clusterd.safety.timing import timing_named
+from clusterd.safety.timing import parse_timing
 from clusterd.state.balancers import Balancer
 from clusterd.state.command import Command
 from clusterd.state.documents import StatusDocument
-from clusterd.state.live import Link, Live
+from clusterd.state.local_view import Link, LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused, Reply
 from clusterd.state.usage import Usage
-from clusterd.state.views import status_document
-from clusterd.state.vitals import Examined
+from clusterd.state.views.status import status_document
+from clusterd.state.vitals import VitalsResponse
 
 
 def _enforcement(facts: Facts, own: Member | None) -> str:
@@ -78,23 +78,23 @@ class DaemonBackend:
         """Return the newest state this node has applied; empty outside a cluster."""
         return self._engine.state() if self._engine is not None else Replicated()
 
-    def live(self) -> Live:
+    def live(self) -> LocalView:
         """Return what this node knows beside the log, as of now."""
         engine = self._engine
         if engine is None:
             node = NodeName("")
-            return Live(node=node, has_quorum=False, version=__version__)
+            return LocalView(node=node, has_quorum=False, version=__version__)
         facts = engine.machine.facts(boot_time())
         members = engine.state().members
-        timing = timing_named(engine.identity.timing)
+        timing = parse_timing(engine.identity.timing)
         own = engine.local_member()
         removal = engine.removal()
-        return Live(
+        return LocalView(
             node=engine.identity.name,
             removal=removal,
             has_quorum=facts.leader is not None and not removal,
             freshness=facts.leader_age,
-            heard=facts.heard_ages,
+            heartbeat_ages=facts.heard_ages,
             voters=frozenset(each.name for each in members if each.has_vote),
             lease_valid=facts.lease_valid,
             is_releasing=facts.is_releasing,
@@ -103,7 +103,7 @@ class DaemonBackend:
             transition="" if facts.settled or not facts.in_charge else "recovering",
             version=__version__,
             timing=timing.name,
-            silence=timing.loss,
+            reachable_within=timing.loss,
             links=tuple(map(_link, engine.network.links())),
             dampened=engine.machine.dampened,
         )
@@ -181,7 +181,7 @@ class DaemonBackend:
             return None
         return status_document(state, self.live(), self.now_wall())
 
-    async def collect_vitals(self) -> tuple[Examined, ...]:
+    async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
         """Ask every member how it is doing; this node comes first."""
         return await self._lifecycle.collect_vitals()
 

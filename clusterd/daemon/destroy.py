@@ -14,7 +14,7 @@ from clusterd.daemon.engine import Engine
 from clusterd.host.clock import wall_time
 from clusterd.model.names import NodeName
 from clusterd.state.command import Destroy
-from clusterd.state.destruction import destroy_refusal, requester
+from clusterd.state.destroy import destroy_refusal, requester
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refused

@@ -57,9 +57,9 @@ from clusterd.node.inputs import (
 from clusterd.node.machine import NodeMachine
 from clusterd.node.settings import NodeSettings
 from clusterd.raft.message import Message
-from clusterd.safety.timing import Timing, timing_named
+from clusterd.safety.timing import Timing, parse_timing
 from clusterd.state.command import Command
-from clusterd.state.live import REMOVED_HINT, removed_text
+from clusterd.state.local_view import REMOVED_HINT, removed_text
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 from clusterd.state.usage import Usage
@@ -90,7 +90,7 @@ class Engine:
         self._waiting: dict[int, asyncio.Future[Reply]] = {}
         instance = secrets.token_hex(4)
         store = open_log(paths.log)
-        timing = timing_named(identity.timing)
+        timing = parse_timing(identity.timing)
         settings = NodeSettings(
             name=identity.name,
             raft_id=identity.raft_id,

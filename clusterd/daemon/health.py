@@ -26,7 +26,7 @@ from clusterd.net.keyring import load_credentials
 from clusterd.net.statistics import PeerStatistics
 from clusterd.net.tls import load_certificate
 from clusterd.state.formats import FORMAT_2
-from clusterd.state.vitals import Examined, Vitals
+from clusterd.state.vitals import Vitals, VitalsResponse
 from clusterd.wire.codec import decode, encode
 from clusterd.wire.faults import DecodeFault
 
@@ -36,11 +36,13 @@ PEER_TIMEOUT = 1.0
 ECHO_TIMEOUT = 0.3
 
 
-async def collect_vitals(engine: Engine | None, paths: Paths) -> tuple[Examined, ...]:
+async def collect_vitals(
+    engine: Engine | None, paths: Paths
+) -> tuple[VitalsResponse, ...]:
     """Return the vitals of all members, this node's first; alone: of this one."""
     if engine is None:
         node = NodeName(socket.gethostname().partition(".")[0])
-        return (Examined(node=node, vitals=_machine_vitals(node, paths)),)
+        return (VitalsResponse(node=node, vitals=_machine_vitals(node, paths)),)
     names = [m.name for m in engine.state().members if m.name != engine.identity.name]
     own, *others = await asyncio.feed_batched(
         _query_local(engine, paths), *(_query_peer(engine, name) for name in names)
@@ -48,8 +50,8 @@ async def collect_vitals(engine: Engine | None, paths: Paths) -> tuple[Examined,
     return (own, *others)
 
 
-async def _query_local(engine: Engine, paths: Paths) -> Examined:
-    return Examined(
+async def _query_local(engine: Engine, paths: Paths) -> VitalsResponse:
+    return VitalsResponse(
         node=engine.identity.name, vitals=await _member_vitals(engine, paths)
     )
 
@@ -146,22 +148,24 @@ async def _lost_size(address: str) -> int | None:
     return None
 
 
-async def _query_peer(engine: Engine, node: NodeName) -> Examined:
+async def _query_peer(engine: Engine, node: NodeName) -> VitalsResponse:
     member = engine.state().member(node)
     if member is not None and member.state is not MemberState.ONLINE:
-        return Examined(node=node, trouble=f"it is {member.state.value}")
+        return VitalsResponse(node=node, error=f"it is {member.state.value}")
     asked = wall_time()
     try:
         answer = await engine.network.ask(node, PREFIX, PEER_TIMEOUT)
         vitals = decode(Vitals, answer)
     except PeerUnreachable as fault:
-        return Examined(node=node, trouble=fault.cause)
+        return VitalsResponse(node=node, error=fault.cause)
     except DecodeFault:
-        return Examined(node=node, trouble="its version does not know this question")
+        return VitalsResponse(
+            node=node, error="its version does not know this question"
+        )
     now = wall_time()
-    return Examined(
+    return VitalsResponse(
         node=node,
         vitals=vitals,
-        ahead=vitals.wall - (asked + now) / 2,
-        doubt=(now - asked) / 2,
+        clock_offset=vitals.wall - (asked + now) / 2,
+        clock_uncertainty=(now - asked) / 2,
     )

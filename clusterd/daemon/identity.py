@@ -6,7 +6,7 @@ from pathlib import Path
 
 from clusterd.host.files import write_whole
 from clusterd.model.names import NodeName
-from clusterd.safety.timing import timing_named
+from clusterd.safety.timing import parse_timing
 
 FORMAT = 1
 
@@ -61,7 +61,7 @@ def _parse(found: object) -> NodeIdentity:
         raise TypeError("it is not an object")
     if found.get("format") != FORMAT:
         raise ValueError(f"format {found.get('format')} instead of {FORMAT}")
-    timing_named(str(found["timing"]))
+    parse_timing(str(found["timing"]))
     seeds = found.get("seeds", [])
     if not isinstance(seeds, list):
         raise TypeError("seeds is not a list")

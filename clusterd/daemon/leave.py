@@ -9,12 +9,12 @@ from clusterd.host.clock import boot_time, wall_time
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.status import Hold, HoldKind
-from clusterd.safety.timing import timing_named
+from clusterd.safety.timing import parse_timing
 from clusterd.state.activity import may_be_active
 from clusterd.state.command import RemoveMember, SetHold
+from clusterd.state.membership import _check_remaining_voters
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refused, Reply
-from clusterd.state.votes import undecided
 
 POLL_INTERVAL = 0.05
 TRANSFER_TIMEOUT = 0.3
@@ -29,7 +29,7 @@ async def leave_cluster(engine: Engine, author: str) -> Reply:
     """
     name = engine.identity.name
     left = [each for each in engine.state().members if each.name != name]
-    refused = undecided(f"without {name}", left) if left else None
+    refused = _check_remaining_voters(f"without {name}", left) if left else None
     if refused is not None:
         return refused
     hold = Hold(
@@ -50,7 +50,9 @@ async def leave_cluster(engine: Engine, author: str) -> Reply:
     )
     if not isinstance(reply, Refused):
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(timing_named(engine.identity.timing).farewell):
+            async with asyncio.timeout(
+                parse_timing(engine.identity.timing).removal_grace
+            ):
                 await _wait_until_removed(engine)
     return reply
 

@@ -59,13 +59,13 @@ from clusterd.net.token import (
     token_text,
 )
 from clusterd.node.effects import Stop
-from clusterd.safety.timing import DEFAULT, FAST, timing_named
+from clusterd.safety.timing import DEFAULT, FAST, parse_timing
 from clusterd.state.apply import apply
 from clusterd.state.command import Found, IssueToken, Proposal
 from clusterd.state.formats import FORMAT
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refused, Reply
-from clusterd.state.vitals import Examined
+from clusterd.state.vitals import VitalsResponse
 from clusterd.wire.codec import encode
 
 
@@ -407,7 +407,7 @@ class Lifecycle:
             assert self._certificates is not None, "it came with the engine"
             return await self._certificates.rotate_ca(self.engine)
 
-    async def collect_vitals(self) -> tuple[Examined, ...]:
+    async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
         """Return how every member is doing; without a cluster, how this machine is."""
         return await collect_vitals(self.engine, self._paths)
 
@@ -420,7 +420,7 @@ class Lifecycle:
         if not asked:
             return (FAST if self._is_realtime else DEFAULT).name
         try:
-            return timing_named(asked).name
+            return parse_timing(asked).name
         except ValueError as fault:
             raise _request_error("E-USAGE", str(fault)) from None
 

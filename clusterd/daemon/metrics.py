@@ -15,7 +15,12 @@ from prometheus_client.registry import Collector
 from clusterd import __version__
 from clusterd.daemon.engine import Engine
 from clusterd.host.clock import boot_time
-from clusterd.state.documents import Health, NodeWord, ResourceWord, StatusDocument
+from clusterd.state.documents import (
+    Health,
+    NodeStateName,
+    ResourceStateName,
+    StatusDocument,
+)
 from clusterd.state.usage import Usage
 
 StatusSource = Callable[[], StatusDocument | None]
@@ -79,7 +84,7 @@ def cluster_metrics(status: StatusDocument) -> Iterable[Metric]:
     changed = status["config"]["wall"] or 0.0
     yield _gauge("config_last_change_timestamp_seconds", "When it changed.", changed)
     nodes = [({"node": each["name"]}, each["state"]) for each in status["nodes"]]
-    yield _states("node_state", "State of a member.", get_args(NodeWord), nodes)
+    yield _states("node_state", "State of a member.", get_args(NodeStateName), nodes)
     yield from _resources(status)
     held = _family(
         "hold", "1 for what an operator holds.", ("kind", "node", "resource")
@@ -98,7 +103,7 @@ def cluster_metrics(status: StatusDocument) -> Iterable[Metric]:
 def _resources(status: StatusDocument) -> Iterable[Metric]:
     resources = status["resources"]
     states = [({"resource": each["name"]}, each["state"]) for each in resources]
-    words = get_args(ResourceWord)
+    words = get_args(ResourceStateName)
     yield _states("resource_state", "State of a resource.", words, states)
     running = _family("resource_running", "Copies that run.", ("resource",))
     expected = _family("resource_expected", "Copies that should run.", ("resource",))

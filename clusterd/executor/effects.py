@@ -75,10 +75,10 @@ class Report:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Mention:
+class LogNote:
     """A fact for the journal."""
 
     note: Note
 
 
-Effect: TypeAlias = RunAgent | KillAgent | CollectedAgent | Unwatch | Report | Mention
+Effect: TypeAlias = RunAgent | KillAgent | CollectedAgent | Unwatch | Report | LogNote

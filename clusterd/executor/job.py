@@ -16,13 +16,13 @@ CHANGES = frozenset(
 )
 """Operations that change the resource: its monitors end before them."""
 
-BRINGS_UP = frozenset({"start", "promote", "migrate_from"})
+ACTIVATING = frozenset({"start", "promote", "migrate_from"})
 """Operations after which the resource is active where it was not before."""
 
-GENTLE = frozenset({"ignore", "block"})
+ON_FAIL_WITHOUT_KILL = frozenset({"ignore", "block"})
 """What `on-fail` of a stop may say against more than asking the agent."""
 
-ENDINGS = frozenset({"stop", "migrate_to"})
+DEACTIVATING = frozenset({"stop", "migrate_to"})
 """Operations after which it is no failure that the resource is gone."""
 
 DELAYS_MAX = 5
@@ -60,22 +60,39 @@ class Job:
         first = self.operation.operation_id
         return (first, self.run) if self.forced_by else (self.run,)
 
-    def order(self, operation: Operation, node: NodeName) -> RunAgent:
+    def run_effect(self, operation: Operation, node: NodeName) -> RunAgent:
         """Return what the runner is asked for; `operation` has agent and parameters."""
-        told = call(operation, node)
+        invocation = call(operation, node)
         return RunAgent(
             run=self.run,
             agent=operation.agent,
             action=operation.operation,
             instance=operation.instance,
-            environment=told.environment,
-            stdin=told.stdin,
+            environment=invocation.environment,
+            stdin=invocation.stdin,
             timeout=operation.timeout,
-            watch=operation.watch and operation.operation not in ENDINGS,
+            watch=operation.watch and operation.operation not in DEACTIVATING,
             forced=bool(self.forced_by),
-            exclusive=operation.exclusive and operation.operation in BRINGS_UP,
+            exclusive=operation.exclusive and operation.operation in ACTIVATING,
             leased=operation.exclusive,
             inspect=operation.exclusive
             and operation.finds_evidence
             and self.recurrence is None,
         )
+
+
+RUNNER_GRACE = 10.0
+"""Seconds the runner has, after an agent's own limit, to tell that it killed it."""
+
+
+@dataclass(frozen=True, slots=True)
+class RunningJob:
+    """An agent under way; without an answer by `overdue_at` it is given up."""
+
+    job: Job
+    overdue_at: float
+
+    @classmethod
+    def started(cls, job: Job, now: float) -> "RunningJob":
+        """Return the flight of a job that the runner is asked for at `now`."""
+        return cls(job, now + job.operation.timeout + RUNNER_GRACE)

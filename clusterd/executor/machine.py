@@ -13,20 +13,12 @@ from dataclasses import replace
 from typing import assert_never
 
 from clusterd.agents.calling import foregone
-from clusterd.executor.alarms import Alarms
-from clusterd.executor.answer import (
-    after_force,
-    known,
-    may_be_forced,
-    result_of,
-    unanswered,
-)
-from clusterd.executor.deadline import Flight
+from clusterd.executor.active_parameters import ActiveParameters
 from clusterd.executor.effects import (
     CollectedAgent,
     Effect,
     KillAgent,
-    Mention,
+    LogNote,
     Report,
     Unwatch,
 )
@@ -42,17 +34,41 @@ from clusterd.executor.inputs import (
     RunnerLost,
     Wake,
 )
-from clusterd.executor.inventory import Inventory
-from clusterd.executor.job import CHANGES, ENDINGS, Job
-from clusterd.executor.memory import Memory
-from clusterd.executor.queue import Lane
-from clusterd.executor.recurring import Recurrence, spread
-from clusterd.executor.reports import Reports
-from clusterd.executor.room import Room
+from clusterd.executor.job import CHANGES, DEACTIVATING, Job, RunningJob
+from clusterd.executor.queue import ConcurrencyLimit, QueueTimers, ResourceQueue
+from clusterd.executor.recurring import Recurrence, initial_delay
+from clusterd.executor.reports import UncommittedResults
+from clusterd.executor.results import (
+    annotate_forced_stop,
+    may_be_forced,
+    result_of,
+    result_without_agent,
+    result_without_exit,
+)
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.note import Level, Note
 from clusterd.model.result import OperationResult, Outcome
 from clusterd.model.status import Operation, monitor_key
+
+
+class BoundedSet:
+    """A bounded set: the oldest names go first."""
+
+    def __init__(self, count_max: int) -> None:
+        self._count_max = count_max
+        self._names: dict[str, None] = {}
+
+    def __contains__(self, name: str) -> bool:
+        """Tell whether the name is remembered."""
+        return name in self._names
+
+    def add(self, name: str) -> None:
+        """Remember a name; one that is known becomes the newest."""
+        self._names.pop(name, None)
+        self._names[name] = None
+        if len(self._names) > self._count_max:
+            del self._names[next(iter(self._names))]
+
 
 _KNOWN_MAX = 8192
 """Operation ids remembered, so that one ordered twice runs once."""
@@ -64,34 +80,34 @@ class ExecutorMachine:
     `insists`: what does not stop is killed, and its stop is called once more.
     """
 
-    def __init__(self, node: NodeName, *, insists: bool = True) -> None:
-        self._node, self._insists = node, insists
+    def __init__(self, node: NodeName, *, force_stops: bool = True) -> None:
+        self._node, self._force_stops = node, force_stops
         self._start = ""
         self._run_count = 0
         self._boot: str | None = None
         self._is_attached = False
         self._alive: frozenset[str] = frozenset()
-        self._lanes: dict[ResourceName, Lane] = {}
-        self._touched: dict[Lane, None] = {}
+        self._queues: dict[ResourceName, ResourceQueue] = {}
+        self._touched: dict[ResourceQueue, None] = {}
         """What the present input may have changed, in order."""
-        self._alarms = Alarms()
-        self._flying: dict[str, Lane] = {}
-        self._room = Room()
-        self._inventory = Inventory()
-        self._reports = Reports()
-        self._known = Memory(_KNOWN_MAX)
-        self._given_up = Memory(_KNOWN_MAX)
+        self._timers = QueueTimers()
+        self._running: dict[str, ResourceQueue] = {}
+        self._limit = ConcurrencyLimit()
+        self._parameters = ActiveParameters()
+        self._reports = UncommittedResults()
+        self._known = BoundedSet(_KNOWN_MAX)
+        self._abandoned = BoundedSet(_KNOWN_MAX)
         self._wall_offset: float | None = None
         self._effects: list[Effect] = []
 
     @property
     def under_way(self) -> int:
         """How many agents run, or will as soon as there is room."""
-        return len(self._flying) + len(self._room)
+        return len(self._running) + len(self._limit)
 
     def deadline(self) -> float | None:
         """Return when `Wake` is wanted; None: not before something else happens."""
-        times = (self._alarms.next(), self._reports.deadline())
+        times = (self._timers.next(), self._reports.deadline())
         return min((each for each in times if each is not None), default=None)
 
     def handle(self, what: Input, now: float) -> list[Effect]:
@@ -99,7 +115,7 @@ class ExecutorMachine:
         self._start = self._start or f"{round(now * 1000):x}"
         self._effects = []
         self._dispatch(what, now)
-        self._look(now)
+        self._process_queues(now)
         return self._effects
 
     def _dispatch(self, what: Input, now: float) -> None:
@@ -116,13 +132,13 @@ class ExecutorMachine:
             case AgentExited():
                 self._exited(what, now)
             case Noticed():
-                self._notice(what, now)
+                self._handle_event(what, now)
             case RunnerAttached():
                 self._attach(what, now)
             case RunnerLost():
                 self._is_attached = False
-                self._touch(*self._lanes.values())
-                self._mention("runner-lost", Level.WARNING, "agents cannot be run")
+                self._touch(*self._queues.values())
+                self._log("runner-lost", Level.WARNING, "agents cannot be run")
             case Wake():
                 pass  # `_look` does it.
             case _:
@@ -135,19 +151,19 @@ class ExecutorMachine:
             return
         self._known.add(operation.operation_id)
         if operation.interval:
-            self._recur(operation, now + operation.start_delay)
+            self._add_recurring(operation, now + operation.start_delay)
         else:
             self._begin_once(operation, now)
 
     def _begin_once(
         self, operation: Operation, now: float, boot: str | None = None
     ) -> None:
-        lane = self._lane(operation.instance)
+        queue = self._queue_for(operation.instance)
         if operation.operation in CHANGES:
-            for key in lane.recurring_keys():
-                self._end(lane, key)
-        if operation.operation in ENDINGS:
-            name = self._inventory.fitting(operation).instance
+            for key in queue.recurring_keys():
+                self._end_recurring(queue, key)
+        if operation.operation in DEACTIVATING:
+            name = self._parameters.apply_to(operation).instance
             self._effects.append(Unwatch(instance=name))
         job = Job(
             run=operation.operation_id,
@@ -155,30 +171,32 @@ class ExecutorMachine:
             ready_at=now + operation.start_delay,
             boot=boot,
         )
-        lane.add(job)
+        queue.add(job)
 
-    def _recur(self, operation: Operation, due_at: float) -> Recurrence:
-        lane = self._lane(operation.instance)
+    def _add_recurring(self, operation: Operation, due_at: float) -> Recurrence:
+        queue = self._queue_for(operation.instance)
         recurrence = Recurrence(operation, due_at)
-        self._end(lane, recurrence.key)
-        lane.recur(recurrence)
-        self._inventory.learn(operation)
+        self._end_recurring(queue, recurrence.key)
+        queue.add_recurring(recurrence)
+        self._parameters.record(operation)
         return recurrence
 
     def _cancel(self, operation: Operation) -> None:
-        lane = self._lanes.get(history_name(operation.instance))
-        if lane is not None:
-            self._touch(lane)
-            self._end(lane, monitor_key(operation.operation, operation.interval))
+        queue = self._queues.get(history_name(operation.instance))
+        if queue is not None:
+            self._touch(queue)
+            self._end_recurring(
+                queue, monitor_key(operation.operation, operation.interval)
+            )
 
-    def _end(self, lane: Lane, key: str) -> None:
-        job = lane.end(key)
+    def _end_recurring(self, queue: ResourceQueue, key: str) -> None:
+        job = queue.end_recurring(key)
         if job is not None:
-            self._give_up(job)
+            self._abandon(job)
 
-    def _give_up(self, job: Job) -> None:
-        self._land(job.run)
-        self._given_up.add(job.run)
+    def _abandon(self, job: Job) -> None:
+        self._finish_run(job.run)
+        self._abandoned.add(job.run)
         self._effects.append(KillAgent(run=job.run))
 
     # The daemon started anew.
@@ -189,11 +207,11 @@ class ExecutorMachine:
             if operation.operation_id in self._known:
                 continue
             self._known.add(operation.operation_id)
-            delay = spread(len(log.recurring), place, operation.interval)
-            recurrence = self._recur(operation, now + delay)
+            delay = initial_delay(len(log.recurring), place, operation.interval)
+            recurrence = self._add_recurring(operation, now + delay)
             result = reported.get(operation.operation_id)
             if result is not None and result.outcome is not Outcome.PENDING:
-                recurrence.remember(result)
+                recurrence.mark_reported(result)
         for operation in log.pending:
             if operation.operation_id not in self._known:
                 self._known.add(operation.operation_id)
@@ -206,162 +224,168 @@ class ExecutorMachine:
         self._boot = runner.boot
         self._is_attached = True
         self._alive = frozenset((*runner.running, *runner.finished))
-        self._touch(*self._lanes.values())
-        self._mention("runner-attached", Level.INFO, f"boot {runner.boot}")
-        for lane in tuple(self._flying.values()):
-            if lane.flight is None:
+        self._touch(*self._queues.values())
+        self._log("runner-attached", Level.INFO, f"boot {runner.boot}")
+        for queue in tuple(self._running.values()):
+            if queue.running is None:
                 continue
             if is_new:
-                self._lose(lane, now)
-            elif lane.flight.job.run not in self._alive:
-                self._ask(lane.flight.job)
+                self._lose(queue, now)
+            elif queue.running.job.run not in self._alive:
+                self._request_run(queue.running.job)
         for run in runner.running:
-            if run not in self._flying and ("@" in run or run in self._given_up):
-                self._given_up.add(run)
+            if run not in self._running and ("@" in run or run in self._abandoned):
+                self._abandoned.add(run)
                 self._effects.append(KillAgent(run=run))
 
-    def _lose(self, lane: Lane, now: float) -> None:
-        assert lane.flight is not None
-        job = lane.flight.job
-        lane.flight = None
-        self._land(job.run)
+    def _lose(self, queue: ResourceQueue, now: float) -> None:
+        assert queue.running is not None
+        job = queue.running.job
+        queue.running = None
+        self._finish_run(job.run)
         if job.recurrence is not None:
-            job.recurrence.retry(now, at_once=True)
+            job.recurrence.reschedule(now, at_once=True)
             return
         self._report_lost(job, now)
 
     def _report_lost(self, job: Job, now: float) -> None:
         why = "the runner started anew meanwhile"
-        result = unanswered(
+        result = result_without_exit(
             job.operation, self._node, Outcome.LOST, why, self._wall(now)
         )
         self._report(result, (), now)
 
     def _exited(self, exited: AgentExited, now: float) -> None:
         self._wall_offset = exited.wall - now
-        lane = self._land(exited.run)
-        if lane is None:
+        queue = self._finish_run(exited.run)
+        if queue is None:
             # A one-off run may still be ordered (the log is read from its start
             # after a restart), and then its result is asked for again.
-            if "@" in exited.run or exited.run in self._given_up:
+            if "@" in exited.run or exited.run in self._abandoned:
                 self._effects.append(CollectedAgent(run=exited.run))
             return
-        assert lane.flight is not None, "what flies has a lane that knows it"
-        self._touch(lane)
-        job = lane.flight.job
-        lane.flight = None
+        assert queue.running is not None, "what flies has a lane that knows it"
+        self._touch(queue)
+        job = queue.running.job
+        queue.running = None
         if not exited.is_begun and (again := job.delayed()):
             self._effects.append(CollectedAgent(run=exited.run))
-            self._fly(lane, again, now)
+            self._start_job(queue, again, now)
             return
         result = result_of(job.operation, self._node, exited)
-        if self._insists and may_be_forced(job, result):
-            self._force(lane, job, result)
+        if self._force_stops and may_be_forced(job, result):
+            self._force_stop(queue, job, result)
             return
-        result = after_force(result, job.forced_by)
+        result = annotate_forced_stop(result, job.forced_by)
         if job.recurrence is not None:
             self._effects.append(CollectedAgent(run=exited.run))
-        elif job.operation.operation in ENDINGS and not result.is_failure:
-            self._inventory.forget(job.operation.instance)
-        self._settle(job, result, now)
+        elif job.operation.operation in DEACTIVATING and not result.is_failure:
+            self._parameters.forget(job.operation.instance)
+        self._handle_result(job, result, now)
 
-    def _force(self, lane: Lane, job: Job, failed: OperationResult) -> None:
+    def _force_stop(
+        self, queue: ResourceQueue, job: Job, failed: OperationResult
+    ) -> None:
         """Kill the resource and call its stop once more: it may have a rest to do."""
         why = failed.reason or f"exit code {failed.code.value}"
         text = f"stop of {job.operation.instance} failed, so it is killed: {why}"
-        self._mention("stop-forced", Level.WARNING, text)
-        lane.add_first(replace(job, run=f"{job.run}!", forced_by=why))
+        self._log("stop-forced", Level.WARNING, text)
+        queue.add_first(replace(job, run=f"{job.run}!", forced_by=why))
 
-    def _settle(self, job: Job, result: OperationResult, now: float) -> None:
+    def _handle_result(self, job: Job, result: OperationResult, now: float) -> None:
         if job.recurrence is None:
             self._report(result, job.runs, now)
-        elif job.recurrence.take(result, now):
+        elif job.recurrence.record_result(result, now):
             self._report(result, (), now)
 
-    def _notice(self, noticed: Noticed, now: float) -> None:
-        lane = self._lane(noticed.instance)
-        if lane.is_changing:
+    def _handle_event(self, noticed: Noticed, now: float) -> None:
+        queue = self._queue_for(noticed.instance)
+        if queue.is_changing:
             return
         what = f"{noticed.instance}: {noticed.what}"
-        self._mention("resource-event", Level.NOTICE, what)
-        monitor = lane.monitor()
+        self._log("resource-event", Level.NOTICE, what)
+        monitor = queue.monitor()
         if monitor is None:
-            operation = self._inventory.monitor(noticed.instance)
+            operation = self._parameters.event_monitor(noticed.instance)
             if operation is None:
                 return
             monitor = Recurrence(operation, None)
-            lane.recur(monitor)
-        lane.notice(monitor, now)
+            queue.add_recurring(monitor)
+        queue.trigger(monitor, now)
 
     # Time.
 
-    def _look(self, now: float) -> None:
-        self._touch(*self._alarms.take_due(now))
+    def _process_queues(self, now: float) -> None:
+        self._touch(*self._timers.pop_due(now))
         while self._touched:
             touched, self._touched = self._touched, {}
-            for lane in touched:
-                self._look_at(lane, now)
+            for queue in touched:
+                self._process_queue(queue, now)
             if self._is_attached:
-                self._touch(*self._room.release())
+                self._touch(*self._limit.release())
         self._effects += [Report(result=each) for each in self._reports.due(now)]
 
-    def _look_at(self, lane: Lane, now: float) -> None:
-        if lane.flight is not None and lane.flight.overdue_at <= now:
-            self._overdue(lane, lane.flight.job, now)
+    def _process_queue(self, queue: ResourceQueue, now: float) -> None:
+        if queue.running is not None and queue.running.overdue_at <= now:
+            self._overdue(queue, queue.running.job, now)
         if self._is_attached:
-            lane.enqueue_due(now, self._run_name)
-            self._advance(lane, now)
-        if lane.is_idle:
-            del self._lanes[lane.name]
-        is_held = lane in self._room
-        at = None if is_held else lane.deadline(is_attached=self._is_attached)
-        self._alarms.set(lane, at)
+            queue.enqueue_due(now, self._run_name)
+            self._advance(queue, now)
+        if queue.is_idle:
+            del self._queues[queue.name]
+        is_held = queue in self._limit
+        at = None if is_held else queue.deadline(is_attached=self._is_attached)
+        self._timers.set(queue, at)
 
-    def _advance(self, lane: Lane, now: float) -> None:
-        while (job := lane.next(now)) is not None:
-            if self._room.holds(lane, job):
+    def _advance(self, queue: ResourceQueue, now: float) -> None:
+        while (job := queue.next(now)) is not None:
+            if self._limit.must_wait(queue, job):
                 return
-            lane.take()
+            queue.pop()
             if self._was_lost(job):
                 self._report_lost(job, now)
                 continue
             code = foregone(job.operation)
             if code is not None:
-                result = known(job.operation, self._node, code, self._wall(now))
+                result = result_without_agent(
+                    job.operation, self._node, code, self._wall(now)
+                )
                 self._report(result, (), now)
                 continue
-            self._fly(lane, job, now)
+            self._start_job(queue, job, now)
 
-    def _fly(self, lane: Lane, job: Job, now: float) -> None:
-        lane.flight = Flight.begun(job, now)
-        self._flying[job.run] = lane
-        self._room.begin(job)
-        self._ask(job)
+    def _start_job(self, queue: ResourceQueue, job: Job, now: float) -> None:
+        queue.running = RunningJob.started(job, now)
+        self._running[job.run] = queue
+        self._limit.begin(job)
+        self._request_run(job)
 
-    def _land(self, run: str) -> Lane | None:
+    def _finish_run(self, run: str) -> ResourceQueue | None:
         """Forget that an agent is under way; return where it was."""
-        self._room.end(run)
-        return self._flying.pop(run, None)
+        self._limit.end(run)
+        return self._running.pop(run, None)
 
     def _was_lost(self, job: Job) -> bool:
         """Tell whether an adopted job may have begun with a runner that is gone."""
         return job.boot not in (None, self._boot) and job.run not in self._alive
 
-    def _overdue(self, lane: Lane, job: Job, now: float) -> None:
-        lane.flight = None
-        self._give_up(job)
+    def _overdue(self, queue: ResourceQueue, job: Job, now: float) -> None:
+        queue.running = None
+        self._abandon(job)
         outcome = Outcome.TIMEOUT if self._is_attached else Outcome.LOST
         why = f"no answer from the runner about a limit of {job.operation.timeout:g} s"
-        self._mention("operation-overdue", Level.ERROR, f"`{job.run}`: {why}")
-        result = unanswered(job.operation, self._node, outcome, why, self._wall(now))
-        self._settle(job, result, now)
+        self._log("operation-overdue", Level.ERROR, f"`{job.run}`: {why}")
+        result = result_without_exit(
+            job.operation, self._node, outcome, why, self._wall(now)
+        )
+        self._handle_result(job, result, now)
 
     # Effects.
 
-    def _ask(self, job: Job) -> None:
-        operation = self._inventory.fitting(job.operation)
-        self._inventory.learn(operation)
-        self._effects.append(job.order(operation, self._node))
+    def _request_run(self, job: Job) -> None:
+        operation = self._parameters.apply_to(job.operation)
+        self._parameters.record(operation)
+        self._effects.append(job.run_effect(operation, self._node))
 
     def _report(
         self, result: OperationResult, runs: tuple[str, ...], now: float
@@ -370,10 +394,10 @@ class ExecutorMachine:
         dropped = self._reports.add(result, runs, now)
         if dropped is not None:
             text = f"result of `{dropped.operation_id}` given up: nobody records it"
-            self._mention("result-dropped", Level.ERROR, text)
+            self._log("result-dropped", Level.ERROR, text)
 
-    def _mention(self, name: str, level: Level, text: str) -> None:
-        self._effects.append(Mention(note=Note(name=name, level=level, text=text)))
+    def _log(self, name: str, level: Level, text: str) -> None:
+        self._effects.append(LogNote(note=Note(name=name, level=level, text=text)))
 
     def _run_name(self, operation_id: str) -> str:
         """Return the id of one more run of a recurring operation.
@@ -384,16 +408,16 @@ class ExecutorMachine:
         self._run_count += 1
         return f"{operation_id}@{self._start}.{self._run_count}"
 
-    def _lane(self, instance: InstanceName) -> Lane:
+    def _queue_for(self, instance: InstanceName) -> ResourceQueue:
         """Return the lane of a resource, whatever number its copy has by now."""
         name = history_name(instance)
-        lane = self._lanes.setdefault(name, Lane(name))
-        self._touch(lane)
-        return lane
+        queue = self._queues.setdefault(name, ResourceQueue(name))
+        self._touch(queue)
+        return queue
 
-    def _touch(self, *lanes: Lane) -> None:
+    def _touch(self, *queues: ResourceQueue) -> None:
         """Look at these lanes before this input is dealt with."""
-        self._touched.update(dict.fromkeys(lanes))
+        self._touched.update(dict.fromkeys(queues))
 
     def _wall(self, now: float) -> float:
         """Return the wall clock as the last agent's end told it; 0 before any."""

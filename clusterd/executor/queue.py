@@ -1,44 +1,46 @@
 """One operation at a time per resource, in order of arrival."""
 
+import heapq
+import itertools
 from collections import deque
 from collections.abc import Callable
+from itertools import islice
 
-from clusterd.executor.deadline import Flight
-from clusterd.executor.job import CHANGES, Job
-from clusterd.executor.recurring import NOTICED_SPACING, Recurrence
+from clusterd.executor.job import CHANGES, DEACTIVATING, Job, RunningJob
+from clusterd.executor.recurring import EVENT_SPACING, Recurrence
 from clusterd.model.names import ResourceName
 
 
-class Lane:
+class ResourceQueue:
     """All about one resource on this node: what waits, what runs, what recurs."""
 
     def __init__(self, name: ResourceName) -> None:
         self.name = name
-        self.flight: Flight | None = None
-        self._queue: deque[Job] = deque()
+        self.running: RunningJob | None = None
+        self._jobs: deque[Job] = deque()
         self._recurrences: dict[str, Recurrence] = {}
         self._noticed_at = float("-inf")
 
     @property
     def is_idle(self) -> bool:
         """Tell whether there is nothing to remember."""
-        return not (self.flight or self._queue or self._recurrences)
+        return not (self.running or self._jobs or self._recurrences)
 
     @property
     def is_changing(self) -> bool:
         """Tell whether the resource is being changed, or is about to be."""
-        jobs = [*self._queue, *([self.flight.job] if self.flight else [])]
+        jobs = [*self._jobs, *([self.running.job] if self.running else [])]
         return any(job.operation.operation in CHANGES for job in jobs)
 
     def add(self, job: Job) -> None:
         """Put a job at the end of the queue."""
-        self._queue.append(job)
+        self._jobs.append(job)
 
     def add_first(self, job: Job) -> None:
         """Put a job before all others."""
-        self._queue.appendleft(job)
+        self._jobs.appendleft(job)
 
-    def recur(self, recurrence: Recurrence) -> None:
+    def add_recurring(self, recurrence: Recurrence) -> None:
         """Let an operation recur; one of the same key must have been ended before."""
         self._recurrences[recurrence.key] = recurrence
 
@@ -50,7 +52,7 @@ class Lane:
         """Return the keys of all recurring operations."""
         return tuple(self._recurrences)
 
-    def end(self, key: str) -> Job | None:
+    def end_recurring(self, key: str) -> Job | None:
         """End a recurring operation; return its run under way, which is to be killed.
 
         The lane is free at once: what a killed monitor still answers is ignored,
@@ -59,11 +61,11 @@ class Lane:
         recurrence = self._recurrences.pop(key, None)
         if recurrence is None:
             return None
-        self._queue = deque(j for j in self._queue if j.recurrence is not recurrence)
-        if self.flight is None or self.flight.job.recurrence is not recurrence:
+        self._jobs = deque(j for j in self._jobs if j.recurrence is not recurrence)
+        if self.running is None or self.running.job.recurrence is not recurrence:
             return None
-        job = self.flight.job
-        self.flight = None
+        job = self.running.job
+        self.running = None
         return job
 
     def monitor(self) -> Recurrence | None:
@@ -75,11 +77,13 @@ class Lane:
         ]
         return min(monitors, key=_urgency, default=None)
 
-    def notice(self, recurrence: Recurrence, now: float) -> None:
+    def trigger(self, recurrence: Recurrence, now: float) -> None:
         """Run `recurrence` as soon as events may ask again."""
-        at = max(now, self._noticed_at + NOTICED_SPACING)
-        flying = self.flight is not None and self.flight.job.recurrence is recurrence
-        recurrence.notice(at, is_flying=flying)
+        at = max(now, self._noticed_at + EVENT_SPACING)
+        is_running = (
+            self.running is not None and self.running.job.recurrence is recurrence
+        )
+        recurrence.trigger(at, is_running=is_running)
 
     def enqueue_due(self, now: float, run_name: Callable[[str], str]) -> None:
         """Move the recurring operations that are due into the queue.
@@ -89,34 +93,34 @@ class Lane:
         for each in self._recurrences.values():
             if each.due_at is None or each.due_at > now:
                 continue
-            if each.is_noticed:
+            if each.is_triggered:
                 self._noticed_at = now
-            each.leave()
+            each.mark_queued()
             run = run_name(each.operation.operation_id)
             self.add(Job(run=run, operation=each.operation, recurrence=each))
 
     def next(self, now: float) -> Job | None:
         """Return the job to be started now, if there is one."""
-        if self.flight is not None or not self._queue:
+        if self.running is not None or not self._jobs:
             return None
-        return self._queue[0] if self._queue[0].ready_at <= now else None
+        return self._jobs[0] if self._jobs[0].ready_at <= now else None
 
-    def take(self) -> None:
+    def pop(self) -> None:
         """Take the next job from the queue: it begins."""
-        self._queue.popleft()
+        self._jobs.popleft()
 
     def deadline(self, *, is_attached: bool) -> float | None:
         """Return when to look at this lane again; None: not before something happens.
 
         Without a runner only what is under way has a limit.
         """
-        times = [self.flight.overdue_at] if self.flight is not None else []
+        times = [self.running.overdue_at] if self.running is not None else []
         if is_attached:
             times += [
                 e.due_at for e in self._recurrences.values() if e.due_at is not None
             ]
-            if self.flight is None and self._queue:
-                times.append(self._queue[0].ready_at)
+            if self.running is None and self._jobs:
+                times.append(self._jobs[0].ready_at)
         return min(times, default=None)
 
 
@@ -124,3 +128,87 @@ def _urgency(monitor: Recurrence) -> tuple[bool, float]:
     # The monitor for events alone (interval 0) gives way to a configured one, whose
     # results the cluster waits for.
     return not monitor.operation.interval, monitor.operation.interval
+
+
+CONCURRENT_AGENTS_MAX = 32
+"""Agents under way at one time, monitors and stops not counted."""
+
+
+class ConcurrencyLimit:
+    """What counts, and who waits for it to end."""
+
+    def __init__(self) -> None:
+        """Begin: nothing runs."""
+        self._runs: set[str] = set()
+        self._waiting: dict[ResourceQueue, None] = {}
+
+    def __contains__(self, queue: ResourceQueue) -> bool:
+        """Tell whether this lane waits."""
+        return queue in self._waiting
+
+    def __len__(self) -> int:
+        """Return how many lanes wait."""
+        return len(self._waiting)
+
+    def must_wait(self, queue: ResourceQueue, job: Job) -> bool:
+        """Tell whether the next job of a lane has to wait until `release` names it."""
+        if _counts_toward_limit(job) and len(self._runs) >= CONCURRENT_AGENTS_MAX:
+            self._waiting[queue] = None
+            return True
+        self._waiting.pop(queue, None)
+        return False
+
+    def begin(self, job: Job) -> None:
+        """Note that a job begins."""
+        if _counts_toward_limit(job):
+            self._runs.add(job.run)
+
+    def end(self, run: str) -> None:
+        """Note that a run is over, however it ended."""
+        self._runs.discard(run)
+
+    def release(self) -> list[ResourceQueue]:
+        """Let those go on for which there is room now, in the order of their coming."""
+        free = list(
+            islice(self._waiting, max(0, CONCURRENT_AGENTS_MAX - len(self._runs)))
+        )
+        for each in free:
+            del self._waiting[each]
+        return free
+
+
+def _counts_toward_limit(job: Job) -> bool:
+    return job.recurrence is None and job.operation.operation not in DEACTIVATING
+
+
+class QueueTimers:
+    """At most one instant for each lane."""
+
+    def __init__(self) -> None:
+        """Begin: no lane waits for anything."""
+        self._due_at: dict[ResourceQueue, float] = {}
+        self._heap: list[tuple[float, int, ResourceQueue]] = []
+        self._order = itertools.count()
+
+    def set(self, queue: ResourceQueue, at: float | None) -> None:
+        """Look at `lane` at this instant only; None: when something happens to it."""
+        if at is None:
+            self._due_at.pop(queue, None)
+        elif self._due_at.get(queue) != at:
+            self._due_at[queue] = at
+            heapq.heappush(self._heap, (at, next(self._order), queue))
+
+    def pop_due(self, now: float) -> list[ResourceQueue]:
+        """Return the lanes whose instant has come; they have none any more."""
+        due = []
+        while (at := self.next()) is not None and at <= now:
+            _, _, queue = heapq.heappop(self._heap)
+            del self._due_at[queue]
+            due.append(queue)
+        return due
+
+    def next(self) -> float | None:
+        """Return the first instant of all."""
+        while self._heap and self._due_at.get(self._heap[0][2]) != self._heap[0][0]:
+            heapq.heappop(self._heap)  # It was set anew since.
+        return self._heap[0][0] if self._heap else None

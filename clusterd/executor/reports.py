@@ -4,13 +4,13 @@ from dataclasses import dataclass, replace
 
 from clusterd.model.result import OperationResult
 
-AGAIN = 1.0
+RESEND_INTERVAL = 1.0
 """Seconds between two reports of a result: the coordinator may have changed."""
 COUNT_MAX = 1024
 """Results kept; without quorum for days the oldest go."""
-AT_ONCE_MAX = 64
+RESEND_BATCH_MAX = 64
 """Results reported again at one time: a cluster that comes back is not flooded."""
-SPACING = 0.1
+RESEND_SPACING = 0.1
 """Seconds between two such times."""
 
 
@@ -21,7 +21,7 @@ class _Entry:
     due_at: float
 
 
-class Reports:
+class UncommittedResults:
     """Results that are not recorded yet, oldest first."""
 
     def __init__(self) -> None:
@@ -35,7 +35,7 @@ class Reports:
 
         `runs` of agents may be forgotten by the runner once it is recorded.
         """
-        self._entries.append(_Entry(result, runs, now + AGAIN))
+        self._entries.append(_Entry(result, runs, now + RESEND_INTERVAL))
         if len(self._entries) <= COUNT_MAX:
             return None
         return self._entries.pop(0).result
@@ -59,11 +59,11 @@ class Reports:
         """Return what is to be reported again now."""
         if now < self._not_before:
             return []
-        late = [each for each in self._entries if each.due_at <= now][:AT_ONCE_MAX]
-        self._not_before = now + SPACING
+        late = [each for each in self._entries if each.due_at <= now][:RESEND_BATCH_MAX]
+        self._not_before = now + RESEND_SPACING
         for each in late:
             place = self._entries.index(each)
-            self._entries[place] = replace(each, due_at=now + AGAIN)
+            self._entries[place] = replace(each, due_at=now + RESEND_INTERVAL)
         return [each.result for each in late]
 
     def deadline(self) -> float | None:

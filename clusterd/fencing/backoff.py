@@ -18,7 +18,7 @@ class Backoff:
     def recall(self, past: Iterable[Fencing], shift: float) -> None:
         """Take in what the log tells; `shift`: from its clock to ours."""
         for each in past:
-            if each.harms and not each.is_pending:
+            if each.stops_resources and not each.is_pending:
                 self.note(each.target, each.ended_wall + shift, each.state)
 
     def note(self, target: NodeName, ended: float, state: FencingState) -> None:

@@ -3,15 +3,15 @@
 from collections.abc import Mapping
 
 from clusterd.fencing.device import Device
-from clusterd.model.dice import Dice
 from clusterd.model.fencing import FenceAction
 from clusterd.model.names import NodeName
+from clusterd.model.random_source import RandomSource
 
 _MILLISECONDS = 1000
 
 
 def delay_of(
-    device: Device, action: FenceAction, target: NodeName, dice: Dice
+    device: Device, action: FenceAction, target: NodeName, dice: RandomSource
 ) -> float:
     """Return the seconds to wait; only off and reboot are ever delayed."""
     if action not in (FenceAction.OFF, FenceAction.REBOOT):

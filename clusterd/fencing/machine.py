@@ -32,10 +32,10 @@ from clusterd.fencing.queues import Queues
 from clusterd.fencing.request import Request, confirmation
 from clusterd.fencing.verdict import Answer, has_succeeded
 from clusterd.fencing.walk import Call, Proven, Reply, Wait, Walk
-from clusterd.model.dice import Dice
 from clusterd.model.fencing import FenceAction, FencingState
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
+from clusterd.model.random_source import RandomSource
 
 
 class Fencer:
@@ -44,7 +44,7 @@ class Fencer:
     `name` makes the ids of its calls unique: the coordinator's term.
     """
 
-    def __init__(self, name: str, dice: Dice) -> None:
+    def __init__(self, name: str, dice: RandomSource) -> None:
         self._dice = dice
         self._candidates = Candidates()
         self._peers = Peers(alive=frozenset())

@@ -13,9 +13,9 @@ from clusterd.fencing.delays import delay_of
 from clusterd.fencing.device import Device
 from clusterd.fencing.settings import Settings
 from clusterd.fencing.verdict import Answer, Power, complaint, has_succeeded, power
-from clusterd.model.dice import Dice
 from clusterd.model.fencing import FenceAction
 from clusterd.model.names import NodeName
+from clusterd.model.random_source import RandomSource
 
 RETRY_SHARE = 0.3
 """A further try is begun only while so much of the limit is left."""
@@ -70,7 +70,13 @@ class Walk:
     """Carries out a chain. `leftovers`: what failed after the node was harmless."""
 
     def __init__(
-        self, chain: Chain, settings: Settings, dice: Dice, *, delay: float, now: float
+        self,
+        chain: Chain,
+        settings: Settings,
+        dice: RandomSource,
+        *,
+        delay: float,
+        now: float,
     ) -> None:
         self._chain = chain
         self._settings = settings

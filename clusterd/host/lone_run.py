@@ -15,7 +15,7 @@ from clusterd.executor.effects import (
     CollectedAgent,
     Effect,
     KillAgent,
-    Mention,
+    LogNote,
     Report,
     RunAgent,
     Unwatch,
@@ -88,7 +88,7 @@ class _Lone:
     ) -> None:
         self._operation = operation
         self._extra = extra
-        self._machine = ExecutorMachine(operation.node, insists=False)
+        self._machine = ExecutorMachine(operation.node, force_stops=False)
         self._client = RunnerClient(settings, self._take, self._note)
         self._reported = asyncio.Event()
         self._result: OperationResult | None = None
@@ -149,7 +149,7 @@ class _Lone:
             case Report(result=result):
                 self._result = self._result or result
                 self._reported.set()
-            case Mention(note=note):
+            case LogNote(note=note):
                 self._note(note)
 
     def _note(self, note: Note) -> None:

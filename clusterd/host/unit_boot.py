@@ -25,7 +25,7 @@ from clusterd.host.unit_files import (
 )
 from clusterd.host.units import UnitFacts, UnitLease, unit_of
 from clusterd.model.configuration import Configuration
-from clusterd.model.exclusive import farewells
+from clusterd.model.exclusive import lease_loss_policies
 from clusterd.model.names import ResourceName
 from clusterd.model.resource import primitives_of
 
@@ -37,7 +37,9 @@ def exclusive_units(configuration: Configuration) -> dict[ResourceName, str]:
     if not is_systemd_running():
         return {}
     leased = {
-        n for n, each in farewells(configuration).items() if each and each.is_leased
+        n
+        for n, each in lease_loss_policies(configuration).items()
+        if each and each.is_leased
     }
     found = {}
     for top in configuration.resources:

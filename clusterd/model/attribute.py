@@ -32,7 +32,7 @@ class AttributeKind(Enum):
     Its name is `RESOURCE/CAPACITY`."""
 
     @property
-    def is_of_a_node(self) -> bool:
+    def is_per_node(self) -> bool:
         """Tell whether each node has one of its own."""
         return self not in (
             AttributeKind.CLUSTER,
@@ -46,7 +46,7 @@ class AttributeKind(Enum):
         return self in (AttributeKind.TRANSIENT, AttributeKind.PRIVATE)
 
     @property
-    def is_planned_with(self) -> bool:
+    def affects_scheduling(self) -> bool:
         """Tell whether the scheduler looks at it."""
         return self not in (AttributeKind.PRIVATE, AttributeKind.CLUSTER)
 

@@ -102,7 +102,7 @@ class Properties:
     rules: tuple[Ruled, ...] = ()
 
     @property
-    def usual_fencing(self) -> FenceAction:
+    def default_fence_action(self) -> FenceAction:
         """Return what is done with a node that must be made harmless."""
         is_off = self.fencing_action == FenceAction.OFF.value
         return FenceAction.OFF if is_off else FenceAction.REBOOT

@@ -19,8 +19,8 @@ from clusterd.model.resource import (
 )
 from clusterd.model.status import NodeHistory, Operation
 
-_COMING = ("start", "migrate_from")
-_DOUBTS = {
+_ACTIVATING = ("start", "migrate_from")
+_ON_DOUBT_BY_QUORUM_POLICY = {
     NoQuorumPolicy.STOP: OnDoubt.STOP,
     NoQuorumPolicy.DEMOTE: OnDoubt.STOP,  # Nobody could see whether it was in time.
     NoQuorumPolicy.FENCE: OnDoubt.STOP,
@@ -30,7 +30,7 @@ _DOUBTS = {
 
 
 @dataclass(frozen=True, slots=True)
-class Farewell:
+class LeaseLossPolicy:
     """What becomes of a resource on a node whose lease ended, as it is configured."""
 
     on_doubt: OnDoubt
@@ -53,14 +53,16 @@ class Farewell:
                 return self.release
 
 
-ORPHAN = Farewell(OnDoubt.STOP, Release.PROCESS)
+ORPHAN_POLICY = LeaseLossPolicy(OnDoubt.STOP, Release.PROCESS)
 """Of what is no longer configured: nobody can say that a second one does no harm."""
 
 
-def farewells(configuration: Configuration) -> dict[ResourceName, Farewell | None]:
+def lease_loss_policies(
+    configuration: Configuration,
+) -> dict[ResourceName, LeaseLossPolicy | None]:
     """Return what becomes of each primitive; None: nothing, it is bound to its node."""
     return {
-        each.name: _farewell(configuration, top, each.name)
+        each.name: _lease_loss_policy(configuration, top, each.name)
         for top in configuration.resources
         for each in primitives_of(top)
     }
@@ -72,13 +74,13 @@ def release_of(configuration: Configuration, name: ResourceName) -> Release | No
     This is the class by the configuration alone. It applies to a node that was never
     told to start or probe the resource; for others see `release_in_force`.
     """
-    farewell = _farewell(configuration, configuration.top_of(name), name)
-    return None if farewell is None else farewell.proof
+    loss_policy = _lease_loss_policy(configuration, configuration.top_of(name), name)
+    return None if loss_policy is None else loss_policy.proof
 
 
-def _farewell(
+def _lease_loss_policy(
     configuration: Configuration, top: Resource | None, name: ResourceName
-) -> Farewell | None:
+) -> LeaseLossPolicy | None:
     """Return what becomes of primitive `name` in `top`; None: it is bound to its node.
 
     So are the copies of a clone: no second one can appear elsewhere. Those of a
@@ -88,18 +90,20 @@ def _farewell(
     """
     primitive = _primitive(top, name)
     if top is None or primitive is None:  # Perhaps a copy from before they had names.
-        return ORPHAN
+        return ORPHAN_POLICY
     if isinstance(top, Clone) and not (
         top.promotable or top.maximum == 1 or top.copies
     ):
         return None
     if isinstance(top, Primitive) and top.agent.is_fence:
         return None  # Every node may call a device; to run it is to look after it.
-    metas = _metas(top, name, configuration.resource_defaults)
+    metas = _meta_chain(top, name, configuration.resource_defaults)
     on_doubt = next((each.on_doubt for each in metas if each.on_doubt), None)
     release, _ = _setting(configuration, primitive, metas)
     policy = configuration.properties.no_quorum_policy
-    return Farewell(on_doubt or _DOUBTS[policy], release or Release.PROCESS)
+    return LeaseLossPolicy(
+        on_doubt or _ON_DOUBT_BY_QUORUM_POLICY[policy], release or Release.PROCESS
+    )
 
 
 def release_setting(
@@ -110,7 +114,7 @@ def release_setting(
     primitive = _primitive(top, name)
     if top is None or primitive is None:
         return None, False
-    metas = _metas(top, name, configuration.resource_defaults)
+    metas = _meta_chain(top, name, configuration.resource_defaults)
     return _setting(configuration, primitive, metas)
 
 
@@ -139,11 +143,11 @@ def release_in_force(
     if history is not None and (protection := history.protection) is not None:
         is_leased = protection.suspension is Suspension.NONE
         return protection.release if is_leased else Release.FENCE
-    order = bringing_up(history)
-    if order is None:
+    operation = activating_operation(history)
+    if operation is None:
         return release_of(configuration, name)
-    if order.exclusive:
-        return Release(order.release)
+    if operation.exclusive:
+        return Release(operation.release)
     # It was let run without a lease: if it has to be the only one by now, nobody
     # on that node knows to take it away.
     return None if release_of(configuration, name) is None else Release.FENCE
@@ -158,25 +162,25 @@ def is_unleased(
     """
     if history is not None and history.protection is not None:
         return history.protection.suspension is not Suspension.NONE
-    order = bringing_up(history)
-    if order is not None:
-        return not order.exclusive
-    farewell = _farewell(configuration, configuration.top_of(name), name)
-    return farewell is None or not farewell.is_leased
+    operation = activating_operation(history)
+    if operation is not None:
+        return not operation.exclusive
+    loss_policy = _lease_loss_policy(configuration, configuration.top_of(name), name)
+    return loss_policy is None or not loss_policy.is_leased
 
 
-def bringing_up(history: NodeHistory | None) -> Operation | None:
+def activating_operation(history: NodeHistory | None) -> Operation | None:
     """Return the order by which it runs, or is about to; None: it does not.
 
     What was found running has none but that of the probe that found it.
     """
     if history is None:
         return None
-    coming = (each for each in history.pending if each.operation in _COMING)
+    coming = (each for each in history.pending if each.operation in _ACTIVATING)
     return next(coming, history.started)
 
 
-def _metas(top: Resource, name: ResourceName, defaults: Meta) -> list[Meta]:
+def _meta_chain(top: Resource, name: ResourceName, defaults: Meta) -> list[Meta]:
     """Return where a meta attribute of primitive `name` may stand, nearest first."""
     own = [each.meta for each in primitives_of(top) if each.name == name]
     match top:

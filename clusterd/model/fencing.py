@@ -56,6 +56,6 @@ class Fencing:
         return self.state is FencingState.PENDING
 
     @property
-    def harms(self) -> bool:
+    def stops_resources(self) -> bool:
         """Tell whether the target loses what it runs."""
         return self.action is not FenceAction.ON

@@ -68,6 +68,6 @@ class Member:
     it never coordinates."""
 
 
-def machine_of(boot: str) -> str:
+def machine_boot_id(boot: str) -> str:
     """Return the part of `boot` that changes only when the whole machine starts."""
     return boot.partition(".")[0]

@@ -6,7 +6,7 @@ from typing import TypeVar, overload
 T = TypeVar("T")
 
 
-class Packed(Mapping[str, str]):
+class PackedMapping(Mapping[str, str]):
     """A mapping whose names are shared with others like it: only the texts are its own.
 
     A node of a large cluster remembers thousands of operations with the same dozen
@@ -17,12 +17,12 @@ class Packed(Mapping[str, str]):
 
     def __init__(self, places: dict[str, int], texts: tuple[str, ...]) -> None:
         """Take the place of each name in `texts`; `places` is kept, not copied."""
-        self._places = places
-        self._texts = texts
+        self._indexes = places
+        self._values = texts
 
     def __getitem__(self, name: str) -> str:
         """Return the text of a name. Raises KeyError."""
-        return self._texts[self._places[name]]
+        return self._values[self._indexes[name]]
 
     @overload
     def get(self, key: str, /) -> str | None: ...
@@ -32,16 +32,16 @@ class Packed(Mapping[str, str]):
 
     def get(self, key: str, /, default: object = None) -> object:
         """Return the text of a name, `default` without it."""
-        place = self._places.get(key)
-        return default if place is None else self._texts[place]
+        place = self._indexes.get(key)
+        return default if place is None else self._values[place]
 
     def __iter__(self) -> Iterator[str]:
         """Go through the names as they were written."""
-        return iter(self._places)
+        return iter(self._indexes)
 
     def __len__(self) -> int:
         """Count the attributes."""
-        return len(self._texts)
+        return len(self._values)
 
     def __repr__(self) -> str:
         """Show it as the dict it stands for."""

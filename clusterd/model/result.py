@@ -81,10 +81,10 @@ class OperationResult:
             return False
         if self.outcome is not Outcome.DONE:
             return True
-        return _plain(self.code) != _plain(self.expected)
+        return _without_degraded(self.code) != _without_degraded(self.expected)
 
 
-def _plain(code: ExitCode) -> ExitCode:
+def _without_degraded(code: ExitCode) -> ExitCode:
     match code:
         case ExitCode.DEGRADED:
             return ExitCode.SUCCESS

@@ -145,7 +145,7 @@ class NodeHistory:
     """Of an exclusive resource that may be active here; None in log format 1."""
 
     @property
-    def is_in_question(self) -> bool:
+    def needs_probe(self) -> bool:
         """Whether the node has yet to be asked: all but `started` is out of date."""
         return self.last is None and not self.pending and not self.recurring
 

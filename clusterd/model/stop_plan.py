@@ -11,7 +11,7 @@ from typing import TypeAlias
 
 from clusterd.model.configuration import Configuration
 from clusterd.model.constraint import Order, OrderKind, SetOrder
-from clusterd.model.exclusive import farewells
+from clusterd.model.exclusive import lease_loss_policies
 from clusterd.model.names import ResourceName
 from clusterd.model.protection import StopStep
 from clusterd.model.resource import Clone, Group, Primitive, Resource, primitives_of
@@ -38,7 +38,9 @@ def stop_plan(configuration: Configuration) -> StopPlan:
 
 
 def _plan(configuration: Configuration) -> StopPlan:
-    leased = {n for n, f in farewells(configuration).items() if f and f.is_leased}
+    leased = {
+        n for n, f in lease_loss_policies(configuration).items() if f and f.is_leased
+    }
     timeouts = {
         each.name: (_timeout(each, "stop"), _demote_timeout(top, each))
         for top in configuration.resources

@@ -5,7 +5,7 @@ have everything planned anew each time.
 """
 
 from clusterd.model.attribute import AttributeChange
-from clusterd.state.attributes import expand
+from clusterd.state.attributes import expand_increment
 from clusterd.state.command import SetAttributes
 from clusterd.state.replicated import Replicated
 
@@ -69,7 +69,7 @@ class Dampening:
         """Hold a change; only another value than before begins the rest anew."""
         held = self._waiting.get(key)
         before = held[1].value if held is not None else _committed(state, key)
-        value = None if change.value is None else expand(before, change.value)
+        value = None if change.value is None else expand_increment(before, change.value)
         if value == before:
             return
         told = AttributeChange(

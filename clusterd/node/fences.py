@@ -9,7 +9,12 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import TypeAlias, assert_never
 
-from clusterd.coordinator.duties import Situation, admission, releasing, was_booted
+from clusterd.coordinator.membership import (
+    Context,
+    check_admission,
+    check_release,
+    has_rebooted,
+)
 from clusterd.fencing import effects, inputs
 from clusterd.fencing.delays import head_start
 from clusterd.fencing.machine import Fencer
@@ -20,15 +25,15 @@ from clusterd.fencing.views import foresee
 from clusterd.fencing.wanted import fencing_of
 from clusterd.model.agent import AgentName
 from clusterd.model.configuration import Configuration
-from clusterd.model.dice import Dice
 from clusterd.model.fencing import FenceAction, Fencing, FencingState
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.note import Level, Note
+from clusterd.model.random_source import RandomSource
 from clusterd.state.activity import is_active
 from clusterd.state.command import Admit, Command, EndFencing, Evict, StartFencing
-from clusterd.state.holdings import holdings, teardown_time
-from clusterd.state.importance import importance
+from clusterd.state.held_resources import held_resources, teardown_time
+from clusterd.state.node_priority import node_priorities
 from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
 
@@ -45,7 +50,7 @@ Wish: TypeAlias = Command | effects.CallAgent | effects.KillAgent | Note
 class Fences:
     """Works while its node is in charge; knows nothing a successor could not find."""
 
-    def __init__(self, dice: Dice, *, is_racing: bool = False) -> None:
+    def __init__(self, dice: RandomSource, *, is_racing: bool = False) -> None:
         """Begin without a fencer: `look` makes one for each term.
 
         `is_racing`: the target may fence this node at the same time. Only without
@@ -80,11 +85,11 @@ class Fences:
         """Return when `look` has something to do that no input announces."""
         return self._fencer.deadline() if self._fencer is not None else None
 
-    def answered(self, run: str, answer: Answer, at: Situation) -> Iterator[Wish]:
+    def answered(self, run: str, answer: Answer, at: Context) -> Iterator[Wish]:
         """Take in how the call `run` of an agent ended."""
         yield from self._tell(inputs.Answered(run=run, answer=answer), at)
 
-    def look(self, at: Situation, term: int) -> Iterator[Wish]:
+    def look(self, at: Context, term: int) -> Iterator[Wish]:
         """Compare the log with what is under way; yield what is to be done."""
         if self._fencer is None or term != self._term:
             self._begin(at, term)
@@ -94,7 +99,7 @@ class Fences:
         yield from self._let_in(at)
         yield from self._tell(inputs.Wake(), at)
 
-    def _begin(self, at: Situation, term: int) -> None:
+    def _begin(self, at: Context, term: int) -> None:
         self._fencer = Fencer(str(term), self._dice)
         self._term = term
         self._configuration, self._peers = None, None
@@ -102,7 +107,7 @@ class Fences:
         self._ended = set()
         self._fencer.handle(inputs.Adopt(past=at.state.fencings, wall=at.wall), at.now)
 
-    def _inform(self, at: Situation) -> Iterator[Wish]:
+    def _inform(self, at: Context) -> Iterator[Wish]:
         """Tell the fencer what is configured and who is there, if that is news."""
         nodes = frozenset(each.name for each in at.state.members)
         configuration = at.state.configuration
@@ -120,7 +125,7 @@ class Fences:
             self._peers = peers
             yield from self._tell(peers, at)
 
-    def _go_on(self, at: Situation) -> Iterator[Wish]:
+    def _go_on(self, at: Context) -> Iterator[Wish]:
         """Ask for what the log wants; end what it does not want any more."""
         wanted = {each.number: each for each in at.state.fencings}
         for number in tuple(self._asked):
@@ -140,10 +145,10 @@ class Fences:
             if fencing.number not in self._asked:
                 yield from self._ask(fencing, at)
 
-    def _ask(self, fencing: Fencing, at: Situation) -> Iterator[Wish]:
+    def _ask(self, fencing: Fencing, at: Context) -> Iterator[Wish]:
         """Hand a fencing over; a target that is online loses its session first."""
         member = at.state.member(fencing.target)
-        if fencing.harms and member is not None and _is_online(member):
+        if fencing.stops_resources and member is not None and _is_online(member):
             why = self._why_spared(fencing, at.state)
             if why:
                 yield from self._give_up(fencing, why, at)
@@ -171,7 +176,7 @@ class Fences:
         if self._fencer is None or not self._is_racing:
             return 0.0
         seconds = self._fencer.candidates.settings.head_start
-        return head_start(target, importance(state), seconds)
+        return head_start(target, node_priorities(state), seconds)
 
     def _why_spared(self, fencing: Fencing, state: Replicated) -> str:
         """Return why a node that answers is left alone; empty: it is not."""
@@ -181,7 +186,7 @@ class Fences:
             return f"without {fencing.target} no majority is left"
         return ""
 
-    def _give_up(self, fencing: Fencing, why: str, at: Situation) -> Iterator[Wish]:
+    def _give_up(self, fencing: Fencing, why: str, at: Context) -> Iterator[Wish]:
         if self._is_new("give-up", fencing.target, at.now):
             yield EndFencing(
                 number=fencing.number,
@@ -192,10 +197,14 @@ class Fences:
                 wall=at.wall,
             )
 
-    def _reconsider(self, fencing: Fencing, at: Situation) -> Iterator[Wish]:
+    def _reconsider(self, fencing: Fencing, at: Context) -> Iterator[Wish]:
         """Let go of a node that has let go of everything itself, or is back with it."""
         member = at.state.member(fencing.target)
-        if fencing.by_operator or not fencing.harms or fencing.number in self._ended:
+        if (
+            fencing.by_operator
+            or not fencing.stops_resources
+            or fencing.number in self._ended
+        ):
             return
         if member is None or member.state is MemberState.OFFLINE:
             why = "it holds nothing any more"
@@ -205,7 +214,7 @@ class Fences:
             return
         yield from self._tell(inputs.Withdraw(target=fencing.target, why=why), at)
 
-    def _demand(self, at: Situation) -> Iterator[Wish]:
+    def _demand(self, at: Context) -> Iterator[Wish]:
         """Want every lost node fenced that may hold something, where it can be.
 
         One that speaks gets the time to let go by itself.
@@ -222,7 +231,7 @@ class Fences:
                 continue
             held = [
                 name
-                for name, release in holdings(at.state, member.name).items()
+                for name, release in held_resources(at.state, member.name).items()
                 if release not in member.cleared
                 # Nobody would start it elsewhere, so fencing would only end it.
                 and not _is_suspended(at.state, member, name)
@@ -232,13 +241,13 @@ class Fences:
             if self._is_new("fence", member.name, at.now):
                 yield StartFencing(
                     target=member.name,
-                    action=configuration.properties.usual_fencing,
+                    action=configuration.properties.default_fence_action,
                     reason=_reason(member.name, held),
                     author=at.node,
                     wall=at.wall,
                 )
 
-    def _let_in(self, at: Situation) -> Iterator[Wish]:
+    def _let_in(self, at: Context) -> Iterator[Wish]:
         """Have nodes given access by the devices that guard it (unfencing)."""
         if self._traits is None or not at.state.configuration.has_fencing:
             return
@@ -283,7 +292,7 @@ class Fences:
             for each in state.fencings
             if each.target == member.name and each.state is FencingState.SUCCEEDED
         ]
-        if not ended or ended[-1].harms:
+        if not ended or ended[-1].stops_resources:
             return True
         return not _is_online(member) and ended[-1].session != member.session
 
@@ -291,7 +300,7 @@ class Fences:
         """Tell whether a device may be able to fence the node."""
         if self._fencer is None or configuration.properties.fencing is False:
             return False
-        action = configuration.properties.usual_fencing
+        action = configuration.properties.default_fence_action
         view = foresee(self._fencer.candidates, target, action)
         return bool(view.chain.tiers)
 
@@ -303,7 +312,7 @@ class Fences:
         self._proposed[what, node] = now
         return True
 
-    def _tell(self, what: inputs.Input, at: Situation) -> Iterator[Wish]:
+    def _tell(self, what: inputs.Input, at: Context) -> Iterator[Wish]:
         if self._fencer is None:
             return
         for effect in self._fencer.handle(what, at.now):
@@ -318,7 +327,7 @@ class Fences:
                     assert_never(effect)
 
     def _finished(
-        self, finished: effects.Finished, requests: tuple[str, ...], at: Situation
+        self, finished: effects.Finished, requests: tuple[str, ...], at: Context
     ) -> Iterator[Wish]:
         for each in requests:
             number = int(each)
@@ -329,7 +338,7 @@ class Fences:
             yield EndFencing(
                 number=number,
                 target=fencing.target,
-                session=fencing.session if fencing.harms else None,
+                session=fencing.session if fencing.stops_resources else None,
                 state=finished.entry.state,
                 delegate=finished.entry.delegate,
                 detail=finished.entry.detail,
@@ -337,17 +346,17 @@ class Fences:
             )
 
 
-def _was_just_asked(node: NodeName, at: Situation) -> bool:
+def _was_just_asked(node: NodeName, at: Context) -> bool:
     """Tell whether devices are letting `node` in, or just refused to."""
     return any(
         each.is_pending
         or (each.state is FencingState.FAILED and at.wall - each.ended_wall < SPACING)
         for each in at.state.fencings
-        if each.target == node and not each.harms
+        if each.target == node and not each.stops_resources
     )
 
 
-def _may_join(member: Member, at: Situation) -> bool:
+def _may_join(member: Member, at: Context) -> bool:
     """Tell whether nothing but a device keeps a node out.
 
     One that was cut off may still hold what it held: only a boot ends that.
@@ -355,19 +364,23 @@ def _may_join(member: Member, at: Situation) -> bool:
     if _is_online(member):
         return True
     was_fenced = any(
-        each.harms and each.state is FencingState.SUCCEEDED
+        each.stops_resources and each.state is FencingState.SUCCEEDED
         for each in at.state.fencings
         if (each.target, each.session) == (member.name, member.session)
     )
-    if member.state is MemberState.LOST or (was_fenced and not was_booted(at, member)):
+    if member.state is MemberState.LOST or (
+        was_fenced and not has_rebooted(at, member)
+    ):
         return False
-    return admission(replace(at, shut_out=frozenset()), member) is not None
+    return (
+        check_admission(replace(at, awaiting_unfencing=frozenset()), member) is not None
+    )
 
 
-def _is_back(member: Member, at: Situation) -> bool:
+def _is_back(member: Member, at: Context) -> bool:
     """Tell whether a lost node would be let in again if nobody had it fenced."""
     spared = replace(at, state=replace(at.state, fencings=()))
-    return isinstance(releasing(spared, member), Admit)
+    return isinstance(check_release(spared, member), Admit)
 
 
 def _is_suspended(state: Replicated, member: Member, name: ResourceName) -> bool:
@@ -380,12 +393,12 @@ def _is_online(member: Member) -> bool:
     return member.state is MemberState.ONLINE
 
 
-def _is_heard(member: Member, at: Situation) -> bool:
+def _is_heard(member: Member, at: Context) -> bool:
     silence = at.now - at.membership.peers.get(member.name).heard_at
     return member.name == at.node or silence <= at.timing.loss
 
 
-def _peers(at: Situation) -> inputs.Peers:
+def _peers(at: Context) -> inputs.Peers:
     """Return who can call agents: who is heard and not lost; and the verified ones."""
     alive = {
         each.name

@@ -5,13 +5,13 @@ online there, and one that is between two sessions is not, although it votes. So
 node that is asked also counts whom it hears.
 """
 
-from clusterd.coordinator.duties import Situation
+from clusterd.coordinator.membership import Context
 from clusterd.safety.lease import majority
 from clusterd.state.command import Command, RemoveMember, SetVote
 from clusterd.state.reply import Refusal, Refused
 
 
-def too_few_after(command: Command, at: Situation) -> Refused | None:
+def too_few_after(command: Command, at: Context) -> Refused | None:
     """Refuse a command after which the voters that answer would be no majority."""
     match command:
         case RemoveMember(node=leaver) | SetVote(node=leaver, has_vote=False):

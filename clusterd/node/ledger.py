@@ -7,9 +7,9 @@ from clusterd.node.codec import Codec
 from clusterd.raft.entry import Entry, EntryKind
 from clusterd.state.apply import apply, skip
 from clusterd.state.command import Command, Evict, Proposal
+from clusterd.state.deduplication import LATE
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
-from clusterd.state.requests import LATE
 
 Session = tuple[NodeName, int]
 

@@ -9,8 +9,8 @@ from dataclasses import replace
 from typing import assert_never
 
 from clusterd.coordinator import effects as wishes
-from clusterd.coordinator.duties import Situation
 from clusterd.coordinator.machine import CoordinatorMachine
+from clusterd.coordinator.membership import Context
 from clusterd.executor import effects as deeds
 from clusterd.executor.inputs import (
     AgentExited,
@@ -25,9 +25,9 @@ from clusterd.membership.heartbeat import RenewAck, Saved
 from clusterd.membership.machine import Identity, MembershipMachine
 from clusterd.model.agent import AgentName
 from clusterd.model.attribute import AttributeChange
-from clusterd.model.dice import Dice
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
+from clusterd.model.random_source import RandomSource
 from clusterd.model.result import OperationResult
 from clusterd.node import fences
 from clusterd.node.codec import Codec
@@ -86,7 +86,7 @@ from clusterd.state.formats import FORMAT_2
 from clusterd.state.protection import fail_unleased_address
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted
-from clusterd.state.result import NOTICED
+from clusterd.state.results import NOTICED
 
 APPENDS_AHEAD = 16
 """Messages with entries that a follower may have to answer yet. Of what comes meanwhile
@@ -101,7 +101,7 @@ class NodeMachine:
         settings: NodeSettings,
         codec: Codec,
         restored: Restored,
-        dice: Dice,
+        dice: RandomSource,
         now: float,
     ) -> None:
         """Restore from what the disk had; call `start` before anything else."""
@@ -483,7 +483,7 @@ class NodeMachine:
                         result = replace(result, evidence=None, evidence_detail="")
                     result = fail_unleased_address(self.state, result)
                     self._desk.record(result, self._now, self._executor.under_way)
-                case deeds.Mention(note=note):
+                case deeds.LogNote(note=note):
                     effects.append(Tell(note=note))
                 case deeds.RunAgent():
                     effects.append(self._bind_to_lease(each))
@@ -522,12 +522,12 @@ class NodeMachine:
                     self._desk.duty(command, self._now)
                 case wishes.Plan():
                     request = RequestPlan(
-                        ticket=each.ticket,
+                        ticket=each.correlation_id,
                         state=each.state,
                         transition=each.transition,
                     )
                     effects.append(request)
-                case wishes.Mention(note=note):
+                case wishes.LogNote(note=note):
                     effects.append(Tell(note=note))
         return effects
 
@@ -569,8 +569,8 @@ class NodeMachine:
                     self._desk.duty(each, self._now)
         return effects
 
-    def _situation(self) -> Situation:
-        return Situation(
+    def _situation(self) -> Context:
+        return Context(
             node=self.settings.name,
             state=self.state,
             membership=self._membership,
@@ -578,5 +578,5 @@ class NodeMachine:
             timing=self.settings.timing,
             now=self._now,
             wall=self._wall,
-            shut_out=self._fences.shut_out(self.state),
+            awaiting_unfencing=self._fences.shut_out(self.state),
         )

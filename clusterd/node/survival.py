@@ -15,15 +15,15 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import TypeAlias
 
-from clusterd.coordinator.duties import Situation
+from clusterd.coordinator.membership import Context
 from clusterd.fencing.effects import CallAgent, KillAgent
 from clusterd.fencing.traits import AgentTraits
 from clusterd.fencing.verdict import Answer
 from clusterd.model.agent import AgentName
-from clusterd.model.dice import Dice
 from clusterd.model.membership import Member, MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
+from clusterd.model.random_source import RandomSource
 from clusterd.node.consensus import Consensus
 from clusterd.node.fences import Fences, Wish
 from clusterd.state.apply import apply
@@ -40,7 +40,7 @@ from clusterd.state.reply import Refusal, Refused, Reply
 Deed: TypeAlias = CallAgent | KillAgent | Note
 
 
-def lost_partner(at: Situation) -> Member | None:
+def lost_partner(at: Context) -> Member | None:
     """Return the other one of two voters, if it fell silent after it was heard.
 
     This node must be one of the two: somebody who was just removed is no survivor.
@@ -61,7 +61,7 @@ def lost_partner(at: Situation) -> Member | None:
 class Survival:
     """One attempt after the other to outlive the partner."""
 
-    def __init__(self, consensus: Consensus, dice: Dice) -> None:
+    def __init__(self, consensus: Consensus, dice: RandomSource) -> None:
         """Begin with nothing to do."""
         self._consensus = consensus
         self._fences = Fences(dice, is_racing=True)
@@ -87,7 +87,7 @@ class Survival:
         """Take in what the fence agents say of themselves."""
         self._fences.describe(traits)
 
-    def answered(self, run: str, answer: Answer, at: Situation) -> Iterator[Deed]:
+    def answered(self, run: str, answer: Answer, at: Context) -> Iterator[Deed]:
         """Take in how the call `run` of an agent ended."""
         yield from self._take(self._fences.answered(run, answer, self._imagined(at)))
 
@@ -102,7 +102,7 @@ class Survival:
             )
         return self._apply(released)
 
-    def look(self, at: Situation) -> Iterator[Deed]:
+    def look(self, at: Context) -> Iterator[Deed]:
         """Begin, go on, or forget the attempt: the partner is back, or a leader."""
         partner = None if self._consensus.leader else lost_partner(at)
         state = self._consensus.foresee() if partner is not None else None
@@ -121,7 +121,7 @@ class Survival:
             text = f"{partner.name} is off: this node goes on alone"
             yield Note(name="alone", level=Level.NOTICE, text=text)
 
-    def _begin(self, at: Situation, partner: Member) -> None:
+    def _begin(self, at: Context, partner: Member) -> None:
         self._origin = self._state = at.state
         # In the names of the agents' runs: never one that a term or an earlier
         # attempt had, whose answer would be taken for this one's.
@@ -143,7 +143,7 @@ class Survival:
         )
         self._state = replace(self._state, members=tuple(members))
 
-    def _demand(self, at: Situation, partner: NodeName) -> Iterator[Note]:
+    def _demand(self, at: Context, partner: NodeName) -> Iterator[Note]:
         """Want the partner fenced, unless that is under way."""
         if self._state is None or self._state.fencing_of(partner) is not None:
             return
@@ -152,7 +152,7 @@ class Survival:
             self._apply(
                 StartFencing(
                     target=partner,
-                    action=configuration.properties.usual_fencing,
+                    action=configuration.properties.default_fence_action,
                     reason=f"{at.node} and {partner} have lost each other",
                     author=at.node,
                     wall=at.wall,
@@ -166,7 +166,7 @@ class Survival:
             )
             yield Note(name="alone", level=Level.ERROR, text=text)
 
-    def _imagined(self, at: Situation) -> Situation:
+    def _imagined(self, at: Context) -> Context:
         state = self._state or at.state
         own = state.member(at.node)
         alone = (frozenset({own.raft_id} if own is not None else ()),)

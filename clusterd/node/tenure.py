@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from clusterd.membership.machine import MembershipMachine
-from clusterd.model.membership import Member, MemberState, machine_of
+from clusterd.model.membership import Member, MemberState, machine_boot_id
 from clusterd.model.names import InstanceName, NodeName, ResourceName, instance_name
 from clusterd.model.protection import GuardRule, Protection, StopStep
 from clusterd.model.resource import Clone, Release
@@ -14,7 +14,7 @@ from clusterd.node.effects import HoldLease
 from clusterd.node.inputs import GuardAttached
 from clusterd.safety.lease import Voters, lease_base
 from clusterd.safety.timing import Timing
-from clusterd.state.holdings import guard_rules
+from clusterd.state.held_resources import guard_rules
 from clusterd.state.replicated import Replicated
 
 
@@ -272,7 +272,9 @@ class Tenure:
         self._seen, self._boot = state, boot
         member = state.member(self._node)
         known = member.boot if member is not None else ""
-        self._is_boot_known = bool(boot) and machine_of(boot) == machine_of(known)
+        self._is_boot_known = bool(boot) and machine_boot_id(boot) == machine_boot_id(
+            known
+        )
         if seen is None or seen.members is not state.members:
             self._ids = {each.name: each.raft_id for each in state.members}
         # What other nodes do is most of what happens, and changes nothing here.

@@ -24,7 +24,7 @@ from clusterd.host.planner_frames import (
 from clusterd.host.transition_store import TransitionStore
 from clusterd.model.transition import Transition
 from clusterd.planner.compatibility import answer_frame, read_request
-from clusterd.policy.live.again import Planned, plan_again
+from clusterd.policy.live.incremental import Planned, plan_incrementally
 
 NICENESS = 5
 SUMMARY_MAX = 8
@@ -63,7 +63,7 @@ def _handle_request(
     try:
         if isinstance(request, LoadRequest):
             return PlanAnswer(number=request.number, result=_load(request)), before
-        planned = plan_again(request.state, before)
+        planned = plan_incrementally(request.state, before)
     except Exception:  # noqa: BLE001  # A bug in a rule must not end the planner.
         fault = traceback.format_exc()
         return PlanAnswer(number=request.number, result=None, fault=fault), None

@@ -3,8 +3,8 @@
 from clusterd.model.cluster import ClusterState
 from clusterd.model.transition import Transition
 from clusterd.policy.decide import decide
-from clusterd.policy.live.observed import to_cib
-from clusterd.policy.live.result import to_transition
+from clusterd.policy.live.cib import to_cib
+from clusterd.policy.live.transition import to_transition
 
 
 def plan(state: ClusterState) -> Transition:

@@ -20,7 +20,7 @@ Voters = tuple[frozenset[int], ...]
 """The voter sets of which each must agree: one, or two while voters change."""
 
 
-def wait(timing: Timing, release: float) -> float:
+def takeover_wait(timing: Timing, release: float) -> float:
     """Return how long the taker waits after the last acknowledgement (seconds)."""
     return (timing.lease + release) * (1 + timing.drift) / (1 - timing.drift)
 
@@ -34,7 +34,8 @@ def has_majority(voters: Voters, agreeing: Iterable[int]) -> bool:
     """Tell whether `agreeing` is a majority of each voter set."""
     present = set(agreeing)
     return bool(voters) and all(
-        half and len(half & present) >= majority(len(half)) for half in voters
+        voter_set and len(voter_set & present) >= majority(len(voter_set))
+        for voter_set in voters
     )
 
 
@@ -45,18 +46,18 @@ def lease_base(voters: Voters, acked: Mapping[int, float]) -> float | None:
     the holder's clock.
     """
     oldest: float | None = None
-    for half in voters:
-        base = _kth_newest(half, acked)
+    for voter_set in voters:
+        base = _kth_newest(voter_set, acked)
         if base is None:
             return None
         oldest = base if oldest is None else min(oldest, base)
     return oldest
 
 
-def _kth_newest(half: frozenset[int], acked: Mapping[int, float]) -> float | None:
-    times = sorted([acked[v] for v in half if v in acked], reverse=True)
-    need = majority(len(half))
-    return times[need - 1] if half and len(times) >= need else None
+def _kth_newest(voter_set: frozenset[int], acked: Mapping[int, float]) -> float | None:
+    times = sorted([acked[v] for v in voter_set if v in acked], reverse=True)
+    need = majority(len(voter_set))
+    return times[need - 1] if voter_set and len(times) >= need else None
 
 
 def released_at(
@@ -70,4 +71,4 @@ def released_at(
     """
     if not has_majority(voters, last_acks):
         return None
-    return max(last_acks.values()) + wait(timing, release)
+    return max(last_acks.values()) + takeover_wait(timing, release)

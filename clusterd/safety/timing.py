@@ -36,7 +36,7 @@ class Timing:
             raise ValueError("lease must be longer than loss")
 
     @property
-    def farewell(self) -> float:
+    def removal_grace(self) -> float:
         """Return how long a member that was let go still votes, at most.
 
         Its vote may be needed for that very decision, and for the election of a leader
@@ -58,7 +58,7 @@ PROFILES = {each.name: each for each in (FASTEST, FAST, DEFAULT, SLOW)}
 DRIFT_MAX = 0.2
 
 
-def timing_named(text: str) -> Timing:
+def parse_timing(text: str) -> Timing:
     """Return the profile of that name, as `fast` or `fast,drift=0.05`.
 
     Raises ValueError with a sentence.

@@ -185,7 +185,7 @@ class ProofBeforeStart:
         for gone in sorted(held - members):
             self._drop(gone, None, None)
         for each in state.fencings:
-            if each.harms and each.state is FencingState.SUCCEEDED:
+            if each.stops_resources and each.state is FencingState.SUCCEEDED:
                 self._drop(each.target, each.session, None)
 
     def _record(self, result: OperationResult) -> None:

@@ -18,7 +18,7 @@ from clusterd.model.release_class import most_cautious
 from clusterd.model.resource import Release as ReleaseClass
 from clusterd.sim.reality import Reality, writer
 from clusterd.state.command import Admit, Clear, Command, Evict, Release
-from clusterd.state.holdings import holdings
+from clusterd.state.held_resources import held_resources
 from clusterd.state.replicated import Replicated
 
 
@@ -88,7 +88,7 @@ class Excuses:
         if command.session != member.session:
             return
         if member.state is MemberState.LOST:
-            held = holdings(state, node)
+            held = held_resources(state, node)
             self._promised[node] = held | {writer(n): r for n, r in held.items()}
         elif isinstance(command, Evict) and member.state is MemberState.OFFLINE:
             self._promised.pop(node, None)

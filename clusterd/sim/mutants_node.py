@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import replace
 
 from clusterd.coordinator import effects as wishes
-from clusterd.coordinator.duties import Situation
+from clusterd.coordinator.membership import Context
 from clusterd.executor.effects import RunAgent
 from clusterd.executor.inputs import AgentExited
 from clusterd.membership.heartbeat import Renew, RenewAck
@@ -50,7 +50,7 @@ def _careless(timing: Timing, lease: float, loss: float | None = None) -> Timing
 class WaitsTooShort(NodeMachine):
     """The taker waits half a second less than the inequality demands."""
 
-    def _situation(self) -> Situation:
+    def _situation(self) -> Context:
         at = super()._situation()
         short = at.timing.lease - 0.5
         return replace(at, timing=_careless(at.timing, short))
@@ -59,14 +59,14 @@ class WaitsTooShort(NodeMachine):
 class StartsBeforeProof(NodeMachine):
     """The coordinator takes a node for released as soon as it is lost."""
 
-    def _situation(self) -> Situation:
+    def _situation(self) -> Context:
         at = super()._situation()
         return replace(at, timing=_careless(at.timing, -2.0))
 
 
 def _with_lost_records(
-    at: Situation, change: Callable[[NodeHistory, Protection], Protection]
-) -> Situation:
+    at: Context, change: Callable[[NodeHistory, Protection], Protection]
+) -> Context:
     """Return the situation with other protection records for the lost nodes."""
     lost = {each.name for each in at.state.members if each.state is MemberState.LOST}
     if not lost:
@@ -84,7 +84,7 @@ def _with_lost_records(
 class IgnoresStopTimeouts(NodeMachine):
     """The successor's wait for class `stop` leaves out the stop timeouts."""
 
-    def _situation(self) -> Situation:
+    def _situation(self) -> Context:
         at = super()._situation()
         return _with_lost_records(at, lambda _, old: replace(old, stop_wait=0.0))
 
@@ -92,7 +92,7 @@ class IgnoresStopTimeouts(NodeMachine):
 class SkipsMaintenanceProbe(NodeMachine):
     """After maintenance a resource counts as leased before a probe confirms it."""
 
-    def _situation(self) -> Situation:
+    def _situation(self) -> Context:
         at = super()._situation()
 
         def resume(history: NodeHistory, old: Protection) -> Protection:
@@ -177,7 +177,7 @@ class AcknowledgesTheEvicted(NodeMachine):
 class TrustsItself(NodeMachine):
     """The coordinator asks nobody else whether a node is silent, or what it granted."""
 
-    def _situation(self) -> Situation:
+    def _situation(self) -> Context:
         alone = (frozenset({self.settings.raft_id}),)
         return replace(super()._situation(), voters=alone)
 
@@ -242,7 +242,7 @@ class NeverAdmits(NodeMachine):
 class LosesPatience(NodeMachine):
     """The coordinator takes a node for lost after half a heartbeat."""
 
-    def _situation(self) -> Situation:
+    def _situation(self) -> Context:
         at = super()._situation()
         hasty = at.timing.heartbeat / 2
         return replace(at, timing=_careless(at.timing, at.timing.lease, loss=hasty))

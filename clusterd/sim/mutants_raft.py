@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
-from clusterd.model.dice import Dice
+from clusterd.model.random_source import RandomSource
 from clusterd.node.codec import Codec
 from clusterd.node.effects import Effect, Persist, SendRaft
 from clusterd.node.inputs import Input, Persisted, RaftReceived
@@ -121,7 +121,7 @@ class _Tampered(NodeMachine):
         settings: NodeSettings,
         codec: Codec,
         restored: Restored,
-        dice: Dice,
+        dice: RandomSource,
         now: float,
     ) -> None:
         super().__init__(settings, codec, restored, dice, now)
@@ -152,7 +152,7 @@ class CommitsOldTerms(_Tampered):
         settings: NodeSettings,
         codec: Codec,
         restored: Restored,
-        dice: Dice,
+        dice: RandomSource,
         now: float,
     ) -> None:
         one_by_one = replace(settings, append_bytes=1)
@@ -232,7 +232,7 @@ class AppliesTwice(NodeMachine):
         settings: NodeSettings,
         codec: Codec,
         restored: Restored,
-        dice: Dice,
+        dice: RandomSource,
         now: float,
     ) -> None:
         super().__init__(settings, codec, restored, dice, now)
@@ -247,7 +247,7 @@ class DecidesByItself(NodeMachine):
         settings: NodeSettings,
         codec: Codec,
         restored: Restored,
-        dice: Dice,
+        dice: RandomSource,
         now: float,
     ) -> None:
         misread = _Misreading(codec, settings.raft_id)

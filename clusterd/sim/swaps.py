@@ -19,9 +19,9 @@ from clusterd.sim.workload import Workload
 from clusterd.sim.world import World
 from clusterd.state.activity import may_be_active
 from clusterd.state.command import Command, Release, RemoveMember, SetHold
-from clusterd.state.presence import in_standby
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refused, Reply
+from clusterd.state.resource_state import in_standby
 
 LOOK_EVERY = 0.5
 ANSWER_WITHIN = 35.0
@@ -236,7 +236,7 @@ class Swaps:
 
         if node not in self._busy:
             # Its vote may be needed for that very decision.
-            self._world.after(computer.settings.timing.farewell, follow)
+            self._world.after(computer.settings.timing.removal_grace, follow)
 
     def mend(self, nodes: Iterable[NodeName]) -> None:
         """Let everybody in again who is no member, though nobody was told."""
@@ -290,7 +290,7 @@ class Swaps:
     def _remove(self, node: NodeName, raft_id: int) -> None:
         """Ask one node at a time to remove a member, until that is done."""
         if not self._is_member(node, raft_id):
-            farewell = self._computers[node].settings.timing.farewell
+            farewell = self._computers[node].settings.timing.removal_grace
             self._world.after(farewell, lambda: self._removed(node))
             return
         answers: list[Reply] = []

@@ -4,8 +4,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Protocol
 
-from clusterd.model.dice import Dice
 from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.random_source import RandomSource
 from clusterd.model.resource import Release
 from clusterd.node.codec import Codec
 from clusterd.node.effects import Answer, Effect
@@ -45,7 +45,7 @@ class Build(Protocol):
         settings: NodeSettings,
         codec: Codec,
         restored: Restored,
-        dice: Dice,
+        dice: RandomSource,
         now: float,
     ) -> NodeMachine:
         """Take the arguments of NodeMachine."""

@@ -3,7 +3,7 @@
 Pessimistic on purpose: "no" is said only when the node itself said so last.
 """
 
-from clusterd.model.exclusive import bringing_up, release_in_force
+from clusterd.model.exclusive import activating_operation, release_in_force
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.result import ExitCode, OperationResult, Outcome
@@ -29,23 +29,23 @@ def may_be_active(history: NodeHistory) -> bool:
         return True
     # Without an answer nobody knows: a probe is out, or a monitor was ordered by a
     # plan that had not yet seen that everything known of the node was forgotten.
-    return history.last is None or not _says_stopped(history.last)
+    return history.last is None or not _proves_stopped(history.last)
 
 
-def in_question(history: NodeHistory) -> NodeHistory | None:
+def reset_for_probe(history: NodeHistory) -> NodeHistory | None:
     """Return what stays known when a node has to be asked anew; None: nothing.
 
     A probe will say what became of it. But if the primitive is taken out of the
     configuration before, there is no probe: then it is stopped with what it was
     started with, for it may have run on all the time.
     """
-    order = bringing_up(history)
-    if order is None or not may_be_active(history):
+    operation = activating_operation(history)
+    if operation is None or not may_be_active(history):
         return None
     return NodeHistory(
         node=history.node,
         instance=history.instance,
-        started=order,
+        started=operation,
         protection=history.protection,
     )
 
@@ -60,7 +60,7 @@ def is_active(history: NodeHistory | None) -> bool:
     return last.operation not in ("stop", "migrate_to") and not last.is_failure
 
 
-def has_left_for(history: NodeHistory | None, node: NodeName) -> bool:
+def has_migrated_to(history: NodeHistory | None, node: NodeName) -> bool:
     """Tell whether the primitive was sent to `node` while it ran.
 
     What is left behind is stopped when it has arrived.
@@ -102,7 +102,7 @@ def _left_promoted(last: OperationResult) -> bool:
         case "monitor" if last.outcome is Outcome.DONE:
             return last.code in _PROMOTED
         case "monitor" | "stop":
-            return not _says_stopped(last)
+            return not _proves_stopped(last)
         case _:
             return True
 
@@ -121,7 +121,7 @@ def promoted_elsewhere(
     )
 
 
-def elsewhere(
+def active_elsewhere(
     state: Replicated, name: ResourceName, node: NodeName, *, arrives: bool = False
 ) -> NodeName | None:
     """Return a node other than `node` where `name` may be active, or None.
@@ -140,7 +140,7 @@ def elsewhere(
         history = state.status.of(member.name, name)
         if history is not None and not may_be_active(history):
             continue
-        if arrives and has_left_for(history, node):
+        if arrives and has_migrated_to(history, node):
             continue
         release = release_in_force(state.configuration, name, history)
         if release not in member.cleared:
@@ -148,7 +148,7 @@ def elsewhere(
     return None
 
 
-def _says_stopped(last: OperationResult) -> bool:
+def _proves_stopped(last: OperationResult) -> bool:
     if last.operation == "monitor" and last.code is ExitCode.NOT_INSTALLED:
         # Also when the agent itself is what is missing and nothing was executed:
         # a package forgotten on one node must not stop the resource everywhere.

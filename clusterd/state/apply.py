@@ -41,36 +41,36 @@ from clusterd.state.command import (
     StartMove,
     TakeOver,
 )
-from clusterd.state.configuring import (
+from clusterd.state.configuration import (
     clear_hold,
     configure,
     end_move,
     set_hold,
     start_move,
 )
-from clusterd.state.destruction import DESTROYED, audit, destroy
+from clusterd.state.deduplication import LATE, cache_reply, cached_reply, is_late
+from clusterd.state.destroy import DESTROYED, audit, destroy
 from clusterd.state.fencing import end_fencing, start_fencing
 from clusterd.state.formats import finalize
-from clusterd.state.intent import intend
 from clusterd.state.membership import (
     add_member,
     admit,
+    bootstrap,
     clear,
     evict,
-    found,
     issue_token,
     release,
     remove_member,
     set_address,
+    set_vote,
     take_over,
 )
+from clusterd.state.operations import intend
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Reply
-from clusterd.state.requests import LATE, is_late, remember, told
-from clusterd.state.restarting import restart
-from clusterd.state.result import clean_up, forget, record
+from clusterd.state.restart import restart
+from clusterd.state.results import clean_up, forget, record
 from clusterd.state.users import remove_user, set_user
-from clusterd.state.votes import set_vote
 
 
 def apply(
@@ -78,7 +78,7 @@ def apply(
 ) -> tuple[Replicated, Reply]:
     """Apply the committed entry at `index`; a request seen before does nothing."""
     state = replace(state, index=index)
-    before = told(state, proposal.request)
+    before = cached_reply(state, proposal.request)
     if before is not None:
         return state, before
     if is_late(proposal, index):
@@ -87,7 +87,7 @@ def apply(
         return state, DESTROYED
     changed, reply = _dispatch(state, proposal.command)
     if proposal.request:
-        changed = remember(changed, proposal.request, reply)
+        changed = cache_reply(changed, proposal.request, reply)
     return changed, reply
 
 
@@ -121,7 +121,7 @@ def _dispatch(state: Replicated, command: Command) -> tuple[Replicated, Reply]:
         case SetAttributes():
             return set_attributes(state, command)
         case Found():
-            return found(state, command)
+            return bootstrap(state, command)
         case Finalize():
             return finalize(state, command)
         case IssueToken():

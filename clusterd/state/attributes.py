@@ -6,8 +6,8 @@ from clusterd.model.attribute import AttributeChange, AttributeKind, NodeAttribu
 from clusterd.model.names import NodeName
 from clusterd.model.score import INFINITY
 from clusterd.model.status import Status
-from clusterd.state.chronicle import entry, remember
 from clusterd.state.command import SetAttributes
+from clusterd.state.history import append_history, entry
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply
 
@@ -25,14 +25,14 @@ def set_attributes(
     if unknown is not None:
         return state, unknown
     known = {_key(each): each for each in state.status.attributes}
-    changed = [each for each in command.changes if _change(known, each, command)]
+    changed = [each for each in command.changes if _apply_change(known, each, command)]
     if len(known) > ATTRIBUTES_MAX:
         text = f"there would be {len(known)} attributes, at most {ATTRIBUTES_MAX}"
         return state, Refused(why=Refusal.BUSY, text=text)
     if not changed:
         return state, Accepted(index=state.index)
     new = with_attributes(state, tuple(known[key] for key in sorted(known)))
-    return _tell(new, command, changed), Accepted(
+    return _record_history(new, command, changed), Accepted(
         index=state.index, detail=len(changed)
     )
 
@@ -50,7 +50,7 @@ def attributes_of(
     }
 
 
-def expand(old: str | None, value: str) -> str:
+def expand_increment(old: str | None, value: str) -> str:
     """Return what `value` comes to: `value++` and its like count from `old`.
 
     What is no number counts as 0; results stay within plus and minus INFINITY.
@@ -62,7 +62,7 @@ def expand(old: str | None, value: str) -> str:
     return str(max(-INFINITY, min(INFINITY, _number(old) + step)))
 
 
-def forget_attributes(
+def drop_node_attributes(
     state: Replicated, node: NodeName, *, permanent: bool = False
 ) -> Replicated:
     """Drop what ends with the session of `node`, or everything of it."""
@@ -76,7 +76,7 @@ def forget_attributes(
     return with_attributes(state, kept)
 
 
-def forget_needs(state: Replicated) -> Replicated:
+def drop_unconfigured_needs(state: Replicated) -> Replicated:
     """Drop what resources needed that are no longer configured."""
     names = {each.name for each in state.configuration.primitives()}
     kept = tuple(
@@ -103,14 +103,14 @@ def _key(each: NodeAttribute | AttributeChange) -> Key:
     return each.node, each.name, each.kind.value
 
 
-def _change(
+def _apply_change(
     known: dict[Key, NodeAttribute], change: AttributeChange, command: SetAttributes
 ) -> bool:
     """Make a change in `known`; tell whether anything differs."""
     key = _key(change)
     old = known.get(key)
     before = old.value if old is not None else None
-    value = None if change.value is None else expand(before, change.value)
+    value = None if change.value is None else expand_increment(before, change.value)
     if value == before:
         return False
     if value is None and not change.kind.ends_with_session:
@@ -151,20 +151,20 @@ def _unknown_node(state: Replicated, command: SetAttributes) -> Refused | None:
     names = {each.name for each in state.members}
     names |= {each.name for each in state.configuration.nodes}
     for change in command.changes:
-        if change.kind.is_of_a_node and change.node not in names:
+        if change.kind.is_per_node and change.node not in names:
             text = f'no node "{change.node}"'
             return Refused(why=Refusal.UNKNOWN_NODE, text=text)
     return None
 
 
-def _tell(
+def _record_history(
     state: Replicated, command: SetAttributes, changed: list[AttributeChange]
 ) -> Replicated:
     """Tell people what people did, and what lasts; scores of agents come and go."""
-    told = [
+    event = [
         entry(
             "attribute",
-            _words(change),
+            _describe_change(change),
             command.wall,
             node=change.node,
             resource=command.agent,
@@ -173,10 +173,10 @@ def _tell(
         for change in changed
         if not (command.agent and change.kind.ends_with_session)
     ]
-    return remember(state, *told) if told else state
+    return append_history(state, *event) if event else state
 
 
-def _words(change: AttributeChange) -> str:
+def _describe_change(change: AttributeChange) -> str:
     where = f" of {change.node}" if change.node else ""
     what = f"{change.kind.value} attribute {change.name}{where}"
     if change.value is None:

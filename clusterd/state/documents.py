@@ -8,10 +8,10 @@ ages and durations are seconds.
 from typing import Literal, NotRequired, TypedDict
 
 Health = Literal["OK", "DEGRADED", "FAILED", "UNKNOWN"]
-NodeWord = Literal[
+NodeStateName = Literal[
     "online", "lost", "offline", "pending", "standby", "maintenance", "witness"
 ]
-ResourceWord = Literal[
+ResourceStateName = Literal[
     "started",
     "stopped",
     "starting",
@@ -21,10 +21,10 @@ ResourceWord = Literal[
     "partial",
     "unmanaged",
 ]
-KindWord = Literal["primitive", "group", "clone", "bundle"]
-RoleWord = Literal["", "promoted", "unpromoted"]
+ResourceKindName = Literal["primitive", "group", "clone", "bundle"]
+RoleName = Literal["", "promoted", "unpromoted"]
 """Empty for what cannot be promoted, and for what does not run."""
-ReleaseWord = Literal["kernel", "process", "stop", "node", "fence", "none"]
+ReleaseName = Literal["kernel", "process", "stop", "node", "fence", "none"]
 ProtectionBasis = Literal[
     "explicit", "declared", "evidence", "pending", "assumed", "maintenance", "unleased"
 ]
@@ -70,7 +70,7 @@ class NodeDocument(TypedDict):
     """One member. `lease` is known for the answering node only."""
 
     name: str
-    state: NodeWord
+    state: NodeStateName
     member_state: str
     address: str
     reason: str
@@ -105,17 +105,17 @@ class ResourceDocument(TypedDict):
     """
 
     name: str
-    kind: KindWord
+    kind: ResourceKindName
     agent: str
-    state: ResourceWord
-    role: RoleWord
+    state: ResourceStateName
+    role: RoleName
     nodes: list[str]
     expected: int
     running: int
     address: str | None
     since_wall: float | None
     note: str
-    release: ReleaseWord
+    release: ReleaseName
     members: list["ResourceDocument"]
     shared_name: NotRequired[str]
     usage: NotRequired[list["UsageDocument"]]

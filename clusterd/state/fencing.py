@@ -5,15 +5,15 @@ from dataclasses import replace
 from clusterd.model.fencing import FenceAction, Fencing, FencingState
 from clusterd.model.history import HistoryEntry
 from clusterd.model.membership import MemberState, Proof
-from clusterd.state.chronicle import entry, remember
 from clusterd.state.command import EndFencing, Release, StartFencing
+from clusterd.state.history import append_history, entry
 from clusterd.state.membership import release
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply
 
 FENCINGS_KEPT = 100
 """That have ended; what is under way is always kept."""
-_DONE = {
+_SUCCESS_TEXT = {
     FenceAction.OFF: "is switched off",
     FenceAction.REBOOT: "is fenced",
     FenceAction.ON: "is switched on",
@@ -33,7 +33,7 @@ def start_fencing(state: Replicated, command: StartFencing) -> tuple[Replicated,
                 known, by_operator=known.by_operator or command.by_operator
             )
             accepted = Accepted(index=state.index, detail=known.number)
-            return _with(state, joined), accepted
+            return _with_fencing(state, joined), accepted
     begun = Fencing(
         number=state.index,
         target=command.target,
@@ -44,7 +44,7 @@ def start_fencing(state: Replicated, command: StartFencing) -> tuple[Replicated,
         by_operator=command.by_operator,
         began_wall=command.wall,
     )
-    told = entry(
+    event = entry(
         "fencing",
         f"{command.target} is to be fenced ({command.action.value})",
         command.wall,
@@ -53,7 +53,9 @@ def start_fencing(state: Replicated, command: StartFencing) -> tuple[Replicated,
         cause=command.reason,
     )
     changed = replace(state, fencings=(*state.fencings, begun))
-    return remember(changed, told), Accepted(index=state.index, detail=begun.number)
+    return append_history(changed, event), Accepted(
+        index=state.index, detail=begun.number
+    )
 
 
 def end_fencing(state: Replicated, command: EndFencing) -> tuple[Replicated, Reply]:
@@ -69,8 +71,8 @@ def end_fencing(state: Replicated, command: EndFencing) -> tuple[Replicated, Rep
         delegate=command.delegate,
         detail=command.detail,
     )
-    changed = _trimmed(_with(state, ended))
-    changed = remember(changed, _told(ended, command.wall))
+    changed = _trimmed(_with_fencing(state, ended))
+    changed = append_history(changed, _history_entry(ended, command.wall))
     member = changed.member(ended.target)
     if (
         member is None
@@ -88,9 +90,9 @@ def end_fencing(state: Replicated, command: EndFencing) -> tuple[Replicated, Rep
     return release(changed, freed)
 
 
-def _told(ended: Fencing, wall: float) -> HistoryEntry:
+def _history_entry(ended: Fencing, wall: float) -> HistoryEntry:
     if ended.state is FencingState.SUCCEEDED:
-        text = f"{ended.target} {_DONE[ended.action]} by {ended.delegate}"
+        text = f"{ended.target} {_SUCCESS_TEXT[ended.action]} by {ended.delegate}"
         return entry("fenced", text, wall, node=ended.target, cause=ended.reason)
     if ended.state is FencingState.WITHDRAWN:
         kind, text = "fencing-withdrawn", f"{ended.target} need not be fenced"
@@ -99,7 +101,7 @@ def _told(ended: Fencing, wall: float) -> HistoryEntry:
     return entry(kind, text, wall, node=ended.target, cause=ended.detail)
 
 
-def _with(state: Replicated, fencing: Fencing) -> Replicated:
+def _with_fencing(state: Replicated, fencing: Fencing) -> Replicated:
     fencings = tuple(
         fencing if each.number == fencing.number else each for each in state.fencings
     )

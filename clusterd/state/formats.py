@@ -9,8 +9,8 @@ from dataclasses import replace
 
 from clusterd.model.configuration import Configuration
 from clusterd.model.resource import Bundle, Clone, Group, Primitive, Release, Resource
-from clusterd.state.chronicle import entry, remember
 from clusterd.state.command import Finalize
+from clusterd.state.history import append_history, entry
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 
@@ -28,8 +28,8 @@ def finalize(state: Replicated, command: Finalize) -> tuple[Replicated, Reply]:
     """Let the log hold what versions before this one do not read."""
     changed = replace(state, format=max(state.format, command.format))
     text = f"upgrade to {command.version} finalized"
-    told = entry("finalized", text, command.wall, author=command.author)
-    return remember(changed, told), Accepted(index=state.index)
+    event = entry("finalized", text, command.wall, author=command.author)
+    return append_history(changed, event), Accepted(index=state.index)
 
 
 def readable(configuration: Configuration, number: int) -> Configuration:
@@ -38,7 +38,7 @@ def readable(configuration: Configuration, number: int) -> Configuration:
         return configuration
     resources = configuration.resources
     if number < FORMAT_1:
-        resources = tuple(_waiting(each) for each in resources)
+        resources = tuple(_disable_named_instances(each) for each in resources)
 
     def downgrade(primitive: Primitive) -> Primitive:
         unique = primitive.unique if number >= FORMAT_1 else ()
@@ -56,7 +56,7 @@ def uses_release_stop(configuration: Configuration) -> bool:
     return any(each.release is Release.STOP for each in metas)
 
 
-def _waiting(resource: Resource) -> Resource:
+def _disable_named_instances(resource: Resource) -> Resource:
     """Let copies with names run only when every node knows that they have some."""
     if isinstance(resource, Clone) and resource.copies:
         return replace(resource, copies=(), maximum=0)

@@ -1,11 +1,14 @@
 """Who belongs to the cluster, and who may run resources."""
 
+from collections.abc import Iterable
 from dataclasses import replace
 
 from clusterd.model.fencing import FencingState
-from clusterd.model.membership import Member, MemberState, Proof
-from clusterd.state.attributes import forget_attributes
-from clusterd.state.chronicle import entry, remember
+from clusterd.model.membership import Member, MemberState, Proof, machine_boot_id
+from clusterd.model.names import history_name
+from clusterd.model.status import NodeHistory, history_key
+from clusterd.state.activity import reset_for_probe
+from clusterd.state.attributes import drop_node_attributes
 from clusterd.state.command import (
     AddMember,
     Admit,
@@ -16,19 +19,123 @@ from clusterd.state.command import (
     Release,
     RemoveMember,
     SetAddress,
+    SetVote,
     TakeOver,
 )
-from clusterd.state.forgetting import end_holds, forget_node, let_go
 from clusterd.state.formats import FORMAT_2, LAST_FORMAT_1_VERSION
-from clusterd.state.holdings import holdings
-from clusterd.state.replicated import JoinToken, Replicated
+from clusterd.state.held_resources import held_resources
+from clusterd.state.history import append_history, entry
+from clusterd.state.replicated import JoinToken, Replicated, voting
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply
-from clusterd.state.votes import undecided
+
+_MAY_STILL_BE_UP = (Proof.LEASE, Proof.RELEASED)
+"""After these the machine may be on, with whatever needs no lease."""
+
+
+def _end_reboot_holds(state: Replicated, before: Member, boot: str) -> Replicated:
+    """End what was asked for until the machine is booted again, if it was."""
+    if machine_boot_id(before.boot) == machine_boot_id(boot):
+        return state
+    status, node = state.status, before.name
+    kept = tuple(e for e in status.holds if not (e.until_reboot and e.node == node))
+    return replace(state, status=replace(status, holds=kept))
+
+
+def _reset_node_history(
+    state: Replicated, before: Member, boot: str, *, clear_fail_counts: bool
+) -> Replicated:
+    """Forget what a node ran, for it is asked anew; its fail counts too if `fails`.
+
+    But as long as the machine is not booted again, what it ran may run on.
+    """
+    runs_on = machine_boot_id(before.boot) == machine_boot_id(boot)
+    left = [each for each in _histories_to_probe(state, before) if runs_on]
+    forgotten = _with_history(state, before, left)
+    if not clear_fail_counts:
+        return forgotten
+    status = forgotten.status
+    counts = tuple(each for each in status.fail_counts if each.node != before.name)
+    return replace(forgotten, status=replace(status, fail_counts=counts))
+
+
+def _drop_released_history(
+    state: Replicated, before: Member, proof: Proof
+) -> Replicated:
+    """Forget what a lost node ran, except what runs on without a lease."""
+    unleased = [
+        each
+        for each in _histories_to_probe(state, before)
+        if proof in _MAY_STILL_BE_UP
+        and each.started is not None
+        and not each.started.exclusive
+    ]
+    return _with_history(state, before, unleased)
+
+
+def _histories_to_probe(state: Replicated, member: Member) -> list[NodeHistory]:
+    """Return what is still known of a node's resources until it answers."""
+    known = (h for h in state.status.history.values() if h.node == member.name)
+    return [left for each in known if (left := reset_for_probe(each)) is not None]
+
+
+def _with_history(
+    state: Replicated, member: Member, histories: list[NodeHistory]
+) -> Replicated:
+    others = {k: h for k, h in state.status.history.items() if h.node != member.name}
+    own = {history_key(h.node, history_name(h.instance)): h for h in histories}
+    return replace(state, status=replace(state.status, history={**others, **own}))
+
+
+def set_vote(state: Replicated, command: SetVote) -> tuple[Replicated, Reply]:
+    """Give a member a vote, or take it; the leader then changes the electorate."""
+    member = state.member(command.node)
+    if member is None:
+        text = f'no node "{command.node}"'
+        return state, Refused(why=Refusal.UNKNOWN_NODE, text=text)
+    if member.is_witness and not command.has_vote:
+        text = f"{member.name} is a witness: it does nothing but vote"
+        return state, Refused(why=Refusal.NOT_SAFE, text=text)
+    changed = replace(member, has_vote=command.has_vote)
+    members = tuple(changed if each is member else each for each in state.members)
+    if member.has_vote and not command.has_vote:
+        refused = _check_remaining_voters(f"without the vote of {member.name}", members)
+        if refused is not None:
+            return state, refused
+    word = "votes" if command.has_vote else "does not vote any more"
+    event = entry(
+        "vote",
+        f"{member.name} {word}",
+        command.wall,
+        node=member.name,
+        author=command.author,
+    )
+    after = append_history(replace(state, members=members), event)
+    return after, Accepted(index=state.index)
+
+
+def _check_remaining_voters(without: str, members: Iterable[Member]) -> Refused | None:
+    """Refuse what would leave these members without a majority or a coordinator."""
+    voters = voting(members)
+    online = [each for each in voters if each.state is MemberState.ONLINE]
+    if 2 * len(online) > len(voters):
+        if any(not each.is_witness for each in online):
+            return None
+        return Refused(
+            why=Refusal.NOT_SAFE,
+            text=f"{without}, only witnesses would vote: nobody could coordinate",
+            hint="to give up the whole cluster: clusterctl cluster destroy",
+        )
+    return Refused(
+        why=Refusal.NOT_SAFE,
+        text=f"{without}, {len(online)} of {len(voters)} voters are online: no quorum",
+        hint="bring the others back first, or remove those that are gone for good",
+    )
+
 
 TOKENS_KEPT = 50
 
 
-def found(state: Replicated, command: Found) -> tuple[Replicated, Reply]:
+def bootstrap(state: Replicated, command: Found) -> tuple[Replicated, Reply]:
     """Begin a cluster with one member."""
     member = Member(
         name=command.node,
@@ -43,13 +150,15 @@ def found(state: Replicated, command: Found) -> tuple[Replicated, Reply]:
         next_raft_id=command.raft_id + 1,
         format=command.format,
     )
-    told = entry(
+    event = entry(
         "founded",
         f"cluster {command.cluster} begins on {command.node}",
         command.wall,
         node=command.node,
     )
-    return remember(begun, told), Accepted(index=state.index, detail=command.raft_id)
+    return append_history(begun, event), Accepted(
+        index=state.index, detail=command.raft_id
+    )
 
 
 def issue_token(state: Replicated, command: IssueToken) -> tuple[Replicated, Reply]:
@@ -84,10 +193,10 @@ def add_member(state: Replicated, command: AddMember) -> tuple[Replicated, Reply
             " which cannot read the log of this cluster",
             hint=f"upgrade clusterd on {command.node}; the token stays valid",
         )
-    return _let_in(state, command, token)
+    return _add_new_member(state, command, token)
 
 
-def _let_in(
+def _add_new_member(
     state: Replicated, command: AddMember, token: JoinToken
 ) -> tuple[Replicated, Reply]:
     member = Member(
@@ -106,13 +215,15 @@ def _let_in(
         next_raft_id=state.next_raft_id + 1,
         tokens=tuple(used if t is token else t for t in state.tokens),
     )
-    told = entry(
+    event = entry(
         "joined",
         f"{command.node} joined{role} ({command.address})",
         command.wall,
         node=command.node,
     )
-    return remember(changed, told), Accepted(index=state.index, detail=member.raft_id)
+    return append_history(changed, event), Accepted(
+        index=state.index, detail=member.raft_id
+    )
 
 
 def set_address(state: Replicated, command: SetAddress) -> tuple[Replicated, Reply]:
@@ -122,14 +233,14 @@ def set_address(state: Replicated, command: SetAddress) -> tuple[Replicated, Rep
         text = f'no node "{command.node}"'
         return state, Refused(why=Refusal.UNKNOWN_NODE, text=text)
     changed = _with_member(state, replace(member, address=command.address))
-    told = entry(
+    event = entry(
         "address",
         f"{command.node} is reached at {command.address}",
         command.wall,
         node=command.node,
         author=command.author,
     )
-    return remember(changed, told), Accepted(index=state.index)
+    return append_history(changed, event), Accepted(index=state.index)
 
 
 def remove_member(state: Replicated, command: RemoveMember) -> tuple[Replicated, Reply]:
@@ -146,37 +257,39 @@ def remove_member(state: Replicated, command: RemoveMember) -> tuple[Replicated,
         )
     kept = tuple(m for m in state.members if m.name != command.node)
     if member.state is MemberState.ONLINE:
-        refused = _needed(state, member, kept)
+        refused = _check_removable(state, member, kept)
         if refused is not None:
             return state, refused
-    forgotten = forget_node(replace(state, members=kept), member, "", fails=True)
+    forgotten = _reset_node_history(
+        replace(state, members=kept), member, "", clear_fail_counts=True
+    )
     status = forgotten.status
     holds = tuple(h for h in status.holds if h.node != command.node)
     moves = tuple(m for m in status.moves if command.node not in (m.node, m.source))
     changed = replace(forgotten, status=replace(status, holds=holds, moves=moves))
-    changed = forget_attributes(changed, command.node, permanent=True)
-    told = entry(
+    changed = drop_node_attributes(changed, command.node, permanent=True)
+    event = entry(
         "left",
         f"{command.node} left",
         command.wall,
         node=command.node,
         author=command.author,
     )
-    return remember(changed, told), Accepted(index=state.index)
+    return append_history(changed, event), Accepted(index=state.index)
 
 
-def _needed(
+def _check_removable(
     state: Replicated, member: Member, kept: tuple[Member, ...]
 ) -> Refused | None:
     """Refuse to let go a node that holds something, or without which nobody decides."""
-    held = sorted(holdings(state, member.name))
+    held = sorted(held_resources(state, member.name))
     if held:
         return Refused(
             why=Refusal.NOT_SAFE,
             text=f"{member.name} may run {', '.join(held)}",
             hint=f"on {member.name}: clusterctl cluster leave",
         )
-    return undecided(f"without {member.name}", kept)
+    return _check_remaining_voters(f"without {member.name}", kept)
 
 
 def admit(state: Replicated, command: Admit) -> tuple[Replicated, Reply]:
@@ -187,7 +300,7 @@ def admit(state: Replicated, command: Admit) -> tuple[Replicated, Reply]:
             why=Refusal.NOT_SAFE, text=f"{command.node} cannot be admitted now"
         )
     if member.state is MemberState.ONLINE:
-        return _look_anew(state, member, command)
+        return _readmit_online(state, member, command)
     rebooted = member.boot != command.boot
     admitted = replace(
         member,
@@ -203,16 +316,20 @@ def admit(state: Replicated, command: Admit) -> tuple[Replicated, Reply]:
         watchdog=command.watchdog,
     )
     changed = _with_member(state, admitted)
-    changed = forget_node(changed, member, command.boot, fails=rebooted)
-    changed = end_holds(changed, member, command.boot)
-    changed = forget_attributes(changed, member.name)
-    told = entry(
+    changed = _reset_node_history(
+        changed, member, command.boot, clear_fail_counts=rebooted
+    )
+    changed = _end_reboot_holds(changed, member, command.boot)
+    changed = drop_node_attributes(changed, member.name)
+    event = entry(
         "node-online", f"{member.name} is online", command.wall, node=member.name
     )
-    return remember(changed, told), Accepted(index=state.index, detail=admitted.session)
+    return append_history(changed, event), Accepted(
+        index=state.index, detail=admitted.session
+    )
 
 
-def _look_anew(
+def _readmit_online(
     state: Replicated, member: Member, command: Admit
 ) -> tuple[Replicated, Reply]:
     """Forget what a node ran whose runner began anew: it must be probed.
@@ -221,26 +338,26 @@ def _look_anew(
     the runner alone that died, its guard still holds what it held.
     """
     accepted = Accepted(index=state.index, detail=member.session)
-    anew = replace(
+    updated = replace(
         member,
         boot=command.boot,
         has_filter=command.has_filter,
         watchdog=command.watchdog,
     )
-    state = _with_member(state, anew)
+    state = _with_member(state, updated)
     if member.boot == command.boot:
         return state, accepted
     # A machine that was booted finds nothing running: no failure of a resource.
-    changed = forget_node(state, member, command.boot, fails=True)
-    changed = end_holds(changed, member, command.boot)
-    changed = forget_attributes(changed, member.name)
-    told = entry(
+    changed = _reset_node_history(state, member, command.boot, clear_fail_counts=True)
+    changed = _end_reboot_holds(changed, member, command.boot)
+    changed = drop_node_attributes(changed, member.name)
+    event = entry(
         "runner-anew",
         f"the runner of {member.name} began anew",
         command.wall,
         node=member.name,
     )
-    return remember(changed, told), accepted
+    return append_history(changed, event), accepted
 
 
 def _in_session(
@@ -267,15 +384,15 @@ def evict(state: Replicated, command: Evict) -> tuple[Replicated, Reply]:
         since_wall=command.wall,
         reason=command.reason,
     )
-    told = entry(
+    event = entry(
         "node-lost",
         f"{member.name} is lost: {command.reason}",
         command.wall,
         node=member.name,
         cause=command.reason,
     )
-    changed = forget_attributes(_with_member(state, lost), member.name)
-    return remember(changed, told), Accepted(index=state.index)
+    changed = drop_node_attributes(_with_member(state, lost), member.name)
+    return append_history(changed, event), Accepted(index=state.index)
 
 
 def clear(state: Replicated, command: Clear) -> tuple[Replicated, Reply]:
@@ -287,14 +404,16 @@ def clear(state: Replicated, command: Clear) -> tuple[Replicated, Reply]:
     if command.release in member.cleared:
         return state, Accepted(index=state.index)
     cleared = replace(member, cleared=(*member.cleared, command.release))
-    told = entry(
+    event = entry(
         "node-cleared",
         f"{member.name} holds nothing of class {command.release.value} any more",
         command.wall,
         node=member.name,
         cause="its lease ran out",
     )
-    return remember(_with_member(state, cleared), told), Accepted(index=state.index)
+    return append_history(_with_member(state, cleared), event), Accepted(
+        index=state.index
+    )
 
 
 def release(state: Replicated, command: Release) -> tuple[Replicated, Reply]:
@@ -309,21 +428,23 @@ def release(state: Replicated, command: Release) -> tuple[Replicated, Reply]:
         since_wall=command.wall,
         proof=command.proof,
     )
-    changed = let_go(_with_member(state, offline), member, command.proof)
+    changed = _drop_released_history(
+        _with_member(state, offline), member, command.proof
+    )
     if command.proof is Proof.CONFIRMED:
-        changed = _vouched(changed, command)
-    told = entry(
+        changed = _confirm_pending_fencings(changed, command)
+    event = entry(
         "node-released",
-        f"{member.name} holds nothing any more ({_because(command.proof)})",
+        f"{member.name} holds nothing any more ({_describe_proof(command.proof)})",
         command.wall,
         node=member.name,
         author=command.author,
         cause=command.proof.value,
     )
-    return remember(changed, told), Accepted(index=state.index)
+    return append_history(changed, event), Accepted(index=state.index)
 
 
-def _vouched(state: Replicated, command: Release) -> Replicated:
+def _confirm_pending_fencings(state: Replicated, command: Release) -> Replicated:
     """End the fencings of a node that a person says is off."""
     fencings = tuple(
         replace(
@@ -332,7 +453,7 @@ def _vouched(state: Replicated, command: Release) -> Replicated:
             ended_wall=command.wall,
             delegate=f"a human: {command.author}",
         )
-        if each.target == command.node and each.is_pending and each.harms
+        if each.target == command.node and each.is_pending and each.stops_resources
         else each
         for each in state.fencings
     )
@@ -342,16 +463,16 @@ def _vouched(state: Replicated, command: Release) -> Replicated:
 def take_over(state: Replicated, command: TakeOver) -> tuple[Replicated, Reply]:
     """Note who coordinates from now on."""
     changed = replace(state, coordinator=command.node, term=command.term)
-    told = entry(
+    event = entry(
         "coordinator",
         f"{command.node} coordinates (term {command.term})",
         command.wall,
         node=command.node,
     )
-    return remember(changed, told), Accepted(index=state.index)
+    return append_history(changed, event), Accepted(index=state.index)
 
 
-def _because(proof: Proof) -> str:
+def _describe_proof(proof: Proof) -> str:
     match proof:
         case Proof.LEASE:
             return "its lease ran out"

@@ -9,7 +9,7 @@ such records: there the class is the one in the operation.
 from collections.abc import Iterator
 from dataclasses import replace
 
-from clusterd.model.exclusive import bringing_up, release_setting
+from clusterd.model.exclusive import activating_operation, release_setting
 from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.protection import Protection, StopStep, Suspension
@@ -20,15 +20,21 @@ from clusterd.model.status import NodeHistory, Operation, history_key
 from clusterd.model.stop_plan import stop_plan
 from clusterd.state.activity import is_active, may_be_active
 from clusterd.state.formats import FORMAT_2
-from clusterd.state.presence import in_maintenance, is_managed
 from clusterd.state.replicated import Replicated
+from clusterd.state.resource_state import in_maintenance, is_managed
 
 _VIP = "ocf:clusterd:VIP"
-_OF_A_START = ("name", "on_fail", "start_delay", "migrate_source", "migrate_target")
+_START_ONLY_META = (
+    "name",
+    "on_fail",
+    "start_delay",
+    "migrate_source",
+    "migrate_target",
+)
 """Meta attributes of a start that a probe does not get."""
 
 
-def after_order(
+def after_dispatch(
     state: Replicated, old: Protection | None, operation: Operation
 ) -> Protection | None:
     """Return the record once `operation` is ordered."""
@@ -137,10 +143,14 @@ def inherit_from_removed(state: Replicated) -> Replicated:
     configuration = state.configuration
     removed: dict[tuple[NodeName, str], Protection] = {}
     for each in state.status.history.values():
-        order, record = bringing_up(each), each.protection
-        if order and record and not configuration.top_of(history_name(each.instance)):
-            known = removed.get((each.node, order.agent), record)
-            removed[each.node, order.agent] = replace(
+        operation, record = activating_operation(each), each.protection
+        if (
+            operation
+            and record
+            and not configuration.top_of(history_name(each.instance))
+        ):
+            known = removed.get((each.node, operation.agent), record)
+            removed[each.node, operation.agent] = replace(
                 record,
                 release=most_cautious(known.release, record.release),
                 stop_wait=max(known.stop_wait, record.stop_wait),
@@ -188,7 +198,9 @@ def verifications(state: Replicated) -> Iterator[Operation]:
                 operation="monitor",
                 start_delay=0.0,
                 expected=ExitCode.NOT_RUNNING.value,
-                meta={k: v for k, v in started.meta.items() if k not in _OF_A_START},
+                meta={
+                    k: v for k, v in started.meta.items() if k not in _START_ONLY_META
+                },
                 transition="",
                 verifies=True,
             )
@@ -208,7 +220,7 @@ def with_verifications_done(state: Replicated) -> Replicated:
             evidence=None if old is None else old.evidence,
             evidence_detail="" if old is None else old.detail,
         )
-        history = replace(history, protection=after_order(state, old, probe))
+        history = replace(history, protection=after_dispatch(state, old, probe))
         histories[key] = replace(history, protection=after_result(history, result))
     return replace(state, status=replace(state.status, history=histories))
 

@@ -96,7 +96,11 @@ class Replicated:
     def fencing_of(self, node: NodeName) -> Fencing | None:
         """Return the fencing under way that takes from `node` what it runs, or None."""
         return next(
-            (e for e in self.fencings if e.target == node and e.is_pending and e.harms),
+            (
+                e
+                for e in self.fencings
+                if e.target == node and e.is_pending and e.stops_resources
+            ),
             None,
         )
 

@@ -2,8 +2,8 @@
 
 from dataclasses import replace
 
-from clusterd.state.chronicle import entry, remember
 from clusterd.state.command import RemoveUser, SetUser
+from clusterd.state.history import append_history, entry
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply
 
@@ -18,14 +18,14 @@ def set_user(state: Replicated, command: SetUser) -> tuple[Replicated, Reply]:
         text = f"there are {USERS_MAX} users already"
         return state, Refused(why=Refusal.BUSY, text=text)
     users = sorted((*others, user), key=lambda each: each.name)
-    told = entry(
+    event = entry(
         "user-set",
         f"{user.name} may {user.role.value}",
         user.since_wall,
         author=user.author,
     )
     changed = replace(state, users=tuple(users))
-    return remember(changed, told), Accepted(index=state.index)
+    return append_history(changed, event), Accepted(index=state.index)
 
 
 def remove_user(state: Replicated, command: RemoveUser) -> tuple[Replicated, Reply]:
@@ -37,11 +37,13 @@ def remove_user(state: Replicated, command: RemoveUser) -> tuple[Replicated, Rep
             text=f'no user "{command.name}"',
             hint=f"there are: {known}" if known else "there are no users",
         )
-    told = entry(
+    event = entry(
         "user-removed",
         f"{command.name} may ask no more",
         command.wall,
         author=command.author,
     )
     users = tuple(each for each in state.users if each.name != command.name)
-    return remember(replace(state, users=users), told), Accepted(index=state.index)
+    return append_history(replace(state, users=users), event), Accepted(
+        index=state.index
+    )

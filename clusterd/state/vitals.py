@@ -38,7 +38,7 @@ class Vitals:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Examined:
+class VitalsResponse:
     """A member's vitals as they came, or why none came.
 
     `ahead`: seconds its clock is before that of the asking node, give or take
@@ -47,6 +47,6 @@ class Examined:
 
     node: NodeName
     vitals: Vitals | None = None
-    trouble: str = ""
-    ahead: float = 0.0
-    doubt: float = 0.0
+    error: str = ""
+    clock_offset: float = 0.0
+    clock_uncertainty: float = 0.0

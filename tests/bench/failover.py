@@ -8,7 +8,7 @@ import sys
 from collections import defaultdict
 from statistics import median
 
-from clusterd.safety.lease import wait
+from clusterd.safety.lease import takeover_wait
 from clusterd.safety.timing import BOUNDS, FAST, FASTEST, Timing
 from tests.lab.demo.faults import BY_NAME
 from tests.lab.demo.screen import Screen
@@ -45,7 +45,7 @@ def _measure(timing: Timing, faults: tuple[str, ...], *, fences: bool) -> None:
             doubles += built.holders.double_seconds(0.0)
     lines = [
         f"{timing.name}, {'a' if fences else 'no'} fence device: the inequality gives"
-        f" {wait(timing, BOUNDS.kernel_filter):.2f} s; two holders for {doubles:.3f} s",
+        f" {takeover_wait(timing, BOUNDS.kernel_filter):.2f} s; two holders for {doubles:.3f} s",
         *(
             f"  {name:24} {median(all_):5.2f} s [{min(all_):.2f}..{max(all_):.2f}]"
             for name, all_ in outages.items()

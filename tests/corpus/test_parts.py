@@ -8,7 +8,7 @@ import pytest
 from clusterd.config.cib.reader import read_cib
 from clusterd.model.score import add_scores
 from clusterd.policy.decide import decide, execution_date
-from clusterd.policy.explain.parts import parts_of
+from clusterd.policy.explain.score_parts import parts_of
 
 LONG_AFTER = 2_000_000_000.0
 

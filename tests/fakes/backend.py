@@ -56,11 +56,11 @@ from clusterd.state.command import (
     TakeOver,
 )
 from clusterd.state.formats import FORMAT
-from clusterd.state.live import Live
+from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 from clusterd.state.usage import Usage
-from clusterd.state.vitals import Examined, Vitals
+from clusterd.state.vitals import Vitals, VitalsResponse
 
 START_WALL = 1_700_000_000.0
 ROUNDS_MAX = 100
@@ -219,16 +219,16 @@ class FakeBackend:
         """See Door."""
         return self.replicated
 
-    def live(self) -> Live:
+    def live(self) -> LocalView:
         """See Door."""
         members = self.replicated.members
         names = frozenset(each.name for each in members)
         others = names - {self.node} if self.has_quorum else frozenset[NodeName]()
-        return Live(
+        return LocalView(
             node=self.node,
             has_quorum=self.has_quorum and not self.is_electing,
             freshness=self.freshness,
-            heard=dict.fromkeys(others, 0.1),
+            heartbeat_ages=dict.fromkeys(others, 0.1),
             voters=frozenset(each.name for each in members if each.has_vote),
             lease_valid=self.has_quorum,
             enforcement="nft",
@@ -322,11 +322,11 @@ class FakeBackend:
             return Answer(status=1, stderr="connection timed out")
         return Answer(status=0)
 
-    async def collect_vitals(self) -> tuple[Examined, ...]:
+    async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
         """See Door; every member is well, except those in `unfit`."""
         names = [each.name for each in self.replicated.members] or [self.node]
         return tuple(
-            Examined(node=each, vitals=self.vitals(each), trouble="no answer")
+            VitalsResponse(node=each, vitals=self.vitals(each), error="no answer")
             for each in sorted(names, key=lambda name: name != self.node)
         )
 

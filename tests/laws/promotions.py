@@ -135,7 +135,7 @@ class Promotions:
     def _plan(self, asked: Plan) -> None:
         transition = plan(asked.state)
         self._follow(
-            self._coordinator.planned(asked.ticket, transition, self._scene.at)
+            self._coordinator.planned(asked.correlation_id, transition, self._scene.at)
         )
 
     def _commit(self, command: Command) -> None:

@@ -3,7 +3,7 @@
 from hypothesis import given
 
 from clusterd.model.cluster import ClusterState
-from clusterd.policy.live.again import plan_again
+from clusterd.policy.live.incremental import plan_incrementally
 from clusterd.policy.plan import plan
 from tests.laws.live_clusters import LAW, courses, text_of
 
@@ -14,6 +14,6 @@ def test_a_plan_does_not_depend_on_the_one_before(course: list[ClusterState]) ->
     """What rests is left out, and the plan is the same to the last word."""
     planned = None
     for state in course:
-        planned = plan_again(state, planned)
+        planned = plan_incrementally(state, planned)
 
         assert text_of(planned.transition) == text_of(plan(state))

@@ -18,13 +18,17 @@ from clusterd.model.attribute import NAME_MAX, VALUE_MAX, AttributeChange, Attri
 from clusterd.model.names import NodeName
 from clusterd.model.status import HoldKind
 from clusterd.model.user import Role
-from clusterd.policy.live.configured import options
-from clusterd.state.attribute_view import STANDBY, attribute_documents, option_document
+from clusterd.policy.live.cib_configuration import options
 from clusterd.state.command import ClearHold, SetAttributes
 from clusterd.state.documents import AttributeDocument
 from clusterd.state.formats import FORMAT_1
-from clusterd.state.live import Live
+from clusterd.state.local_view import LocalView
 from clusterd.state.replicated import Replicated
+from clusterd.state.views.attributes import (
+    STANDBY,
+    attribute_documents,
+    option_document,
+)
 
 methods = MethodGroup("Attributes")
 
@@ -70,7 +74,7 @@ def _attribute_documents(
 ) -> list[AttributeDocument]:
     """Return what is set, and the options of the cluster as attributes of its own."""
     live = context.backend.live()
-    view = state.view(has_quorum=live.may_decide, now_wall=context.backend.now_wall())
+    view = state.view(has_quorum=live.has_majority, now_wall=context.backend.now_wall())
     found = attribute_documents(state, live.dampened)
     configured = {name: value for each in options(view) for name, value in each.pairs}
     return [*(option_document(*pair) for pair in configured.items()), *found]
@@ -168,7 +172,7 @@ def _check_need(arguments: Arguments, state: Replicated) -> None:
 
 
 def _current_values(
-    change: AttributeChange, state: Replicated, live: Live
+    change: AttributeChange, state: Replicated, live: LocalView
 ) -> tuple[str | None, ...]:
     """Return the value in a row of its own; an empty row if there is none or more."""
     key = (change.node, change.name, change.kind)
@@ -178,8 +182,8 @@ def _current_values(
     return tuple(e.value for e in known if (e.node, e.name, e.kind) == key)
 
 
-def _parse_node(arguments: Arguments, state: Replicated, live: Live) -> NodeName:
-    if not _parse_kind(arguments).is_of_a_node:
+def _parse_node(arguments: Arguments, state: Replicated, live: LocalView) -> NodeName:
+    if not _parse_kind(arguments).is_per_node:
         return NodeName("")
     name = arguments.optional_text("node") or live.node
     if any(each.name == name for each in state.configuration.nodes):

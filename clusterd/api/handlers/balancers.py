@@ -9,7 +9,7 @@ from clusterd.api.registry import MethodGroup
 from clusterd.model.names import ResourceName
 from clusterd.model.user import Role
 from clusterd.state.balancers import Balancer
-from clusterd.state.presence import parts_of
+from clusterd.state.resource_state import parts_of
 
 methods = MethodGroup("Load balancers")
 

@@ -24,11 +24,11 @@ from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.user import Role
 from clusterd.state.command import Audit, Finalize
-from clusterd.state.destruction import destroy_refusal
+from clusterd.state.destroy import destroy_refusal
 from clusterd.state.formats import FORMAT, FORMAT_2
-from clusterd.state.presence import in_standby
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refused
+from clusterd.state.resource_state import in_standby
 
 methods = MethodGroup("Cluster")
 
@@ -113,7 +113,7 @@ async def leave(context: RequestContext) -> Json:
     if "quorum" not in overrides and not live.removal:
         context.require_quorum()
         require_quorum_after_leave(live)
-    is_alone = not live.may_decide
+    is_alone = not live.has_majority
     if "last-home" not in overrides and not is_alone:
         require_other_eligible_node(frozenset({live.node}), state)
     leaving = context.backend.cluster_leave(context.request.author, is_alone=is_alone)
@@ -317,7 +317,7 @@ async def _wait_for_election(context: RequestContext) -> None:
     """
 
     async def wait() -> None:
-        while (live := context.backend.live()).may_decide and not live.has_quorum:  # noqa: ASYNC110
+        while (live := context.backend.live()).has_majority and not live.has_quorum:  # noqa: ASYNC110
             await asyncio.sleep(_POLL_INTERVAL)
 
     await context.await_read(wait(), "no coordinator was elected")

@@ -21,8 +21,8 @@ from clusterd.model.user import Role
 from clusterd.state.command import Configure
 from clusterd.state.formats import readable
 from clusterd.state.protection import with_verifications_done
-from clusterd.state.protection_view import protection_documents
 from clusterd.state.replicated import ConfigVersion, Replicated
+from clusterd.state.views.protection import protection_documents
 from clusterd.wire.codec import to_data
 
 methods = MethodGroup("Configuration")

@@ -12,13 +12,13 @@ from clusterd.api.registry import Emit, MethodGroup
 from clusterd.model.history import HistoryEntry
 from clusterd.model.user import Role
 from clusterd.state.documents import (
-    NodeWord,
+    NodeStateName,
     ResourceDocument,
-    ResourceWord,
+    ResourceStateName,
     StatusDocument,
 )
 from clusterd.state.replicated import Replicated
-from clusterd.state.views import history_document, status_document
+from clusterd.state.views.status import history_document, status_document
 
 methods = MethodGroup("Events")
 
@@ -161,7 +161,7 @@ def _converged(context: RequestContext) -> Condition:
 
 
 def _resource_in_state(name: str, wanted: str) -> Condition:
-    words = get_args(ResourceWord)
+    words = get_args(ResourceStateName)
     if wanted not in words:
         raise usage_error(f'"{wanted}" is no state of a resource', ", ".join(words))
 
@@ -183,7 +183,7 @@ def _find_resources(name: str, document: StatusDocument) -> list[ResourceDocumen
 
 
 def _node_in_state(name: str, wanted: str) -> Condition:
-    words = get_args(NodeWord)
+    words = get_args(NodeStateName)
     if wanted not in words:
         raise usage_error(f'"{wanted}" is no state of a node', ", ".join(words))
 

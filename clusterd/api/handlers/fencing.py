@@ -47,7 +47,7 @@ async def get_fencing_status(context: RequestContext) -> Json:
     state = context.state()
     wanted = _fencing_setup(context, state)
     candidates = Candidates(wanted.configure)
-    action = state.configuration.properties.usual_fencing
+    action = state.configuration.properties.default_fence_action
     now = context.backend.now_wall()
     document: FencingDocument = {
         "enabled": candidates.settings.enabled,
@@ -79,7 +79,7 @@ async def test_devices(asked: RequestContext) -> Json:
     state = asked.state()
     node = known_node(asked.arguments.text("node"), state)
     candidates = Candidates(_fencing_setup(asked, state).configure)
-    action = state.configuration.properties.usual_fencing
+    action = state.configuration.properties.default_fence_action
     view = foresee(candidates, node, action)
     alive = frozenset(
         each.name for each in state.members if each.state is MemberState.ONLINE
@@ -118,7 +118,7 @@ def fence(request: Request, state: Replicated, now_wall: float) -> Change:
     """
     arguments = Arguments(request.args)
     node = known_node(arguments.text("node"), state)
-    usual = state.configuration.properties.usual_fencing
+    usual = state.configuration.properties.default_fence_action
     action = FenceAction.OFF if arguments.flag("off") else usual
     why = _fencing_obstacle(state, node, action)
     if why:
@@ -169,7 +169,7 @@ async def confirm_off(context: RequestContext) -> Json:
     With two voters this also works without quorum: this node then continues alone.
     """
     live, state = context.backend.live(), context.state()
-    if live.may_decide:
+    if live.has_majority:
         return await run_change(context, build_confirm_off)
     node = known_node(context.arguments.text("node"), state)
     member = state.member(node)
@@ -281,7 +281,7 @@ def _backoff_reason(
     fencing: Fencing, state: Replicated, settings: Settings, now: float
 ) -> str:
     """Return why one that is wanted is not under way; empty: it is."""
-    if not fencing.is_pending or fencing.by_operator or not fencing.harms:
+    if not fencing.is_pending or fencing.by_operator or not fencing.stops_resources:
         return ""
     backoff = Backoff()
     backoff.recall(state.fencings, 0.0)

@@ -26,9 +26,9 @@ from clusterd.state.command import (
     SetVote,
 )
 from clusterd.state.formats import FORMAT_1
-from clusterd.state.presence import in_standby
 from clusterd.state.replicated import Replicated
-from clusterd.state.resource_view import resource_document
+from clusterd.state.resource_state import in_standby
+from clusterd.state.views.resources import resource_document
 
 methods = MethodGroup("Nodes")
 
@@ -40,7 +40,7 @@ async def list_members(context: RequestContext) -> Json:
     live = context.backend.live()
     return {
         "node": live.node,
-        "has_quorum": live.may_decide,
+        "has_quorum": live.has_majority,
         "coordinator": state.coordinator if live.has_quorum else None,
         "members": [
             {

@@ -26,10 +26,10 @@ from clusterd.state.command import (
     SetHold,
     StartMove,
 )
-from clusterd.state.presence import in_standby, parts_of
 from clusterd.state.replicated import Replicated
-from clusterd.state.resource_view import resource_document
-from clusterd.state.restarting import can_reload
+from clusterd.state.resource_state import in_standby, parts_of
+from clusterd.state.restart import can_reload
+from clusterd.state.views.resources import resource_document
 
 methods = MethodGroup("Resources")
 
@@ -48,7 +48,9 @@ async def get_settings(context: RequestContext) -> Json:
     """Return the effective settings of a resource, including inherited values."""
     state, backend = context.state(), context.backend
     name = known_resource(context.arguments.text("resource"), state)
-    view = state.view(has_quorum=backend.live().may_decide, now_wall=backend.now_wall())
+    view = state.view(
+        has_quorum=backend.live().has_majority, now_wall=backend.now_wall()
+    )
     return cast("Json", effective_settings(name, view))
 
 

@@ -13,10 +13,10 @@ from clusterd.api.plan_view import plan_data
 from clusterd.api.protocol import PROTOCOL, Json
 from clusterd.api.registry import MethodGroup
 from clusterd.model.user import Role
-from clusterd.state.health_view import health_document, removed_health_document
-from clusterd.state.presence import all_names
 from clusterd.state.replicated import Replicated
-from clusterd.state.views import history_since, status_document
+from clusterd.state.resource_state import all_names
+from clusterd.state.views.health import health_document, removed_health_document
+from clusterd.state.views.status import history_since, status_document
 from clusterd.wire.codec import to_data
 
 methods = MethodGroup("Status")

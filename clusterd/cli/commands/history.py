@@ -29,7 +29,7 @@ from clusterd.state.documents import (
     IncidentDocument,
     StatusDocument,
 )
-from clusterd.state.incidents import about, incidents
+from clusterd.state.views.incidents import incident_concerns, incidents
 
 ALL = 500
 """Entries that the cluster keeps."""
@@ -86,7 +86,7 @@ def list_incidents(
     found = [
         each
         for each in _incidents(session)
-        if each["at_wall"] >= begin and (not wanted or about(each, wanted))
+        if each["at_wall"] >= begin and (not wanted or incident_concerns(each, wanted))
     ][-limit:]
     if session.is_data:
         session.items(IncidentDocument, found)
@@ -175,7 +175,7 @@ def diff(session: Session, old: str, new: str, saved: str | None) -> int:
     """
     # The policy's types: only this verb pays for them.
     from clusterd.cli.replay import load_saved  # noqa: PLC0415
-    from clusterd.state.comparison import differences  # noqa: PLC0415
+    from clusterd.state.views.differences import differences  # noqa: PLC0415
 
     states = [load_saved(each, saved).state for each in (old, new)]
     found = differences(*states)

@@ -22,7 +22,7 @@ from clusterd.state.documents import (
     StatusDocument,
     UsageDocument,
 )
-from clusterd.state.incidents import concerns
+from clusterd.state.views.incidents import entry_concerns
 
 
 class OperationDetailDocument(OperationDocument):
@@ -125,7 +125,7 @@ def _details(
                 for entry in told
                 if entry["kind"] == "decided"
                 and entry["transition"] == each["transition"]
-                and concerns(entry, frozenset({each["resource"]}))
+                and entry_concerns(entry, frozenset({each["resource"]}))
             ],
             "usage": [
                 usage

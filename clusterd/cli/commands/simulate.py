@@ -240,7 +240,7 @@ def _bytes(path: str) -> bytes:
 
 
 def _acts(simulation: Simulation) -> bool:
-    words = simulation.view.imagined.words
+    words = simulation.view.imagined.describer
     return any(
         not each.action.pseudo and words.is_carried_out(each.action)
         for each in simulation.decision.graph.synapses

@@ -16,7 +16,7 @@ from clusterd.cli.picture import (
     table,
 )
 from clusterd.state.documents import HistoryDocument, IncidentDocument
-from clusterd.state.incidents import concerns
+from clusterd.state.views.incidents import entry_concerns
 
 SHOWN = 4
 """Decisions of an incident in the list, and failures; `history show` has all."""
@@ -59,7 +59,7 @@ def _headline(incident: IncidentDocument) -> str:
 
 def _consequences(incident: IncidentDocument, names: frozenset[str]) -> list[Cell]:
     """Return what was decided, and what else went wrong, without the reasons."""
-    told = [e for e in incident["entries"] if not names or concerns(e, names)]
+    told = [e for e in incident["entries"] if not names or entry_concerns(e, names)]
     decided = [e["text"].partition(": ")[0] for e in told if e["kind"] == "decided"]
     failed = [
         each["text"].partition(": ")[0]

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from clusterd.cli.picture import Ink, Line, Picture, Span, folded, line, table
 from clusterd.state.documents import ProtectionDocument
-from clusterd.state.protection_text import summaries
+from clusterd.state.views.protection_text import summaries
 
 _BASES = {
     "explicit": "`release:` setting",

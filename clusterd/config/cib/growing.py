@@ -11,7 +11,7 @@ from typing import TypeAlias
 from lxml import etree
 
 from clusterd.model.cib import HistoryOp, HistoryResource
-from clusterd.model.packed import Packed
+from clusterd.model.packed import PackedMapping
 
 Element: TypeAlias = etree._Element  # noqa: SLF001  # As `document.Element`.
 _HISTORY = "lrm_resource"
@@ -26,7 +26,7 @@ class Packing:
         self._places: dict[tuple[str, ...], dict[str, int]] = {}
         self._texts: dict[str, str] = {}
 
-    def attributes(self, element: Element) -> Packed:
+    def attributes(self, element: Element) -> PackedMapping:
         """Return every attribute but those of foreign namespaces."""
         # The stubs of lxml allow bytes as well.
         written = [(str(name), str(text)) for name, text in element.items()]
@@ -37,7 +37,7 @@ class Packing:
             places = {name: place for place, name in enumerate(names)}
             self._places[names] = places
         known = self._texts.setdefault
-        return Packed(places, tuple([known(text, text) for _, text in own]))
+        return PackedMapping(places, tuple([known(text, text) for _, text in own]))
 
     def history(self, element: Element, name: str) -> HistoryResource:
         """Return what one node did with the resource `name`."""

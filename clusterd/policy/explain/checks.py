@@ -5,18 +5,63 @@ from dataclasses import dataclass, field
 
 from clusterd.model.reason import ScorePart
 from clusterd.model.score import INFINITY
+from clusterd.policy.assign.nodes import assigned_nodes
+from clusterd.policy.explain.describer import Describer
 from clusterd.policy.explain.findings import Check, Subject
-from clusterd.policy.explain.parts import ban_of
-from clusterd.policy.explain.together import Together
-from clusterd.policy.explain.words import Words
+from clusterd.policy.explain.score_parts import ban_of
 from clusterd.policy.history.failcount import fail_count
 from clusterd.policy.world.action import Action
+from clusterd.policy.world.constraint import Colocation
 from clusterd.policy.world.enums import QuorumPolicy, Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
-ALONE = ("PLC-101", "PLC-135", "TRP-20")
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _ColocationFinder:
+    """Finds the partner that keeps `leaf` away from `node`."""
+
+    w: World
+    describer: Describer
+    leaf: Resource
+    node: Node
+
+    def partner(self, constraint: str) -> Resource | None:
+        """Return whom the constraint ties it to, if it is with or against somebody."""
+        found = self._constraint(constraint)
+        if found is None:
+            return None
+        return found.primary if self._depends(found) else found.dependent
+
+    def text(self, constraint: str) -> str:
+        """Return what the constraint says about the node; empty: it is not known."""
+        found = self._constraint(constraint)
+        other = self.partner(constraint)
+        if found is None or other is None:
+            return ""
+        name = self.describer.name(other)
+        places = [each.name for each in assigned_nodes(other)]
+        if found.score < 0:
+            return f"{name} is to be there, and it may not be beside it"
+        if not places:
+            return f"{name} is to run nowhere, and it must be with it"
+        where = ", ".join(dict.fromkeys(places))
+        return f"{name} is to be on {where}, and it must be with it"
+
+    def _constraint(self, name: str) -> Colocation | None:
+        mine = [each for each in self.w.colocations if each.id == name]
+        for each in mine:
+            if self._depends(each):
+                return each
+        return mine[0] if mine else None
+
+    def _depends(self, colocation: Colocation) -> bool:
+        dependent = colocation.dependent
+        return dependent is self.leaf or dependent.is_ancestor_of(self.leaf)
+
+
+NO_PARTNER_RULES = ("PLC-101", "PLC-135", "TRP-20")
 """Rules that leave a copy without a node, as it finds none to be with."""
 
 
@@ -29,10 +74,10 @@ class Checks:
     """
 
     w: World
-    words: Words
+    describer: Describer
     leaf: Resource
     node: Node
-    asked: frozenset[Resource] = field(default_factory=frozenset)
+    visited: frozenset[Resource] = field(default_factory=frozenset)
 
     def all(self) -> Iterator[Check]:
         """Yield every check, in the order of `Subject`.
@@ -46,7 +91,7 @@ class Checks:
         yield self._managed()
         yield self._quorum()
         yield self._node()
-        yield self._home()
+        yield self._previous_node()
         yield self._failures()
         yield self._location()
         yield self._colocation()
@@ -73,7 +118,7 @@ class Checks:
     def _managed(self) -> Check:
         subject, leaf = Subject.MANAGED, self.leaf
         if not leaf.managed and self.node not in leaf.active:
-            why = self.words.hands_off(leaf)
+            why = self.describer.why_unmanaged(leaf)
             return _fails(subject, why.text, why.rule, why.source)
         if not leaf.managed:
             return _passes(subject, "nobody touches it, and it is there")
@@ -91,15 +136,15 @@ class Checks:
         return _fails(subject, text, "ACT-5", "no-quorum-policy")
 
     def _node(self) -> Check:
-        why = self.words.unavailable(self.node)
+        why = self.describer.unavailable(self.node)
         name = self.node.name
         if why is not None:
             text = f"{name} is {why.text}"
             return _fails(Subject.NODE, text, why.rule, why.source)
         return self._banned(Subject.NODE, f"{name} is online and takes resources")
 
-    def _home(self) -> Check:
-        lost = self.words.unproven(self.leaf, self.node)
+    def _previous_node(self) -> Check:
+        lost = self.describer.awaited_fencing(self.leaf, self.node)
         if lost is None or lost is self.node:
             return _passes(Subject.HOME, "no lost node may still run it")
         text = f"was active on {lost.name}, which is lost and not yet fenced"
@@ -123,7 +168,7 @@ class Checks:
     def _failure(self) -> str:
         """Return what the failure behind too many of them was, if that is known."""
         blank = ScorePart(what="", score=0, source=self.leaf.id, rule="PLC-24")
-        text = self.words.part(self.node, blank).what
+        text = self.describer.part(self.node, blank).what
         return f": {text}" if text else ""
 
     def _location(self) -> Check:
@@ -135,11 +180,13 @@ class Checks:
     def _colocation(self) -> Check:
         ban = ban_of(self.leaf, self.node, Subject.COLOCATION)
         for text, rule, source in self.leaf.notes:
-            if rule in ALONE:
+            if rule in NO_PARTNER_RULES:
                 return _fails(Subject.COLOCATION, text, rule, source)
         if ban is None:
             return _passes(Subject.COLOCATION, "it need not be elsewhere for others")
-        together = Together(w=self.w, words=self.words, leaf=self.leaf, node=self.node)
+        together = _ColocationFinder(
+            w=self.w, describer=self.describer, leaf=self.leaf, node=self.node
+        )
         return Check(
             subject=Subject.COLOCATION,
             passed=False,
@@ -151,14 +198,18 @@ class Checks:
 
     def _behind(self, partner: Resource | None) -> Check | None:
         """Return what keeps the partner away from here, if anything does."""
-        if partner is None or partner in self.asked:
+        if partner is None or partner in self.visited:
             return None
-        asked = self.asked | {self.leaf, partner}
+        asked = self.visited | {self.leaf, partner}
         for leaf in partner.leaves():
-            if leaf in self.asked or leaf is self.leaf:
+            if leaf in self.visited or leaf is self.leaf:
                 continue
             checks = Checks(
-                w=self.w, words=self.words, leaf=leaf, node=self.node, asked=asked
+                w=self.w,
+                describer=self.describer,
+                leaf=leaf,
+                node=self.node,
+                visited=asked,
             )
             found = checks.blocking()
             if found is not None:
@@ -169,7 +220,7 @@ class Checks:
         start = self._start()
         if start is None or start.runnable:
             return _passes(Subject.ORDER, "nothing it comes after is missing")
-        for reason in self.words.reasons(start):
+        for reason in self.describer.reasons(start):
             if reason.rule[:3] == "ORD" or reason.rule == "ACT-6":
                 return _fails(Subject.ORDER, reason.text, reason.rule, reason.source)
         return _passes(Subject.ORDER, "nothing it comes after is missing")
@@ -200,7 +251,7 @@ class Checks:
         ban = ban_of(self.leaf, self.node, subject)
         if ban is None:
             return _passes(subject, otherwise)
-        told = self.words.part(self.node, ban)
+        told = self.describer.part(self.node, ban)
         return _fails(subject, told.what, told.rule, told.source)
 
 

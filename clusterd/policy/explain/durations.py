@@ -35,7 +35,7 @@ class Durations:
         known = (self.measured.get((name, action.task)) for name in _names(action))
         return next((each for each in known if each is not None), None)
 
-    def over(self, action: Action) -> float | None:
+    def earliest_end(self, action: Action) -> float | None:
         """Return when an action is over at the earliest, in seconds after the event.
 
         What a lost node ran has stopped there when its lease is. None: nobody knows.

@@ -8,6 +8,7 @@ from clusterd.policy.assign.nodes import current_of
 from clusterd.policy.decide import Decision
 from clusterd.policy.events import UnknownObjectError
 from clusterd.policy.explain.checks import Checks
+from clusterd.policy.explain.describer import CibDescriber, Describer
 from clusterd.policy.explain.findings import (
     ActionFinding,
     Explanation,
@@ -16,8 +17,7 @@ from clusterd.policy.explain.findings import (
     Waiting,
     WhyNot,
 )
-from clusterd.policy.explain.parts import parts_of, promotion_parts
-from clusterd.policy.explain.words import PlainWords, Words
+from clusterd.policy.explain.score_parts import parts_of, promotion_parts
 from clusterd.policy.output.graph import Synapse
 from clusterd.policy.output.naming import display_name
 from clusterd.policy.output.summary_line import role_name
@@ -28,21 +28,23 @@ from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
 
-def explain(decision: Decision, name: str, words: Words | None = None) -> Explanation:
+def explain(
+    decision: Decision, name: str, describer: Describer | None = None
+) -> Explanation:
     """Return why `name`, a resource of any kind, is where it is. Raises NoSuchThing."""
-    reporter = _Reporter(decision=decision, words=words or PlainWords())
+    reporter = _Reporter(decision=decision, describer=describer or CibDescriber())
     found = resources_named(decision.world, name)
     return Explanation(
         resource=name,
         kind=found[0].kind.name.lower(),
         instances=tuple(
-            sorted(map(reporter.instance, _leaves(found)), key=_copy_number)
+            sorted(map(reporter.instance, _leaves(found)), key=_instance_number)
         ),
     )
 
 
 def why_not(
-    decision: Decision, name: str, node: str, words: Words | None = None
+    decision: Decision, name: str, node: str, describer: Describer | None = None
 ) -> tuple[WhyNot, ...]:
     """Return why `name` is (or is not) on `node`, for each primitive in it.
 
@@ -52,7 +54,7 @@ def why_not(
     place = w.node(node)
     if place is None:
         raise UnknownObjectError("node", node, (each.name for each in w.nodes))
-    reporter = _Reporter(decision=decision, words=words or PlainWords())
+    reporter = _Reporter(decision=decision, describer=describer or CibDescriber())
     candidates: dict[str, Resource] = {}
     for leaf in _leaves(resources_named(w, name)):
         known = candidates.get(leaf.base_id)
@@ -86,7 +88,7 @@ def _leaves(resources: list[Resource]) -> list[Resource]:
     return [leaf for leaf in found if leaf.active or not leaf.removed]
 
 
-def _copy_number(found: InstanceFinding) -> int:
+def _instance_number(found: InstanceFinding) -> int:
     """Sort copies by the number in their name; the rest stays in its order."""
     digits = found.instance.rpartition(":")[2]
     return int(digits) if digits.isdecimal() else 0
@@ -105,7 +107,7 @@ def _rank(leaf: Resource, node: Node) -> tuple[bool, bool, bool, int]:
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Reporter:
     decision: Decision
-    words: Words
+    describer: Describer
 
     def instance(self, leaf: Resource) -> InstanceFinding:
         agent = ":".join(p for p in (leaf.standard, leaf.provider, leaf.type) if p)
@@ -114,7 +116,7 @@ class _Reporter:
         stops = leaf.next_role is Role.STOPPED
         node = None if assigned is None or stops else assigned.name
         return InstanceFinding(
-            instance=self.words.name(leaf),
+            instance=self.describer.name(leaf),
             agent=agent,
             now=tuple((each.name, role) for each in leaf.active),
             node=node,
@@ -128,7 +130,7 @@ class _Reporter:
     def why_not(self, leaf: Resource, node: Node) -> WhyNot:
         runs = leaf.next_role is not Role.STOPPED
         return WhyNot(
-            instance=self.words.name(leaf),
+            instance=self.describer.name(leaf),
             node=node.name,
             is_there=node in leaf.active,
             shall_be_there=leaf.assigned_node is node and runs,
@@ -137,7 +139,7 @@ class _Reporter:
 
     def _checks(self, leaf: Resource, node: Node) -> Checks:
         w = self.decision.world
-        return Checks(w=w, words=self.words, leaf=leaf, node=node)
+        return Checks(w=w, describer=self.describer, leaf=leaf, node=node)
 
     def _nodes(self, leaf: Resource) -> Iterator[Node]:
         """Yield the nodes worth telling: guests only if they are in its table."""
@@ -150,18 +152,18 @@ class _Reporter:
         return NodeFinding(
             node=node.name,
             total=leaf.table.scores.get(node),
-            parts=tuple(self.words.part(node, each) for each in parts),
+            parts=tuple(self.describer.part(node, each) for each in parts),
             blocking=self._checks(leaf, node).blocking(),
         )
 
     def _because(self, leaf: Resource) -> Iterator[Reason]:
         """Yield why it goes where it goes, the deciding reason first."""
-        told = self.words.because(leaf)
+        told = self.describer.placement_reasons(leaf)
         if told:
             yield from told
             return
         if not leaf.managed:
-            why = self.words.hands_off(leaf)
+            why = self.describer.why_unmanaged(leaf)
             yield Reason(text=f"stays: {why.text}", rule=why.rule, source=why.source)
         elif leaf.assigned_node is None or leaf.next_role is Role.STOPPED:
             yield from self._nowhere(leaf)
@@ -181,7 +183,7 @@ class _Reporter:
     def _somewhere(self, leaf: Resource, node: Node) -> Iterator[Reason]:
         start = next((a for a in reversed(leaf.actions) if a.task == "start"), None)
         if node not in leaf.active and start is not None and not start.runnable:
-            yield from self.words.reasons(start)
+            yield from self.describer.reasons(start)
         yield _chosen(leaf, node)
 
     def _actions(self, leaf: Resource) -> Iterator[ActionFinding]:
@@ -195,17 +197,17 @@ class _Reporter:
         resource = action.resource
         return ActionFinding(
             task=action.task,
-            instance="" if resource is None else self.words.name(resource),
+            instance="" if resource is None else self.describer.name(resource),
             node=None if action.node is None else action.node.name,
             interval_ms=action.interval,
-            reasons=self.words.reasons(action),
+            reasons=self.describer.reasons(action),
             waits_for=tuple(
-                Waiting(action=self._told(edge.first), origin=edge.origin)
+                Waiting(action=self._describe(edge.first), origin=edge.origin)
                 for edge in synapse.inputs
             ),
         )
 
-    def _told(self, action: Action) -> str:
+    def _describe(self, action: Action) -> str:
         """Return an action that comes before another, in words."""
         where = "" if action.node is None else action.node.name
         if action.task == "stonith":
@@ -213,7 +215,7 @@ class _Reporter:
         if action.resource is None:
             return display_name(action)
         task = "probe" if _is_probe(action) else action.task
-        name = self.words.name(action.resource)
+        name = self.describer.name(action.resource)
         return f"{task} of {name}{f' on {where}' if where else ''}"
 
 

@@ -9,8 +9,8 @@ from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, replace
 
 from clusterd.policy.decide import Decision
+from clusterd.policy.explain.describer import Describer
 from clusterd.policy.explain.durations import Durations
-from clusterd.policy.explain.words import Words
 from clusterd.policy.output.locations import Locations
 from clusterd.policy.output.simulation import Execution, execute
 from clusterd.policy.world.action import Action
@@ -52,12 +52,12 @@ class Interruption:
 Timeline = dict[Action, Span]
 
 
-def carried_out(
-    decision: Decision, words: Words, failing: AbstractSet[Action] = frozenset()
+def simulate_execution(
+    decision: Decision, describer: Describer, failing: AbstractSet[Action] = frozenset()
 ) -> Execution:
     """Go through the graph in mind, without what nobody would do now."""
     execution = execute(decision.graph, failing)
-    fired = (each for each in execution.fired if words.is_carried_out(each.action))
+    fired = (each for each in execution.fired if describer.is_carried_out(each.action))
     return replace(execution, fired=tuple(fired))
 
 
@@ -68,7 +68,7 @@ def timeline(execution: Execution, durations: Durations) -> Timeline:
         action = synapse.action
         before = [found[e.first] for e in synapse.inputs if e.first in found]
         begin = max((each.end for each in before), default=0.0)
-        seconds, over = durations.of(action), durations.over(action)
+        seconds, over = durations.of(action), durations.earliest_end(action)
         is_measured = seconds is not None or action.task in _UNIMPORTANT
         found[action] = Span(
             begin=begin,

@@ -5,16 +5,16 @@ from dataclasses import dataclass
 
 from clusterd.policy.decide import Decision
 from clusterd.policy.events import NodeChange, NodeEvent
+from clusterd.policy.explain.describer import Describer
 from clusterd.policy.explain.durations import Durations
 from clusterd.policy.explain.report import resources_named
-from clusterd.policy.explain.timeline import carried_out, interruptions, timeline
-from clusterd.policy.explain.words import Words
+from clusterd.policy.explain.timeline import interruptions, simulate_execution, timeline
 from clusterd.policy.output.locations import current_locations, locations_after
 from clusterd.policy.world.enums import NodeKind
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 
-QUESTIONS_MAX = 6
+SCENARIOS_MAX = 6
 """Each costs a whole decision; nobody reads more of them anyway."""
 SCORES_MAX = 200_000
 """Scores of all decisions together: a few seconds. One question is always asked."""
@@ -48,22 +48,22 @@ class WhatIf:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Imagined:
+class HypotheticalDecision:
     """What would be decided after something happened, and the words for it."""
 
     decision: Decision
-    words: Words
+    describer: Describer
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Curiosity:
+class WhatIfAnalysis:
     """Asks what would become of resources; `imagine` decides after an event."""
 
     decision: Decision
     durations: Durations
-    imagine: Callable[[NodeEvent], Imagined]
+    imagine: Callable[[NodeEvent], HypotheticalDecision]
 
-    def about(self, name: str) -> Iterator[WhatIf]:
+    def analyze(self, name: str) -> Iterator[WhatIf]:
         """Yield what the loss of each of its nodes would do, and each return.
 
         Raises NoSuchThing.
@@ -73,12 +73,12 @@ class Curiosity:
         events = list(self._events(leaves))
         w = self.decision.world
         affordable = SCORES_MAX // max(1, len(w.nodes) * len(w.by_id))
-        limit = max(1, min(QUESTIONS_MAX, affordable))
-        yield from (self._ask(name, each) for each in events[:limit])
+        limit = max(1, min(SCENARIOS_MAX, affordable))
+        yield from (self._simulate(name, each) for each in events[:limit])
 
     def _events(self, leaves: list[Resource]) -> Iterator[NodeEvent]:
         w = self.decision.world
-        homes = {node for leaf in leaves for node in _homes(leaf)}
+        homes = {node for leaf in leaves for node in _cluster_nodes(leaf)}
         for node in w.nodes:
             if node in homes and node.online and not node.unclean:
                 yield NodeEvent(change=NodeChange.FAIL, node=node.name)
@@ -86,11 +86,11 @@ class Curiosity:
             if not node.online and node.kind is NodeKind.CLUSTER:
                 yield NodeEvent(change=NodeChange.UP, node=node.name)
 
-    def _ask(self, name: str, event: NodeEvent) -> WhatIf:
+    def _simulate(self, name: str, event: NodeEvent) -> WhatIf:
         imagined = self.imagine(event)
-        decision, words = imagined.decision, imagined.words
+        decision, describer = imagined.decision, imagined.describer
         w = decision.world
-        execution = carried_out(decision, words)
+        execution = simulate_execution(decision, describer)
         before = current_locations(w)
         after = locations_after(before, [each.action for each in execution.done])
         leaves = {leaf for each in resources_named(w, name) for leaf in each.leaves()}
@@ -108,7 +108,7 @@ class Curiosity:
             node=event.node,
             moves=tuple(
                 Departure(
-                    instance=words.name(leaf),
+                    instance=describer.name(leaf),
                     now=tuple(node.name for node in before[leaf]),
                     then=tuple(node.name for node in after[leaf]),
                 )
@@ -122,7 +122,7 @@ class Curiosity:
         )
 
 
-def _homes(leaf: Resource) -> list[Node]:
+def _cluster_nodes(leaf: Resource) -> list[Node]:
     """Return the nodes it is on or is to be on; of a guest the node it is on."""
     places = dict.fromkeys(leaf.active)
     if leaf.assigned_node is not None:

@@ -35,10 +35,10 @@ def op_digests(primitive: Primitive | None, result: OperationResult) -> dict[str
     if primitive is None:
         return {"op-digest": CHANGED}
     spec = spec_of(primitive, result.operation, result.interval)
-    today = digest_of(primitive, spec)
-    if not result.digest or is_same(result.digest, today):
-        return {"op-digest": todays_digest(primitive, spec)}
-    if not is_reloadable(result.digest, today):
+    current = digest_of(primitive, spec)
+    if not result.digest or is_same(result.digest, current):
+        return {"op-digest": current_digest(primitive, spec)}
+    if not is_reloadable(result.digest, current):
         return {"op-digest": CHANGED}
     restarting = restart_parameters(primitive)
     return {
@@ -63,7 +63,7 @@ def spec_of(
     )
 
 
-def todays_digest(primitive: Primitive, spec: OperationSpec | None) -> str:
+def current_digest(primitive: Primitive, spec: OperationSpec | None) -> str:
     """Return the scheduler's digest of an operation as it is configured now."""
     own: Mapping[str, str] = spec.params if spec is not None else {}
     counted = {

@@ -9,9 +9,9 @@ from clusterd.model.reason import NodeScore, Placement, Reason, ScorePart
 from clusterd.model.resource import primitives_of
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign.nodes import current_of
-from clusterd.policy.live.agenda import Agenda
-from clusterd.policy.live.causes import Causes
-from clusterd.policy.live.picture import Picture, leaves
+from clusterd.policy.live.action_order import ActionOrder
+from clusterd.policy.live.action_reasons import ActionReasons
+from clusterd.policy.live.context import DecisionContext, leaves
 from clusterd.policy.world.action import Action
 from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
@@ -19,16 +19,16 @@ from clusterd.policy.world.resource import Resource
 
 
 def place_instances(
-    picture: Picture, agenda: Agenda, causes: Causes
+    context: DecisionContext, action_order: ActionOrder, causes: ActionReasons
 ) -> tuple[Placement, ...]:
     """Return the placement of every primitive and copy that matters."""
-    placer = _Placer(picture=picture, agenda=agenda, causes=causes)
+    placer = _Placer(context=context, action_order=action_order, causes=causes)
     found = (
         placer.placement(leaf)
-        for leaf in leaves(picture.world)
+        for leaf in leaves(context.world)
         if leaf.active or not leaf.removed
     )
-    return as_configured(picture.state, found)
+    return as_configured(context.state, found)
 
 
 def as_configured(
@@ -46,26 +46,26 @@ def as_configured(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Placer:
-    picture: Picture
-    agenda: Agenda
-    causes: Causes
+    context: DecisionContext
+    action_order: ActionOrder
+    causes: ActionReasons
 
     def placement(self, leaf: Resource) -> Placement:
         reasons, node = self._decision(leaf)
         return Placement(
-            instance=self.picture.name(leaf),
+            instance=self.context.name(leaf),
             current=tuple(NodeName(each.name) for each in leaf.active),
             node=NodeName(node.name) if node is not None else None,
-            scores=tuple(self._score(leaf, each) for each in self.picture.world.nodes),
+            scores=tuple(self._score(leaf, each) for each in self.context.world.nodes),
             reasons=tuple(dict.fromkeys(reasons)),
         )
 
     def _score(self, leaf: Resource, node: Node) -> NodeScore:
         """Return a node's score; first what keeps the node from running anything."""
         name = NodeName(node.name)
-        why = self.causes.objections.unavailable(node)
+        why = self.causes.placement.unavailable(node)
         score = leaf.table.scores.get(node)
-        parts = tuple(self.causes.objections.parts(leaf, node))
+        parts = tuple(self.causes.placement.parts(leaf, node))
         if why is not None:
             part = ScorePart(what=why.text, score=-INFINITY, source=why.source)
             return NodeScore(node=name, total=-INFINITY, parts=(part, *parts))
@@ -76,19 +76,21 @@ class _Placer:
 
     def _decision(self, leaf: Resource) -> tuple[list[Reason], Node | None]:
         """Return the reasons, the first blocking check first, and the node."""
-        notes, node = self.causes.objections.notes(leaf), leaf.assigned_node
+        notes, node = self.causes.placement.notes(leaf), leaf.assigned_node
         if not leaf.managed:
             text = "stays: blocked after a failure" if leaf.blocked else ""
             hands_off = Reason(text=text or "stays: unmanaged", rule="PLC-161")
             return [hands_off, *notes], node
         if node is None or leaf.next_role is Role.STOPPED:
-            return self.causes.objections.nowhere(leaf), None
+            return self.causes.placement.why_nowhere(leaf), None
         start = _start_on(leaf, node)
         if start is not None and not start.runnable:
             return [*self._obstacles(start), *notes], None
-        if start is not None and start in self.agenda.left_out:
-            return [self.agenda.left_out[start], *notes], None
-        waits = [w for each in leaf.actions if (w := self.agenda.waiting.get(each))]
+        if start is not None and start in self.action_order.left_out:
+            return [self.action_order.left_out[start], *notes], None
+        waits = [
+            w for each in leaf.actions if (w := self.action_order.waiting.get(each))
+        ]
         return [self._chosen(leaf, node), *waits, *notes], node
 
     def _obstacles(self, start: Action) -> list[Reason]:

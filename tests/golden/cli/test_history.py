@@ -10,7 +10,7 @@ from pathlib import Path
 
 from clusterd.cli.picture import EMPTY, text_of
 from clusterd.cli.render.history import incident_picture, incidents_picture
-from clusterd.state.incidents import about, incidents
+from clusterd.state.views.incidents import incident_concerns, incidents
 
 FOLDER = Path(__file__).parent / "cases" / "history"
 
@@ -23,7 +23,7 @@ def test_incidents_in_a_list_and_in_full() -> None:
 
     listed = incidents_picture(found, frozenset(), now, time.gmtime, 80)
     vip = frozenset({"vip"})
-    concerned = [each for each in found if about(each, vip)]
+    concerned = [each for each in found if incident_concerns(each, vip)]
     of_vip = incidents_picture(concerned, vip, now, time.gmtime, 80)
     lost = next(each for each in found if "n2 is lost" in each["what"])
     whole = incident_picture(lost, time.gmtime, 80)

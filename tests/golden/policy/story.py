@@ -28,7 +28,7 @@ from dataclasses import dataclass, field, replace
 
 from clusterd.model.configuration import NodeSettings, NoQuorumPolicy
 from clusterd.model.constraint import Constraint, Order, OrderKind
-from clusterd.model.exclusive import ORPHAN, Farewell, farewells
+from clusterd.model.exclusive import ORPHAN_POLICY, LeaseLossPolicy, lease_loss_policies
 from clusterd.model.membership import MemberState
 from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
 from clusterd.model.resource import (
@@ -130,7 +130,7 @@ def _build(story: Story) -> Cluster:
     built.members = story.members
     for word in story.cluster_words:
         _set(built, word)
-    leased = farewells(built.configuration)
+    leased = lease_loss_policies(built.configuration)
     built.status = Status(
         history={k: _as_wanted(h, leased) for k, h in story.histories.items()},
         fail_counts=tuple(story.counts),
@@ -141,12 +141,12 @@ def _build(story: Story) -> Cluster:
 
 
 def _as_wanted(
-    history: NodeHistory, wanted: Mapping[ResourceName, Farewell | None]
+    history: NodeHistory, wanted: Mapping[ResourceName, LeaseLossPolicy | None]
 ) -> NodeHistory:
     """Return the history of what began as it is configured now."""
     if history.started is None:
         return history
-    farewell = wanted.get(history_name(history.instance), ORPHAN)
+    farewell = wanted.get(history_name(history.instance), ORPHAN_POLICY)
     if farewell is None or not farewell.is_leased:
         return history
     release = farewell.release.value

@@ -22,7 +22,7 @@ from clusterd.state.command import (
     SetVote,
     StartMove,
 )
-from clusterd.state.live import Live
+from clusterd.state.local_view import LocalView
 from tests.fakes.backend import CONFIGURATION, FakeBackend
 
 N1, N2, N3 = NodeName("n1"), NodeName("n2"), NodeName("n3")
@@ -235,7 +235,9 @@ def test_leaving_must_leave_a_majority(
     is_allowed: bool,  # noqa: FBT001
 ) -> None:
     """Otherwise the rest could never agree on anything again."""
-    live = Live(node=N1, has_quorum=True, heard=heard, voters=frozenset({N1, N2, N3}))
+    live = LocalView(
+        node=N1, has_quorum=True, heartbeat_ages=heard, voters=frozenset({N1, N2, N3})
+    )
 
     if is_allowed:
         require_quorum_after_leave(live)

@@ -9,7 +9,7 @@ from jsonschema import Draft202012Validator
 from clusterd.cli.documents_schema import documents_schema
 from clusterd.cli.kinds import listed, versioned
 from clusterd.state.documents import NodeDocument, StatusDocument
-from clusterd.state.views import status_document
+from clusterd.state.views.status import status_document
 from tests.fakes.backend import FakeBackend
 
 SCHEMA = documents_schema()

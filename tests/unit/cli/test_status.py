@@ -9,7 +9,7 @@ from clusterd.cli.commands.status import narrowed
 from clusterd.cli.picture import text_of
 from clusterd.cli.render.status import Look, status_picture
 from clusterd.state.documents import StatusDocument
-from clusterd.state.views import status_document
+from clusterd.state.views.status import status_document
 from tests.fakes.backend import FakeBackend
 
 

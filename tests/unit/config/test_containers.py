@@ -8,7 +8,7 @@ from clusterd.config.diff import ChangeKind, diff
 from clusterd.config.loader import load
 from clusterd.model.agent import AgentMetadata, AgentName, Parameter
 from clusterd.model.configuration import Configuration
-from clusterd.model.exclusive import farewells
+from clusterd.model.exclusive import lease_loss_policies
 from clusterd.model.resource import Bundle, Clone, Primitive, Resource, primitives_of
 from tests.unit.config.agents import VIP
 
@@ -176,7 +176,7 @@ def test_a_copy_with_an_address_exists_once() -> None:
     loaded = load(HTTPD, file="site.yaml", metadata={})
     assert loaded.configuration is not None
 
-    found = farewells(runnable(loaded.configuration))
+    found = lease_loss_policies(runnable(loaded.configuration))
 
     assert {name: each.is_leased for name, each in found.items() if each} == {
         "web-0": True,

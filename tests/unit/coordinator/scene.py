@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from clusterd.coordinator.duties import Situation
+from clusterd.coordinator.membership import Context
 from clusterd.membership.heartbeat import Refusal, Renew
 from clusterd.membership.machine import Identity, MembershipMachine
 from clusterd.model.names import NodeName
@@ -28,10 +28,10 @@ class Scene:
         self.membership.view(log.state.members)
 
     @property
-    def at(self) -> Situation:
+    def at(self) -> Context:
         """The present moment."""
         self.membership.view(self.log.state.members)
-        return Situation(
+        return Context(
             node=N1,
             state=self.log.state,
             membership=self.membership,

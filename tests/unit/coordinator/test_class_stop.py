@@ -2,10 +2,10 @@
 
 import pytest
 
-from clusterd.coordinator.duties import due, endings
+from clusterd.coordinator.membership import due_commands, release_times
 from clusterd.model.membership import Proof
 from clusterd.model.resource import Release
-from clusterd.safety.lease import wait
+from clusterd.safety.lease import takeover_wait
 from clusterd.safety.timing import FAST
 from clusterd.state.command import Admit
 from clusterd.state.command import Release as Released
@@ -28,14 +28,14 @@ def lost(watchdog=0.0):
 @pytest.mark.parametrize(("watchdog", "bound"), [(0.0, 7.0), (3.0, 13.0)])
 def test_successor_waits_for_the_stop_timeout_and_any_watchdog(watchdog, bound):
     scene = lost(watchdog)
-    over = endings(scene.at, scene.log.member(N2))[Release.STOP]
+    over = release_times(scene.at, scene.log.member(N2))[Release.STOP]
 
     scene.now = over - 0.01
-    before = list(due(scene.at))
+    before = list(due_commands(scene.at))
     scene.now = over + 0.01
-    (command,) = due(scene.at)
+    (command,) = due_commands(scene.at)
 
-    assert over == pytest.approx(1.0 + wait(FAST, bound))
+    assert over == pytest.approx(1.0 + takeover_wait(FAST, bound))
     assert before == []
     assert command.proof is Proof.LEASE
 
@@ -46,14 +46,14 @@ def test_time_proves_nothing_while_the_node_is_heard_and_has_not_released():
     scene.now = 60.0
     scene.hear(N2, forfeited=1)
 
-    assert list(due(scene.at)) == []
+    assert list(due_commands(scene.at)) == []
 
 
 def test_node_without_a_watchdog_is_probed_because_its_stop_may_have_failed():
     scene = lost()
 
     scene.hear_all(2.0, released=1)
-    (command,) = due(scene.at)
+    (command,) = due_commands(scene.at)
 
     assert isinstance(command, Admit)
     assert command.resumes
@@ -63,7 +63,7 @@ def test_node_with_a_watchdog_is_released_on_its_own_report():
     scene = lost(watchdog=3.0)
 
     scene.hear(N2, released=1)
-    (command,) = due(scene.at)
+    (command,) = due_commands(scene.at)
 
     assert isinstance(command, Released)
     assert command.proof is Proof.RELEASED

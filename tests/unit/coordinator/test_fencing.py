@@ -1,6 +1,6 @@
 """A plan that needs a node fenced: ordered once, awaited, and told to people."""
 
-from clusterd.coordinator.duties import admission, next_ending
+from clusterd.coordinator.membership import check_admission, next_release_time
 from clusterd.coordinator.progress import summary_lines
 from clusterd.model.fencing import FenceAction, FencingState
 from clusterd.model.membership import Proof
@@ -97,7 +97,7 @@ def test_who_is_being_fenced_is_not_admitted() -> None:
     scene.log.put(WANTED)
     scene.hear_all(3.0)
 
-    assert admission(scene.at, scene.log.member(N2)) is None
+    assert check_admission(scene.at, scene.log.member(N2)) is None
 
 
 def test_the_coordinator_wakes_when_a_lease_ends() -> None:
@@ -109,7 +109,7 @@ def test_the_coordinator_wakes_when_a_lease_ends() -> None:
     scene.hear_all(1.0)
     index = scene.lose(N2)
     scene.hear(N3, refusals=(scene.refusal(N2, index, 0.0),))
-    over = next_ending(scene.at, scene.log.member(N2))
+    over = next_release_time(scene.at, scene.log.member(N2))
     assert over is not None
     scene.now = over - FAST.heartbeat / 2
 

@@ -2,10 +2,10 @@
 
 from dataclasses import replace
 
-from clusterd.coordinator.effects import Effect, Mention, Plan, Propose
-from clusterd.coordinator.hearsay import REST
-from clusterd.coordinator.machine import PROPOSAL_PATIENCE, CoordinatorMachine
-from clusterd.coordinator.progress import SEEN_WITHIN
+from clusterd.coordinator.attribute_changes import DEBOUNCE
+from clusterd.coordinator.effects import Effect, LogNote, Plan, Propose
+from clusterd.coordinator.machine import PROPOSAL_RETRY, CoordinatorMachine
+from clusterd.coordinator.progress import COMMIT_TIMEOUT
 from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.names import InstanceName
 from clusterd.model.result import ExitCode
@@ -60,12 +60,12 @@ def proposed(effects: list[Effect]) -> list[Command]:
 
 def plans(effects: list[Effect]) -> list[int]:
     """Return the tickets of the plans asked for."""
-    return [each.ticket for each in effects if isinstance(each, Plan)]
+    return [each.correlation_id for each in effects if isinstance(each, Plan)]
 
 
 def notes(effects: list[Effect]) -> list[str]:
     """Return the names of the facts for the journal."""
-    return [each.note.name for each in effects if isinstance(each, Mention)]
+    return [each.note.name for each in effects if isinstance(each, LogNote)]
 
 
 class Office:
@@ -166,7 +166,7 @@ def test_orders_that_never_reach_the_log_are_not_waited_for_for_ever() -> None:
     office.planned(1, a_start())
     office.commit(SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N3)))
 
-    office.scene.now += SEEN_WITHIN
+    office.scene.now += COMMIT_TIMEOUT
 
     assert plans(office.tick()) == [2]
 
@@ -189,7 +189,7 @@ def test_a_plan_is_asked_for_under_the_id_it_will_have_in_history() -> None:
     office = Office()
 
     (plan,) = [each for each in office.take_office() if isinstance(each, Plan)]
-    (intend,) = proposed(office.planned(plan.ticket, a_start()))
+    (intend,) = proposed(office.planned(plan.correlation_id, a_start()))
 
     assert isinstance(intend, Intend)
     assert intend.transition == plan.transition
@@ -270,7 +270,7 @@ def test_a_duty_is_not_proposed_at_every_tick() -> None:
     office.take_office()
     office.scene.hear_all(1.0)
     office.scene.hear(N2, forfeited=1)
-    again_at = office.scene.now + PROPOSAL_PATIENCE
+    again_at = office.scene.now + PROPOSAL_RETRY
 
     first, second = office.tick(), office.tick()
     office.scene.hear_all(again_at, N3)
@@ -405,7 +405,7 @@ def test_who_is_promoted_rates_all_copies_before_that_counts() -> None:
     office.scene.now += 0.5
     whole = office.commit(score("11"))
     due = office.machine.deadline()
-    office.scene.now += REST
+    office.scene.now += DEBOUNCE
 
     assert plans(half) == plans(whole) == []
     assert due is not None

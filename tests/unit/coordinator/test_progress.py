@@ -5,8 +5,8 @@ import pytest
 from clusterd.coordinator.progress import (
     FEW_IN_FLIGHT,
     IN_FLIGHT_PER_NODE,
-    ORDERED_AT_ONCE,
-    Progress,
+    OPERATIONS_PER_ENTRY,
+    TransitionProgress,
 )
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import ExitCode, Outcome
@@ -46,12 +46,14 @@ def an_action(
     )
 
 
-def a_progress(*actions: Action) -> Progress:
+def a_progress(*actions: Action) -> TransitionProgress:
     """Return the progress of these actions."""
-    return Progress("7-1", Transition(index=1, actions=actions))
+    return TransitionProgress("7-1", Transition(index=1, actions=actions))
 
 
-def numbers(progress: Progress, per_node: int = 0, batch: int = 0) -> list[int]:
+def numbers(
+    progress: TransitionProgress, per_node: int = 0, batch: int = 0
+) -> list[int]:
     """Return what is ready."""
     return [each.number for each in progress.ready(NOW, per_node=per_node, batch=batch)]
 
@@ -68,9 +70,9 @@ def test_an_action_waits_for_the_success_of_its_predecessors() -> None:
     first, second = an_action(1), an_action(2, after=(1,))
     progress = a_progress(first, second)
 
-    operation = progress.order(first, "7.1", session=3)
+    operation = progress.dispatch(first, "7.1", session=3)
     while_out = numbers(progress)
-    as_counted_on = progress.take(a_result(operation))
+    as_counted_on = progress.record_result(a_result(operation))
 
     assert while_out == []
     assert as_counted_on
@@ -81,7 +83,7 @@ def test_an_order_is_complete() -> None:
     """Id, session and transition are the coordinator's to fill in."""
     first = an_action(1)
 
-    operation = a_progress(first).order(first, "7.1", session=3)
+    operation = a_progress(first).dispatch(first, "7.1", session=3)
 
     assert (operation.operation_id, operation.session) == ("7.1", 3)
     assert operation.transition == "7-1"
@@ -91,9 +93,9 @@ def test_a_failure_is_not_what_the_plan_counted_on() -> None:
     """The coordinator plans anew."""
     first = an_action(1)
     progress = a_progress(first)
-    operation = progress.order(first, "7.1", session=3)
+    operation = progress.dispatch(first, "7.1", session=3)
 
-    assert not progress.take(a_result(operation, ExitCode.GENERIC_ERROR))
+    assert not progress.record_result(a_result(operation, ExitCode.GENERIC_ERROR))
 
 
 @pytest.mark.parametrize(
@@ -106,18 +108,18 @@ def test_a_probe_fits_only_if_it_finds_nothing(
     """What it finds running changes the plan."""
     probe = an_action(1, ActionKind.PROBE)
     progress = a_progress(probe)
-    operation = progress.order(probe, "7.1", session=3)
+    operation = progress.dispatch(probe, "7.1", session=3)
 
-    assert progress.take(a_result(operation, code)) is as_expected
+    assert progress.record_result(a_result(operation, code)) is as_expected
 
 
 def test_a_probe_that_could_not_be_carried_out_does_not_fit() -> None:
     """Whatever its exit code says."""
     probe = an_action(1, ActionKind.PROBE)
     progress = a_progress(probe)
-    operation = progress.order(probe, "7.1", session=3)
+    operation = progress.dispatch(probe, "7.1", session=3)
 
-    assert not progress.take(
+    assert not progress.record_result(
         a_result(operation, ExitCode.NOT_RUNNING, outcome=Outcome.LOST)
     )
 
@@ -127,7 +129,7 @@ def test_a_recurring_monitor_is_done_when_it_is_ordered() -> None:
     monitor = an_action(1, ActionKind.MONITOR, interval=10.0)
     progress = a_progress(monitor)
 
-    progress.order(monitor, "7.1", session=3)
+    progress.dispatch(monitor, "7.1", session=3)
 
     assert progress.is_finished
 
@@ -158,7 +160,7 @@ def test_the_cluster_is_given_so_many_operations_at_once() -> None:
     """`batch-limit`, over all nodes and over what is out already."""
     first = an_action(1)
     progress = a_progress(first, an_action(2), an_action(3, node=N2))
-    progress.order(first, "7.1", session=3)
+    progress.dispatch(first, "7.1", session=3)
 
     assert numbers(progress, batch=2) == [2]
 
@@ -181,9 +183,9 @@ def test_an_answer_from_before_is_a_surprise_unless_all_is_well() -> None:
     assert start is not None
     progress = a_progress(an_action(1))
 
-    assert progress.take(a_result(monitor))
-    assert not progress.take(a_result(monitor, ExitCode.NOT_RUNNING))
-    assert not progress.take(a_result(start))
+    assert progress.record_result(a_result(monitor))
+    assert not progress.record_result(a_result(monitor, ExitCode.NOT_RUNNING))
+    assert not progress.record_result(a_result(start))
 
 
 def test_it_is_not_finished_before_the_log_has_what_was_ordered() -> None:
@@ -191,11 +193,11 @@ def test_it_is_not_finished_before_the_log_has_what_was_ordered() -> None:
     monitor = an_action(1, ActionKind.MONITOR, interval=10.0)
     progress = a_progress(monitor)
 
-    progress.order(monitor, "7.1", session=3)
+    progress.dispatch(monitor, "7.1", session=3)
     progress.proposed(1.0)
     on_its_way = progress.is_finished
-    progress.logged("another")
-    progress.logged(progress.name)
+    progress.committed("another")
+    progress.committed(progress.name)
 
     assert not on_its_way
     assert progress.is_finished
@@ -207,7 +209,7 @@ def test_what_gets_ready_while_orders_are_on_their_way_is_ordered_together() -> 
     progress.proposed(1.0)
 
     while_on_its_way = numbers(progress)
-    progress.logged(progress.name)
+    progress.committed(progress.name)
 
     assert while_on_its_way == []
     assert numbers(progress) == [1, 2]
@@ -218,10 +220,10 @@ def test_monitors_go_with_the_next_change_or_soon() -> None:
     start, other = an_action(1), an_action(2)
     monitor = an_action(3, ActionKind.MONITOR, interval=10.0)
     progress = a_progress(start, other, monitor)
-    progress.order(start, "7.1", session=3)
+    progress.dispatch(start, "7.1", session=3)
 
     assert numbers(progress) == [2, 3]
-    progress.order(other, "7.2", session=3)
+    progress.dispatch(other, "7.2", session=3)
     assert numbers(progress) == []
     assert [each.number for each in progress.ready(NOW + 1.0)] == [3]
 
@@ -234,9 +236,9 @@ def test_a_node_with_much_to_do_gets_more_when_half_of_it_is_done() -> None:
     half = IN_FLIGHT_PER_NODE // 2
 
     for operation in ordered[: half - 1]:
-        progress.take(a_result(operation))
+        progress.record_result(a_result(operation))
     while_busy = numbers(progress)
-    progress.take(a_result(ordered[half]))
+    progress.record_result(a_result(ordered[half]))
 
     assert len(ordered) == IN_FLIGHT_PER_NODE
     assert while_busy == []
@@ -245,16 +247,16 @@ def test_a_node_with_much_to_do_gets_more_when_half_of_it_is_done() -> None:
 
 def test_one_order_holds_only_so_much() -> None:
     """An entry of the log that is too large would hold up heartbeats."""
-    count = ORDERED_AT_ONCE + 1
+    count = OPERATIONS_PER_ENTRY + 1
     nodes = [NodeName(f"n{number % 9}") for number in range(count)]
     actions = [an_action(n, node=node) for n, node in enumerate(nodes, start=1)]
     progress = a_progress(*actions)
 
     first = progress.ready(NOW)
     for action in first:
-        progress.order(action, f"7.{action.number}", session=3)
+        progress.dispatch(action, f"7.{action.number}", session=3)
 
-    assert len(first) == ORDERED_AT_ONCE
+    assert len(first) == OPERATIONS_PER_ENTRY
     assert patiently(progress) == [count]
 
 
@@ -265,28 +267,28 @@ def test_what_gets_ready_little_by_little_is_ordered_together() -> None:
     progress = a_progress(*probes, *after)
     first, second, *others = order_all(progress)
 
-    progress.take(a_result(first))
+    progress.record_result(a_result(first))
     assert progress.ready(NOW) == []
     assert progress.due_at is not None
-    progress.take(a_result(second))
+    progress.record_result(a_result(second))
     assert progress.ready(progress.due_at - 0.001) == []
     assert [each.number for each in progress.ready(progress.due_at)] == [101, 102]
 
     for operation in others[:FEW_IN_FLIGHT]:
-        progress.take(a_result(operation))
+        progress.record_result(a_result(operation))
     assert len(progress.ready(NOW)) == 2 + FEW_IN_FLIGHT
 
 
-def patiently(progress: Progress) -> list[int]:
+def patiently(progress: TransitionProgress) -> list[int]:
     """Return what is ready when nothing more comes."""
     assert progress.ready(NOW) == []
     assert progress.due_at is not None
     return [each.number for each in progress.ready(progress.due_at)]
 
 
-def order_all(progress: Progress) -> list[Operation]:
+def order_all(progress: TransitionProgress) -> list[Operation]:
     """Order everything that is ready, in as many orders as it takes."""
     ordered: list[Operation] = []
     while ready := progress.ready(NOW):
-        ordered += [progress.order(e, f"7.{e.number}", session=3) for e in ready]
+        ordered += [progress.dispatch(e, f"7.{e.number}", session=3) for e in ready]
     return ordered

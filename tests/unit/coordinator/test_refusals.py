@@ -2,9 +2,9 @@
 
 from dataclasses import replace
 
-from clusterd.coordinator.duties import Situation
-from clusterd.coordinator.effects import Mention, Plan
-from clusterd.coordinator.machine import REFUSED_MAX, REFUSED_PATIENCE
+from clusterd.coordinator.effects import LogNote, Plan
+from clusterd.coordinator.machine import REFUSED_BACKOFF, REFUSED_MAX
+from clusterd.coordinator.membership import Context
 from clusterd.model.names import InstanceName
 from clusterd.model.status import Operation
 from clusterd.node.machine import NodeMachine
@@ -39,15 +39,15 @@ def test_after_some_refusals_the_next_plan_waits_and_says_why() -> None:
     for _ in range(REFUSED_MAX + 3):
         effects = coordinator.applied(order, at)
         plans += [each for each in effects if isinstance(each, Plan)]
-        said += [e.note.text for e in effects if isinstance(e, Mention)]
+        said += [e.note.text for e in effects if isinstance(e, LogNote)]
         coordinator._planning = None  # As if the plan had come and led here again.
 
     assert len(plans) == REFUSED_MAX - 1
     assert "stop of vip on" in said[0]
     assert "session 99" in said[0]
-    later = coordinator.tick(_later(machine, world.now + REFUSED_PATIENCE))
+    later = coordinator.tick(_later(machine, world.now + REFUSED_BACKOFF))
     assert any(isinstance(each, Plan) for each in later)
 
 
-def _later(machine: NodeMachine, now: float) -> Situation:
+def _later(machine: NodeMachine, now: float) -> Context:
     return replace(machine._situation(), now=now)

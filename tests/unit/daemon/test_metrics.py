@@ -6,7 +6,7 @@ from pathlib import Path
 import yaml
 
 from clusterd.daemon.metrics import Metrics
-from clusterd.state.views import status_document
+from clusterd.state.views.status import status_document
 from tests.fakes.backend import FakeBackend
 
 RULES = Path(__file__).parents[3] / "packaging/prometheus/clusterd.rules.yaml"

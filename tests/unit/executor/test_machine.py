@@ -8,7 +8,7 @@ from clusterd.executor.effects import (
     CollectedAgent,
     Effect,
     KillAgent,
-    Mention,
+    LogNote,
     Report,
     RunAgent,
     Unwatch,
@@ -27,7 +27,7 @@ from clusterd.executor.inputs import (
 )
 from clusterd.executor.job import DELAYS_MAX
 from clusterd.executor.machine import ExecutorMachine
-from clusterd.executor.room import AT_ONCE_MAX
+from clusterd.executor.queue import CONCURRENT_AGENTS_MAX
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import Operation
@@ -96,7 +96,7 @@ class Bench:
 
 def kinds(effects: list[Effect]) -> list[type[Effect]]:
     """Return the types of the effects, without what is for the journal."""
-    return [type(each) for each in effects if not isinstance(each, Mention)]
+    return [type(each) for each in effects if not isinstance(each, LogNote)]
 
 
 def test_a_start_is_run_and_its_result_reported() -> None:
@@ -719,7 +719,7 @@ def test_who_wants_to_look_himself_has_nothing_killed() -> None:
 def test_what_is_too_much_at_once_waits_its_turn() -> None:
     """A node is ordered more than it should run; stops and monitors go on."""
     bench = Bench()
-    names = [InstanceName(f"r{number}") for number in range(AT_ONCE_MAX + 2)]
+    names = [InstanceName(f"r{number}") for number in range(CONCURRENT_AGENTS_MAX + 2)]
     for name in names:
         bench.tell(Begin(operation=an_operation(name, "start", instance=name)))
     running = len(bench.runs)
@@ -728,20 +728,20 @@ def test_what_is_too_much_at_once_waits_its_turn() -> None:
     bench.end(bench.runs[3])
     bench.end(bench.runs[0])
 
-    assert running == AT_ONCE_MAX
-    assert bench.machine.under_way == AT_ONCE_MAX + 1
+    assert running == CONCURRENT_AGENTS_MAX
+    assert bench.machine.under_way == CONCURRENT_AGENTS_MAX + 1
     assert [each.run for each in bench.runs[running:]] == ["s", *names[-2:]]
 
 
 def test_what_waits_for_others_survives_the_loss_of_the_runner() -> None:
     """All that was under way is lost; what had not begun begins."""
     bench = Bench()
-    names = [InstanceName(f"r{number}") for number in range(AT_ONCE_MAX + 1)]
+    names = [InstanceName(f"r{number}") for number in range(CONCURRENT_AGENTS_MAX + 1)]
     for name in names:
         bench.tell(Begin(operation=an_operation(name, "start", instance=name)))
 
     bench.tell(RunnerLost())
     bench.tell(RunnerAttached(boot="b2"))
 
-    assert len(bench.results) == AT_ONCE_MAX
+    assert len(bench.results) == CONCURRENT_AGENTS_MAX
     assert bench.runs[-1].run == names[-1]

@@ -1,6 +1,6 @@
 """Results wait for the log, in bounded number and at a bounded rate."""
 
-from clusterd.executor.reports import AT_ONCE_MAX, COUNT_MAX, Reports
+from clusterd.executor.reports import COUNT_MAX, RESEND_BATCH_MAX, UncommittedResults
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import OperationResult
 
@@ -18,7 +18,7 @@ def a_result(name: str, wall: float = 0.0) -> OperationResult:
 
 def test_a_report_is_due_again_after_a_second() -> None:
     """Not earlier: the log needs a round trip."""
-    reports = Reports()
+    reports = UncommittedResults()
 
     reports.add(a_result("1"), (), 10.0)
 
@@ -30,7 +30,7 @@ def test_a_report_is_due_again_after_a_second() -> None:
 
 def test_recording_takes_out_exactly_that_result() -> None:
     """One id may have several results: monitors."""
-    reports = Reports()
+    reports = UncommittedResults()
     reports.add(a_result("1", 5.0), ("run",), 10.0)
     reports.add(a_result("1", 6.0), (), 10.0)
     reports.add(a_result("2", 5.0), ("other",), 10.0)
@@ -43,7 +43,7 @@ def test_recording_takes_out_exactly_that_result() -> None:
 
 def test_the_oldest_result_is_given_up_and_named() -> None:
     """Memory is bounded; what is lost is told."""
-    reports = Reports()
+    reports = UncommittedResults()
 
     dropped = [
         reports.add(a_result(str(number)), (), 0.0) for number in range(COUNT_MAX + 2)
@@ -54,8 +54,8 @@ def test_the_oldest_result_is_given_up_and_named() -> None:
 
 def test_many_results_come_in_portions() -> None:
     """A cluster that comes back is not flooded; nothing is left out."""
-    reports = Reports()
-    for number in range(2 * AT_ONCE_MAX):
+    reports = UncommittedResults()
+    for number in range(2 * RESEND_BATCH_MAX):
         reports.add(a_result(str(number)), (), 0.0)
 
     first = reports.due(5.0)
@@ -63,15 +63,15 @@ def test_many_results_come_in_portions() -> None:
     due = reports.deadline()
     second = reports.due(5.1)
 
-    assert (len(first), at_once, due) == (AT_ONCE_MAX, [], 5.1)
+    assert (len(first), at_once, due) == (RESEND_BATCH_MAX, [], 5.1)
     assert {each.operation_id for each in (*first, *second)} == {
-        str(number) for number in range(2 * AT_ONCE_MAX)
+        str(number) for number in range(2 * RESEND_BATCH_MAX)
     }
 
 
 def test_a_result_without_a_time_is_recorded_with_the_one_it_was_given() -> None:
     """Or it would be told every second for ever: the log never says "no time"."""
-    reports = Reports()
+    reports = UncommittedResults()
     reports.add(a_result("1"), (), 10.0)
 
     reports.record("1", 1700000000.0)

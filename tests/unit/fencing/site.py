@@ -22,9 +22,9 @@ from clusterd.fencing.request import Entry, Origin, Request
 from clusterd.fencing.settings import Settings
 from clusterd.fencing.topology import Level, Topology
 from clusterd.fencing.verdict import Answer
-from clusterd.model.dice import Dice
 from clusterd.model.fencing import FenceAction, FencingState
 from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.random_source import RandomSource
 
 DONE = Answer(status=0)
 OFF = Answer(status=2)
@@ -108,7 +108,7 @@ class Site:
     )
     listing: str = ""
     attributes: dict[NodeName, dict[str, str]] = field(default_factory=dict)
-    dice: Dice = field(default=_lowest)
+    dice: RandomSource = field(default=_lowest)
 
     def __post_init__(self) -> None:
         """Configure the fencer and let it know who is there."""

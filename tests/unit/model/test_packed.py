@@ -4,10 +4,10 @@ import pickle
 
 import pytest
 
-from clusterd.model.packed import Packed
+from clusterd.model.packed import PackedMapping
 
 PLACES = {"id": 0, "rc-code": 1}
-PACKED = Packed(PLACES, ("a", "7"))
+PACKED = PackedMapping(PLACES, ("a", "7"))
 
 
 def test_it_is_the_mapping_it_stands_for() -> None:

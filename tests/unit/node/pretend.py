@@ -17,10 +17,10 @@ from clusterd.fencing import verdict as fencing
 from clusterd.fencing.traits import AgentTraits
 from clusterd.model.agent import AgentName
 from clusterd.model.configuration import Configuration
-from clusterd.model.dice import Dice
 from clusterd.model.fencing import FenceAction
 from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.note import Note
+from clusterd.model.random_source import RandomSource
 from clusterd.model.resource import Meta, OperationSpec, Primitive, Release
 from clusterd.node.effects import (
     Answer,
@@ -123,7 +123,7 @@ class Computer:
     """One machine: a daemon (or none), and what goes on without it."""
 
     settings: NodeSettings
-    dice: Dice
+    dice: RandomSource
     machine: NodeMachine | None = None
     disk: Disk = field(default_factory=Disk)
     active: set[str] = field(default_factory=set)

@@ -5,9 +5,9 @@ from clusterd.model.names import NodeName
 from clusterd.node.ledger import Ledger
 from clusterd.raft.entry import Entry, EntryKind
 from clusterd.state.command import Command, Evict, Found, IssueToken
+from clusterd.state.deduplication import REPLIES_KEPT
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted
-from clusterd.state.requests import KEPT
 
 N1 = NodeName("n1")
 FOUND = Found(cluster="demo", node=N1, address="n1:7447", raft_id=1, wall=0.0, format=1)
@@ -55,9 +55,9 @@ def test_a_late_copy_settles_nothing() -> None:
     token = IssueToken(digest="d", expires_wall=1.0)
     late = ledger.encode("n1/a/2", token)
 
-    assert ledger.apply(Entry(term=1, index=KEPT + 2, data=late)) is None
+    assert ledger.apply(Entry(term=1, index=REPLIES_KEPT + 2, data=late)) is None
     again = ledger.encode("n1/a/2", token)
-    assert ledger.apply(Entry(term=1, index=KEPT + 3, data=again))
+    assert ledger.apply(Entry(term=1, index=REPLIES_KEPT + 3, data=again))
 
 
 def test_an_entry_below_the_state_is_not_applied_again() -> None:

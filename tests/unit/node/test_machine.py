@@ -18,7 +18,7 @@ from clusterd.node.inputs import (
 )
 from clusterd.node.petitions import RETRY
 from clusterd.raft.message import Message, MessageKind
-from clusterd.safety.lease import wait
+from clusterd.safety.lease import takeover_wait
 from clusterd.safety.timing import BOUNDS, FAST
 from clusterd.state.command import Configure, IssueToken, SetHold
 from clusterd.state.reply import Accepted, Refusal, Refused
@@ -158,7 +158,7 @@ def test_a_vip_starts_elsewhere_only_after_the_lease_and_its_release_bound() -> 
     assert bound is not None
     over = world.computers[holder].leases[-1].until + bound
     assert started_at >= over
-    assert started_at <= cut_at + wait(FAST, bound) + 2 * FAST.heartbeat
+    assert started_at <= cut_at + takeover_wait(FAST, bound) + 2 * FAST.heartbeat
 
 
 def test_a_filter_in_the_guard_makes_the_take_over_faster() -> None:
@@ -173,7 +173,7 @@ def test_a_filter_in_the_guard_makes_the_take_over_faster() -> None:
     bound = BOUNDS.of(Release.KERNEL, has_filter=True)
     assert bound is not None
     assert started_at >= world.computers[holder].leases[-1].until + bound
-    assert started_at <= cut_at + wait(FAST, bound) + 2 * FAST.heartbeat
+    assert started_at <= cut_at + takeover_wait(FAST, bound) + 2 * FAST.heartbeat
 
 
 def test_what_only_fencing_releases_is_not_taken_over_by_waiting() -> None:

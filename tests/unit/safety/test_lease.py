@@ -7,7 +7,7 @@ from clusterd.safety.lease import (
     lease_base,
     majority,
     released_at,
-    wait,
+    takeover_wait,
 )
 from clusterd.safety.timing import FAST
 
@@ -54,14 +54,14 @@ def test_in_a_joint_electorate_the_slower_half_counts() -> None:
 
 def test_the_wait_covers_lease_release_and_drift() -> None:
     """(1.0 + 0.1) * 1.01 / 0.99 for the fast profile with a filter."""
-    assert wait(FAST, 0.1) == pytest.approx(1.1 * 1.01 / 0.99)
+    assert takeover_wait(FAST, 0.1) == pytest.approx(1.1 * 1.01 / 0.99)
 
 
 def test_the_wait_begins_at_the_last_possible_acknowledgement() -> None:
     """The newest of the refusing voters bounds the holder's lease."""
     over = released_at(THREE, {1: 5.0, 2: 7.0}, FAST, 0.1)
 
-    assert over == pytest.approx(7.0 + wait(FAST, 0.1))
+    assert over == pytest.approx(7.0 + takeover_wait(FAST, 0.1))
 
 
 def test_without_a_majority_of_refusals_nothing_is_over() -> None:

@@ -3,7 +3,7 @@
 import pytest
 
 from clusterd.model.resource import Release
-from clusterd.safety.timing import BOUNDS, PROFILES, Timing, timing_named
+from clusterd.safety.timing import BOUNDS, PROFILES, Timing, parse_timing
 
 
 def test_every_profile_is_known_by_its_name() -> None:
@@ -48,8 +48,8 @@ def test_a_watchdog_ends_what_nothing_else_can() -> None:
 
 def test_a_cluster_may_allow_its_clocks_more() -> None:
     """All of its members then wait longer."""
-    assert timing_named("fast") is PROFILES["fast"]
-    wide = timing_named("fast,drift=0.05")
+    assert parse_timing("fast") is PROFILES["fast"]
+    wide = parse_timing("fast,drift=0.05")
 
     assert (wide.name, wide.drift, wide.lease) == ("fast,drift=0.05", 0.05, 1.0)
 
@@ -66,7 +66,7 @@ def test_a_cluster_may_allow_its_clocks_more() -> None:
 def test_a_timing_that_makes_no_sense_is_refused(text: str, why: str) -> None:
     """With words for the person who wrote it."""
     with pytest.raises(ValueError, match=r"no timing profile|a drift") as caught:
-        timing_named(text)
+        parse_timing(text)
 
     assert why in str(caught.value)
 
@@ -75,4 +75,4 @@ def test_a_timing_that_makes_no_sense_is_refused(text: str, why: str) -> None:
 def test_who_is_let_go_votes_for_one_more_leader(timing: Timing) -> None:
     """Of two nodes, the other one needs that vote to be free of it."""
     longest_election = 2 * timing.loss
-    assert timing.farewell > longest_election + timing.heartbeat
+    assert timing.removal_grace > longest_election + timing.heartbeat

@@ -11,7 +11,7 @@ from clusterd.model.status import NodeHistory
 from clusterd.sim.excuses import Excuses
 from clusterd.sim.reality import Reality
 from clusterd.state.command import Evict, Release
-from clusterd.state.intent import with_history
+from clusterd.state.operations import with_history
 from clusterd.state.replicated import Replicated
 
 LOST = Member(name="n1", raft_id=1, address="", state=MemberState.LOST, session=1)

@@ -6,7 +6,7 @@ from clusterd.model.configuration import Configuration
 from clusterd.model.resource import Meta, OperationSpec
 from clusterd.state.command import Configure, Finalize, Intend
 from clusterd.state.formats import FORMAT_2
-from clusterd.state.holdings import guard_rules, holdings
+from clusterd.state.held_resources import guard_rules, held_resources
 from clusterd.state.protection import verifications
 from tests.unit.state.log import DB, N1, N2, N3, a_primitive, admitted
 
@@ -47,4 +47,4 @@ def verify(log):
 
 def views(log):
     """Return the class that the coordinator waits for, and the guard's rule."""
-    return holdings(log.state, N2)[DB].value, guard_rules(log.state, N2)[DB].value
+    return held_resources(log.state, N2)[DB].value, guard_rules(log.state, N2)[DB].value

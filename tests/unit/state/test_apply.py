@@ -5,9 +5,14 @@ from dataclasses import replace
 from clusterd.model.status import Hold, HoldKind
 from clusterd.state.apply import apply, skip
 from clusterd.state.command import Admit, ClearHold, Configure, Proposal, SetHold
+from clusterd.state.deduplication import (
+    LATE,
+    REPLIES_KEPT,
+    cached_reply,
+    idempotency_id,
+)
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refused
-from clusterd.state.requests import KEPT, LATE, named, told
 from tests.unit.state.log import CONFIGURATION, N1, N2, Log, admitted, joined
 
 STANDBY = SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N1))
@@ -55,13 +60,15 @@ def test_without_a_request_id_nothing_is_remembered() -> None:
 def test_only_so_many_requests_are_remembered() -> None:
     """The state has a bound."""
     log = joined(N1)
-    log.put(STANDBY, request=named("CHG1", left=1))
-    for number in range(KEPT + 10):
+    log.put(STANDBY, request=idempotency_id("CHG1", left=1))
+    for number in range(REPLIES_KEPT + 10):
         log.put(ClearHold(node=N1), request=f"n1/1/{number}")
 
-    assert len(log.state.done) == KEPT
-    assert log.state.done[-1].request == f"n1/1/{KEPT + 9}"
-    assert told(log.state, named("CHG1", left=1)), "people ask again after minutes"
+    assert len(log.state.done) == REPLIES_KEPT
+    assert log.state.done[-1].request == f"n1/1/{REPLIES_KEPT + 9}"
+    assert cached_reply(log.state, idempotency_id("CHG1", left=1)), (
+        "people ask again after minutes"
+    )
 
 
 def test_a_copy_from_long_ago_is_passed_over() -> None:
@@ -70,12 +77,12 @@ def test_a_copy_from_long_ago_is_passed_over() -> None:
     sent = log.state.index
     late = Proposal(request="n1/1/1", command=STANDBY, since=sent)
 
-    in_time, _ = apply(log.state, sent + KEPT, late)
-    passed, reply = apply(log.state, sent + KEPT + 1, late)
+    in_time, _ = apply(log.state, sent + REPLIES_KEPT, late)
+    passed, reply = apply(log.state, sent + REPLIES_KEPT + 1, late)
 
     assert in_time.status.holds
     assert reply is LATE
-    assert passed == replace(log.state, index=sent + KEPT + 1)
+    assert passed == replace(log.state, index=sent + REPLIES_KEPT + 1)
 
 
 def test_an_entry_without_a_command_moves_the_index_alone() -> None:

@@ -6,7 +6,7 @@ from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.configuration import Configuration
 from clusterd.model.membership import Proof
 from clusterd.model.names import NodeName
-from clusterd.state.attributes import attributes_of, expand
+from clusterd.state.attributes import attributes_of, expand_increment
 from clusterd.state.command import (
     Admit,
     CleanUp,
@@ -196,4 +196,4 @@ def test_what_a_person_sets_is_history(log: Log) -> None:
 )
 def test_values_can_be_counted(old: str | None, value: str, new: str) -> None:
     """Two agents that count at once must not lose a step: the log does it."""
-    assert expand(old, value) == new
+    assert expand_increment(old, value) == new

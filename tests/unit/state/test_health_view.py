@@ -6,9 +6,9 @@ import pytest
 
 from clusterd.model.names import NodeName
 from clusterd.state.documents import HealthCheckDocument
-from clusterd.state.health_view import health_document
 from clusterd.state.replicated import Replicated
-from clusterd.state.vitals import Examined, Vitals
+from clusterd.state.views.health import health_document
+from clusterd.state.vitals import Vitals, VitalsResponse
 from tests.fakes.backend import CONFIGURATION, START_WALL, FakeBackend
 
 N1, N2, N3 = map(NodeName, ("n1", "n2", "n3"))
@@ -22,11 +22,11 @@ WELL = Vitals(
 
 
 def _findings(
-    found: Examined, text: str = CONFIGURATION, *others: str
+    found: VitalsResponse, text: str = CONFIGURATION, *others: str
 ) -> list[HealthCheckDocument]:
     """Return what is found when n1 is well and n2 is as given."""
     state = FakeBackend.with_nodes("n1", "n2", *(others or ("n3",)), text=text).state()
-    well = Examined(node=N1, vitals=replace(WELL, node=N1))
+    well = VitalsResponse(node=N1, vitals=replace(WELL, node=N1))
     checks = health_document(state, [well, found])["checks"]
     return [each for each in checks if each["verdict"] != "ok"]
 
@@ -35,7 +35,7 @@ def test_a_cluster_that_is_well_has_one_line_for_each_check() -> None:
     """Whoever reads it sees what was looked at, not only what was found."""
     state = FakeBackend.with_nodes("n1", "n2", "n3").state()
 
-    document = health_document(state, [Examined(node=N2, vitals=WELL)])
+    document = health_document(state, [VitalsResponse(node=N2, vitals=WELL)])
 
     names = [e["check"] for e in document["checks"] if e["check"] != "protection"]
     assert len(names) == len(set(names)) == 11
@@ -65,7 +65,7 @@ def test_what_is_wrong_is_found_and_says_what_to_do(
     """One finding for one fault, with the node and the next step."""
     vitals = replace(WELL, **changes)  # type: ignore[arg-type]
 
-    (found,) = _findings(Examined(node=N2, vitals=vitals))
+    (found,) = _findings(VitalsResponse(node=N2, vitals=vitals))
 
     assert found["check"] == check
     assert words in found["text"]
@@ -74,15 +74,17 @@ def test_what_is_wrong_is_found_and_says_what_to_do(
 
 def test_a_clock_counts_as_wrong_only_beyond_doubt() -> None:
     """An answer that took four seconds says little about the clock."""
-    ahead = Examined(node=N2, vitals=WELL, ahead=2.5, doubt=0.1)
+    ahead = VitalsResponse(
+        node=N2, vitals=WELL, clock_offset=2.5, clock_uncertainty=0.1
+    )
 
     assert "2.5 s ahead of n1" in _findings(ahead)[0]["text"]
-    assert _findings(replace(ahead, doubt=2.0)) == []
+    assert _findings(replace(ahead, clock_uncertainty=2.0)) == []
 
 
 def test_who_does_not_answer_is_an_error() -> None:
     """Its other checks are unknown, not well."""
-    (found,) = _findings(Examined(node=N2, trouble="no answer in time"))
+    (found,) = _findings(VitalsResponse(node=N2, error="no answer in time"))
 
     assert (found["verdict"], found["check"]) == ("error", "links")
 
@@ -91,13 +93,13 @@ def test_a_resource_that_waits_for_fencing_wants_a_device() -> None:
     """Otherwise a person has to get up."""
     text = CONFIGURATION.replace("release: kernel", "release: fence")
 
-    (found,) = _findings(Examined(node=N2, vitals=WELL), text)
+    (found,) = _findings(VitalsResponse(node=N2, vitals=WELL), text)
 
     assert "vip may start elsewhere only when" in found["text"]
 
 
 def test_a_machine_without_a_cluster_can_be_examined() -> None:
     """Preflight: before `cluster init`."""
-    document = health_document(Replicated(), [Examined(node=N1, vitals=WELL)])
+    document = health_document(Replicated(), [VitalsResponse(node=N1, vitals=WELL)])
 
     assert {each["verdict"] for each in document["checks"]} == {"ok"}

@@ -1,7 +1,7 @@
 """What belongs together in the history."""
 
 from clusterd.state.documents import HistoryDocument
-from clusterd.state.incidents import about, incidents
+from clusterd.state.views.incidents import incident_concerns, incidents
 
 
 def _entry(
@@ -76,5 +76,5 @@ def test_the_proof_about_a_lost_node_belongs_to_its_loss() -> None:
     ]
 
     assert _kinds(told) == [["node-lost", "node-released", "decided"], ["configured"]]
-    assert about(incidents(told)[0], frozenset({"vip"}))
-    assert not about(incidents(told)[1], frozenset({"vip"}))
+    assert incident_concerns(incidents(told)[0], frozenset({"vip"}))
+    assert not incident_concerns(incidents(told)[1], frozenset({"vip"}))

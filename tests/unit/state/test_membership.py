@@ -183,7 +183,7 @@ def test_what_needs_no_lease_may_run_on_where_the_lease_ran_out(log: Log) -> Non
 
     known = log.history(N1, WEB)
     assert (known.last, known.started) == (None, started)
-    assert known.is_in_question
+    assert known.needs_probe
 
 
 @pytest.mark.parametrize("proof", [Proof.FENCED, Proof.CONFIRMED])
@@ -204,7 +204,7 @@ def test_who_never_let_go_may_still_run_all_it_ran(log: Log) -> None:
     resumed = log.history(N1, VIP)
     log.accepted(Admit(node=N1, boot="n1-boot.3"))
 
-    assert resumed.is_in_question
+    assert resumed.needs_probe
     assert log.history(N1, VIP) == resumed
 
 

@@ -10,8 +10,8 @@ from clusterd.model.resource import Clone, Release
 from clusterd.model.result import ExitCode
 from clusterd.state.activity import is_promoted
 from clusterd.state.command import Clear, Configure, Evict
-from clusterd.state.holdings import holdings
-from clusterd.state.resource_view import resource_document
+from clusterd.state.held_resources import held_resources
+from clusterd.state.views.resources import resource_document
 from tests.unit.state.log import N1, N2, N3, Log, a_primitive, admitted
 
 DB = ResourceName("db")
@@ -82,7 +82,7 @@ def test_a_lost_copy_may_be_promoted_until_its_class_is_cleared(log: Log) -> Non
 
 def test_the_guard_has_to_end_a_copy_that_could_be_promoted(log: Log) -> None:
     """A plain clone stays where it is, a promotable one does not."""
-    assert holdings(log.state, N1) == {DB: Release.PROCESS}
+    assert held_resources(log.state, N1) == {DB: Release.PROCESS}
 
 
 def test_copies_start_side_by_side() -> None:

@@ -22,7 +22,7 @@ from clusterd.state.command import (
     SetHold,
 )
 from clusterd.state.formats import FORMAT_2
-from clusterd.state.holdings import holdings, stop_wait
+from clusterd.state.held_resources import held_resources, stop_wait
 from clusterd.state.protection import fail_unleased_address, verifications
 from clusterd.state.reply import Refused
 from tests.unit.state.log import DB, N1, N2, N3, a_result, admitted
@@ -81,7 +81,7 @@ def test_stop_removes_the_record():
     log.do(N2, "stop", DB)
 
     assert log.history(N2, DB).protection is None
-    assert holdings(log.state, N2) == {}
+    assert held_resources(log.state, N2) == {}
 
 
 def test_start_under_way_is_killed_even_if_the_class_is_stop():
@@ -249,7 +249,7 @@ def test_missing_agent_does_not_make_a_running_resource_stopped():
 
     log.answer(verify(log), ExitCode.NOT_INSTALLED, outcome=Outcome.ERROR)
 
-    assert DB in holdings(log.state, N2)
+    assert DB in held_resources(log.state, N2)
     assert log.history(N2, DB).failure is not None
 
 
@@ -258,7 +258,7 @@ def test_cleanup_keeps_the_class_of_a_resource_that_did_not_stop():
     log.answer(log.order(N2, "stop", DB), ExitCode.GENERIC_ERROR)
 
     log.accepted(CleanUp())
-    cleaned = log.history(N2, DB).is_in_question
+    cleaned = log.history(N2, DB).needs_probe
     log.answer(log.order(N2, "monitor", DB, exclusive=True), ExitCode.GENERIC_ERROR)
 
     assert cleaned
@@ -277,7 +277,7 @@ def test_renamed_resource_keeps_waiting_for_the_lost_node():
 
     renamed(log)
 
-    assert holdings(log.state, N2)["db2"] is Release.FENCE
+    assert held_resources(log.state, N2)["db2"] is Release.FENCE
 
 
 def test_removed_resource_keeps_its_stop_timeout():

@@ -5,12 +5,12 @@ import pytest
 from clusterd.model.resource import Release
 from clusterd.model.status import Hold, HoldKind
 from clusterd.state.command import Admit, Evict, SetHold
-from clusterd.state.health_view import health_document
-from clusterd.state.live import Live
+from clusterd.state.local_view import LocalView
 from clusterd.state.protection import with_verifications_done
-from clusterd.state.protection_view import protection_documents
-from clusterd.state.views import status_document
-from clusterd.state.vitals import Examined
+from clusterd.state.views.health import health_document
+from clusterd.state.views.protection import protection_documents
+from clusterd.state.views.status import status_document
+from clusterd.state.vitals import VitalsResponse
 from tests.unit.state.log import DB, N1, N2, N3, admitted
 from tests.unit.state.protected import configure, finalized, running
 
@@ -23,12 +23,14 @@ def protection(log):
 
 
 def status(log):
-    live = Live(node=N1, has_quorum=True, freshness=0.0, heard={N2: 0.0, N3: 0.0})
+    live = LocalView(
+        node=N1, has_quorum=True, freshness=0.0, heartbeat_ages={N2: 0.0, N3: 0.0}
+    )
     return status_document(log.state, live, 0.0)
 
 
 def checks(log, name):
-    found = health_document(log.state, [Examined(node=N1)], "fast")["checks"]
+    found = health_document(log.state, [VitalsResponse(node=N1)], "fast")["checks"]
     return [each for each in found if each["check"] == name]
 
 
@@ -90,7 +92,7 @@ def test_resource_that_is_down_in_maintenance_is_not_ok():
 
 
 def problems(log, **live):
-    live = Live(**{"node": N2, "has_quorum": False, "freshness": 9.0, **live})
+    live = LocalView(**{"node": N2, "has_quorum": False, "freshness": 9.0, **live})
     found = status_document(log.state, live, 0.0)
     texts = [f"{each['text']}: {each['cause']}" for each in found["problems"]]
     return found["resources"][0]["state"], "\n".join(texts)

@@ -4,8 +4,8 @@ from collections.abc import Sequence
 
 from clusterd.model.cluster import ClusterState
 from clusterd.policy.decide import Decision, decide
-from clusterd.policy.explain.live import LiveWords
-from clusterd.policy.live.observed import to_cib
+from clusterd.policy.explain.live_describer import LiveDescriber
+from clusterd.policy.live.cib import to_cib
 from clusterd.policy.world.resource import Resource
 
 
@@ -14,10 +14,10 @@ def decided(state: ClusterState) -> Decision:
     return decide(to_cib(state), state.now_wall)
 
 
-def spoken(state: ClusterState) -> tuple[Decision, LiveWords]:
+def spoken(state: ClusterState) -> tuple[Decision, LiveDescriber]:
     """Return what is decided about the state, and its words."""
     decision = decided(state)
-    return decision, LiveWords(state, decision)
+    return decision, LiveDescriber(state, decision)
 
 
 def leaf(decision: Decision, name: str) -> Resource:

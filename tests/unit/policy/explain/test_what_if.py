@@ -8,25 +8,27 @@ from clusterd.model.membership import MemberState
 from clusterd.policy.decide import decide
 from clusterd.policy.events import Event, NodeChange, NodeEvent, QuorumEvent
 from clusterd.policy.explain.durations import durations_of_state
-from clusterd.policy.explain.imagined import imagined, votes_of
-from clusterd.policy.explain.live import LiveWords
-from clusterd.policy.explain.what_if import Curiosity, Imagined, WhatIf
+from clusterd.policy.explain.hypothetical import apply_events, votes_of
+from clusterd.policy.explain.live_describer import LiveDescriber
+from clusterd.policy.explain.what_if import HypotheticalDecision, WhatIf, WhatIfAnalysis
 from tests.unit.policy.cluster import cluster, location, primitive
 from tests.unit.policy.explain.scene import decided
 
 
 def _what_ifs(state: ClusterState, *entries: HistoryEntry) -> list[WhatIf]:
-    def imagine(event: Event) -> Imagined:
-        after, cib = imagined(state, (event,))
+    def imagine(event: Event) -> HypotheticalDecision:
+        after, cib = apply_events(state, (event,))
         decision = decide(cib, after.now_wall)
-        return Imagined(decision=decision, words=LiveWords(after, decision))
+        return HypotheticalDecision(
+            decision=decision, describer=LiveDescriber(after, decision)
+        )
 
-    curiosity = Curiosity(
+    curiosity = WhatIfAnalysis(
         decision=decided(state),
         durations=durations_of_state(state, entries),
         imagine=imagine,
     )
-    return list(curiosity.about("vip"))
+    return list(curiosity.analyze("vip"))
 
 
 def _entry(kind: str, seconds: float) -> HistoryEntry:
@@ -78,9 +80,9 @@ def test_quorum_follows_the_members_unless_it_is_said() -> None:
     state = cluster(["n1", "n2", "n3"], [primitive("vip")]).state()
     fail = [NodeEvent(change=NodeChange.FAIL, node=name) for name in ("n1", "n2")]
 
-    one, _ = imagined(state, fail[:1])
-    two, _ = imagined(state, fail)
-    said, _ = imagined(state, [*fail, QuorumEvent(quorate=True)])
+    one, _ = apply_events(state, fail[:1])
+    two, _ = apply_events(state, fail)
+    said, _ = apply_events(state, [*fail, QuorumEvent(quorate=True)])
 
     assert [one.has_quorum, two.has_quorum, said.has_quorum] == [True, False, True]
     assert (votes_of(one).to_spare, votes_of(state).to_spare) == (0, 1)
@@ -91,4 +93,4 @@ def test_without_events_nothing_is_imagined() -> None:
     state = cluster(["n1", "n2", "n3"], [primitive("vip")]).state()
     blind = replace(state, has_quorum=False)
 
-    assert imagined(blind, ())[0] == blind
+    assert apply_events(blind, ())[0] == blind

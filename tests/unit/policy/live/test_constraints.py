@@ -20,7 +20,7 @@ from clusterd.model.constraint import (
 from clusterd.model.names import ConstraintName, NodeName, ResourceName
 from clusterd.model.resource import Role
 from clusterd.model.score import INFINITY
-from clusterd.policy.live.observed import to_cib
+from clusterd.policy.live.cib import to_cib
 from tests.unit.policy.cluster import cluster, primitive
 
 C = ConstraintName("c")

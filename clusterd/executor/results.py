@@ -1,0 +1,129 @@
+"""What a run that ended, or did not, means as the result of its operation."""
+
+from dataclasses import replace
+
+from clusterd.agents.calling import verdict
+from clusterd.agents.ocf import Verdict, log_lines, not_started, timed_out
+from clusterd.executor.inputs import AgentExited
+from clusterd.executor.job import ON_FAIL_WITHOUT_KILL, Job
+from clusterd.model.names import NodeName
+from clusterd.model.result import ExitCode, OperationResult, Outcome, exit_code
+from clusterd.model.secrets import SecretMasker, secret_values
+from clusterd.model.status import Operation
+
+OUTPUT_MAX = 1024
+"""Characters of a failed agent's last words that go into the log, which every
+voter keeps."""
+
+
+def result_of(
+    operation: Operation, node: NodeName, exited: AgentExited
+) -> OperationResult:
+    """Return the result of an operation whose agent has ended."""
+    if exited.too_late:
+        outcome = Outcome.LOST if exited.is_begun else Outcome.CANCELLED
+        what = "killed as it began" if exited.is_begun else "not begun"
+        why = f"{what}: the node's lease had ended"
+        return result_without_exit(operation, node, outcome, why, exited.wall)
+    exited = _mask_output(operation, exited)
+    found = _verdict(operation, exited)
+    is_expected = found.code == operation.expected
+    return OperationResult(
+        operation_id=operation.operation_id,
+        node=node,
+        instance=operation.instance,
+        operation=operation.operation,
+        interval=operation.interval,
+        outcome=found.outcome,
+        code=found.code,
+        expected=exit_code(operation.expected),
+        reason=exited.error or found.reason,
+        output="" if is_expected else _output_tail(exited),
+        finished_wall=exited.wall,
+        duration=exited.duration,
+        evidence=exited.evidence,
+        evidence_detail=exited.evidence_detail,
+        digest=operation.digest,
+        peer=operation.peer,
+    )
+
+
+def annotate_forced_stop(result: OperationResult, why: str) -> OperationResult:
+    """Return the result of a stop with what led to killing; `why` empty: nothing."""
+    if not why:
+        return result
+    if result.is_failure:
+        return replace(result, reason=f"{result.reason}; killing did not help")
+    return replace(result, reason=f"killed, since its stop failed: {why}")
+
+
+def result_without_agent(
+    operation: Operation, node: NodeName, code: ExitCode, wall: float
+) -> OperationResult:
+    """Return the result of an operation for which no agent has to be called."""
+    return OperationResult(
+        operation_id=operation.operation_id,
+        node=node,
+        instance=operation.instance,
+        operation=operation.operation,
+        code=code,
+        expected=exit_code(operation.expected),
+        finished_wall=wall,
+        digest=operation.digest,
+    )
+
+
+def result_without_exit(
+    operation: Operation, node: NodeName, outcome: Outcome, why: str, wall: float
+) -> OperationResult:
+    """Return the result of an operation about which nobody can tell."""
+    return OperationResult(
+        operation_id=operation.operation_id,
+        node=node,
+        instance=operation.instance,
+        operation=operation.operation,
+        interval=operation.interval,
+        outcome=outcome,
+        code=ExitCode.GENERIC_ERROR,
+        expected=exit_code(operation.expected),
+        reason=why,
+        finished_wall=wall,
+        digest=operation.digest,
+        peer=operation.peer,
+    )
+
+
+def _mask_output(operation: Operation, exited: AgentExited) -> AgentExited:
+    """Mask secret parameters: results reach the status, the history and the journal."""
+    if not exited.stdout and not exited.stderr:
+        return exited
+    mask = SecretMasker(secret_values(operation.params, operation.private)).mask
+    return replace(exited, stdout=mask(exited.stdout), stderr=mask(exited.stderr))
+
+
+def _verdict(operation: Operation, exited: AgentExited) -> Verdict:
+    if exited.timed_out:
+        return timed_out(operation.timeout)
+    if exited.errno is not None:
+        return not_started(exited.errno, operation.agent)
+    if exited.signal is not None:
+        return verdict(operation, -exited.signal, exited.stderr)
+    status = exited.status if exited.status is not None else 1
+    return verdict(operation, status, exited.stderr)
+
+
+def _output_tail(exited: AgentExited) -> str:
+    text = "\n".join(log_lines(exited.stderr)).strip() or exited.stdout.strip()
+    return text[-OUTPUT_MAX:]
+
+
+def may_be_forced(job: Job, result: OperationResult) -> bool:
+    """Tell whether a stop that failed is worth a second one, by force."""
+    operation = job.operation
+    return (
+        operation.operation == "stop"
+        and result.is_failure
+        and not job.forced_by
+        and operation.meta.get("on_fail") not in ON_FAIL_WITHOUT_KILL
+        and result.outcome in (Outcome.DONE, Outcome.TIMEOUT)
+    )

@@ -1,0 +1,104 @@
+"""What if, in the live cluster: a state in which something happened that did not.
+
+A CIB cannot say what a lost node's lease still protects; the state can. So what
+happens to nodes and to quorum happens to the state, and the rest to its CIB.
+"""
+
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+
+from clusterd.model.cib import Cib
+from clusterd.model.cluster import ClusterState
+from clusterd.model.membership import Member, MemberState
+from clusterd.model.names import NodeName
+from clusterd.model.status import Hold, HoldKind
+from clusterd.policy.events import (
+    Event,
+    NodeChange,
+    NodeEvent,
+    QuorumEvent,
+    UnknownObjectError,
+)
+from clusterd.policy.inject import inject
+from clusterd.policy.live.cib import to_cib
+
+_STATES = {
+    NodeChange.UP: MemberState.ONLINE,
+    NodeChange.DRAIN: MemberState.ONLINE,
+    NodeChange.DOWN: MemberState.OFFLINE,
+    NodeChange.FAIL: MemberState.LOST,
+}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Votes:
+    """Votes of members: who is online has one to give."""
+
+    present: int
+    expected: int
+
+    @property
+    def needed(self) -> int:
+        """Return how many make a majority."""
+        return self.expected // 2 + 1
+
+    @property
+    def are_enough(self) -> bool:
+        """Tell whether there is quorum."""
+        return self.present >= self.needed
+
+    @property
+    def to_spare(self) -> int:
+        """Return how many more may fail."""
+        return max(0, self.present - self.needed)
+
+
+def votes_of(state: ClusterState) -> Votes:
+    """Count the votes: every member has one."""
+    online = sum(each.state is MemberState.ONLINE for each in state.members)
+    return Votes(present=online, expected=len(state.members))
+
+
+def apply_events(
+    state: ClusterState, events: Iterable[Event]
+) -> tuple[ClusterState, Cib]:
+    """Return the state after `events` and its CIB. Raises NoSuchThing.
+
+    Who loses or wins a majority by them loses or wins quorum, unless that is said.
+    """
+    has_quorum: bool | None = None
+    rest: list[Event] = []
+    before = state
+    for event in events:
+        match event:
+            case NodeEvent():
+                state = _with_node(state, event)
+            case QuorumEvent(quorate=quorate):
+                has_quorum = quorate
+            case _:
+                rest.append(event)
+    if has_quorum is None:
+        has_quorum = state.has_quorum
+        if state.members != before.members:
+            has_quorum = votes_of(state).are_enough
+    state = replace(state, has_quorum=has_quorum)
+    return state, inject(to_cib(state), rest, state.now_wall)
+
+
+def _with_node(state: ClusterState, event: NodeEvent) -> ClusterState:
+    names = [str(each.name) for each in state.members]
+    if event.node not in names:
+        raise UnknownObjectError("node", event.node, names)
+    members = (_changed(each, event) for each in state.members)
+    state = replace(state, members=tuple(members))
+    if event.change is not NodeChange.DRAIN:
+        return state
+    standby = Hold(kind=HoldKind.STANDBY, node=NodeName(event.node))
+    status = replace(state.status, holds=(*state.status.holds, standby))
+    return replace(state, status=status)
+
+
+def _changed(member: Member, event: NodeEvent) -> Member:
+    if member.name != event.node:
+        return member
+    return replace(member, state=_STATES[event.change], cleared=())

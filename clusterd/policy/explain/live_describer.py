@@ -1,0 +1,116 @@
+"""What the live cluster knows beyond a CIB: names, holds, what agents said."""
+
+from clusterd.model.cluster import ClusterState
+from clusterd.model.exclusive import ORPHAN_POLICY
+from clusterd.model.names import InstanceName
+from clusterd.model.reason import Reason, ScorePart
+from clusterd.policy.decide import Decision
+from clusterd.policy.explain.describer import CibDescriber, obstacle
+from clusterd.policy.live.action_order import describe, order_actions
+from clusterd.policy.live.action_reasons import RESTARTS, ActionReasons
+from clusterd.policy.live.context import DecisionContext, base_name
+from clusterd.policy.live.failure_reasons import ban_text
+from clusterd.policy.live.holds import hold_locations
+from clusterd.policy.live.placements import place_instances
+from clusterd.policy.live.summary import fencing_reason
+from clusterd.policy.world.action import Action
+from clusterd.policy.world.node import Node
+from clusterd.policy.world.resource import Resource
+
+_OF_FAILURES = ("HIS-53", "HIS-55", "HIS-56", "PLC-24")
+
+
+class LiveDescriber:
+    """The words for one decision about the live cluster."""
+
+    def __init__(self, state: ClusterState, decision: Decision) -> None:
+        """Look up what the state says about the decision."""
+        self._cib = CibDescriber()
+        self._context = DecisionContext(state=state, decision=decision)
+        self._action_order = order_actions(self._context)
+        self._causes = ActionReasons(self._context)
+        self._hold_locations = {each.id: each for each in hold_locations(state)}
+        placed = place_instances(self._context, self._action_order, self._causes)
+        self._reasons: dict[InstanceName, tuple[Reason, ...]] = {
+            each.instance: each.reasons for each in placed
+        }
+
+    def name(self, resource: Resource) -> str:
+        """Return what people and nodes call it."""
+        return str(self._context.name(resource))
+
+    def part(self, node: Node, part: ScorePart) -> ScorePart:
+        """Say who asked for it, or which failure it was."""
+        location = self._hold_locations.get(part.source)
+        if location is not None:
+            what, who = location.what, location.author
+            return ScorePart(what=what, score=part.score, source=who, rule="D11")
+        text = None
+        if part.rule in _OF_FAILURES:
+            text = ban_text(self._context, part.source, node)
+        if text is None:
+            return part
+        source, rule = part.source, part.rule
+        return ScorePart(what=text, score=part.score, source=source, rule=rule)
+
+    def unavailable(self, node: Node) -> Reason | None:
+        """Return the state of the member, or the hold with its author."""
+        return self._causes.placement.unavailable(node) or self._cib.unavailable(node)
+
+    def why_unmanaged(self, leaf: Resource) -> Reason:
+        """Return the hold with its author, or the failure that blocks it."""
+        notes = self._causes.placement.notes(leaf)
+        return notes[0] if notes else self._cib.why_unmanaged(leaf)
+
+    def awaited_fencing(self, leaf: Resource, node: Node) -> Node | None:
+        """Return the lost node that nothing proves to hold it no more (D5)."""
+        for lost in leaf.active:
+            is_lost = lost is not node and self._context.is_lost(lost)
+            if is_lost and self._context.awaits_proof(leaf, lost):
+                return lost
+        return None
+
+    def placement_reasons(self, leaf: Resource) -> tuple[Reason, ...]:
+        """Return what the transition says of its placement."""
+        return self._reasons.get(self._context.name(leaf), ())
+
+    def reasons(self, action: Action) -> tuple[Reason, ...]:
+        """Return what holds the action up, then why it is due."""
+        if action.task == "stonith" and action.node is not None:
+            return (fencing_reason(self._context, action.node),)
+        found = self._action_order.reasons_for(action)
+        noted = self._causes.of_action(action)
+        hindrance = obstacle(action)
+        if noted == [RESTARTS] and hindrance is not None:
+            noted = [hindrance]
+        return (*found, *noted) or self._cib.reasons(action)
+
+    def fence_mode(self, mode: str) -> str:
+        """Say so if no device is asked: a lost node ends by itself what it leased."""
+        has_fencing = self._context.state.configuration.has_fencing
+        return mode if has_fencing else "by its lease"
+
+    def is_carried_out(self, action: Action) -> bool:
+        """Tell whether the coordinator would order it: it is on its agenda.
+
+        Without quorum nobody orders anything: what lives by its lease ends, all else
+        goes on.
+        """
+        if action.pseudo or self._context.state.has_quorum:
+            return action.pseudo or action in self._action_order.after
+        if action.resource is None or action.task not in ("stop", "demote"):
+            return False
+        loss_policy = self._context.loss_policies.get(
+            base_name(action.resource), ORPHAN_POLICY
+        )
+        return loss_policy is not None and loss_policy.is_leased
+
+    def blocked_actions(self) -> tuple[str, ...]:
+        """Return what is left out or waits, each with its reason."""
+        stands = (self._action_order.left_out, self._action_order.waiting)
+        return tuple(
+            f"{describe(self._context, action)}: {reason.text}"
+            for known in stands
+            for action, reason in known.items()
+            if not action.pseudo
+        )

@@ -1,0 +1,97 @@
+"""What a score is made of, and which check each part belongs to."""
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+from functools import lru_cache
+
+from clusterd.model.reason import ScorePart
+from clusterd.model.score import INFINITY
+from clusterd.policy.explain.findings import Subject
+from clusterd.policy.world.node import Node
+from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.scores import NODE_SCORE, PROMOTED_ROLE
+
+
+@dataclass(frozen=True, slots=True)
+class PartKind:
+    """Where a part of a score comes from."""
+
+    pattern: re.Pattern[str]
+    subject: Subject
+    rule: str
+
+
+def _kind(pattern: str, subject: Subject, rule: str) -> PartKind:
+    return PartKind(re.compile(pattern), subject, rule)
+
+
+PART_KINDS = (
+    _kind(r"stickiness", Subject.SCORE, "PLC-22"),
+    _kind(r"location|banned here", Subject.LOCATION, "PLC-16"),
+    _kind(r"colocation with .*", Subject.COLOCATION, "PLC-48"),
+    _kind(r"colocation of .*", Subject.COLOCATION, "PLC-56"),
+    _kind(rf"{NODE_SCORE}", Subject.NODE, "PLC-5"),
+    _kind(rf"{PROMOTED_ROLE}", Subject.SCORE, "PLC-116"),
+    _kind(r"promotion score", Subject.SCORE, "PLC-112"),
+    _kind(r".* failed too often", Subject.FAILURES, "PLC-24"),
+    _kind(r"locked to .*", Subject.LOCATION, "PLC-21"),
+    _kind(r"resource-discovery is exclusive .*", Subject.LOCATION, "PLC-27"),
+    _kind(r"not enough free capacity", Subject.CAPACITY, "PLC-145"),
+    _kind(r"shall be stopped", Subject.ENABLED, "PLC-31"),
+    _kind(r"it is removed", Subject.ENABLED, "HIS-14"),
+    _kind(r"enough instances run already", Subject.COPIES, "PLC-90"),
+    _kind(r"the clone may not have one more there", Subject.COPIES, "PLC-92"),
+    _kind(r"one copy too many|.* may not be there", Subject.COPIES, "PLC-92"),
+    _kind(r"the node is not available", Subject.NODE, "PLC-92"),
+    _kind(r"ticket .* is .*", Subject.TICKET, "PLC-151"),
+    _kind(r"(not )?the node of its replica", Subject.LOCATION, "PLC-132"),
+    _kind(r"only for what is in the bundle", Subject.LOCATION, "INP-73"),
+    _kind(r"runs only behind .*", Subject.LOCATION, "PLC-165"),
+    _kind(r"(no connection|a guest) runs on .*", Subject.LOCATION, "PLC-164"),
+)
+_OF_HISTORY = re.compile(r"(?P<text>.*) \((?P<rule>HIS-\d+)\)")
+_NOT_OF_FAILURES = ("HIS-76", "HIS-77")
+
+
+@lru_cache(maxsize=4096)
+def classify(what: str) -> tuple[str, Subject, str]:
+    """Return the words, the check and the rule of a part; no rule: nobody knows it."""
+    found = _OF_HISTORY.fullmatch(what)
+    if found is not None:
+        managed = found["rule"] in _NOT_OF_FAILURES
+        subject = Subject.MANAGED if managed else Subject.FAILURES
+        return found["text"], subject, found["rule"]
+    for each in PART_KINDS:
+        if each.pattern.fullmatch(what):
+            return what, each.subject, each.rule
+    return what, Subject.SCORE, ""
+
+
+def parts_of(resource: Resource, node: Node) -> Iterator[ScorePart]:
+    """Yield what the entry of `node` is made of: added up, its score."""
+    for where, what, score, source in resource.score_parts:
+        if where in (None, node) and what != PROMOTED_ROLE:
+            yield _part(what, score, source)
+
+
+def promotion_parts(resource: Resource) -> Iterator[ScorePart]:
+    """Yield what locations say about its being promoted where it shall be."""
+    for where, what, score, source in resource.score_parts:
+        if what == PROMOTED_ROLE and where is resource.assigned_node:
+            yield _part(what, score, source)
+
+
+def ban_of(resource: Resource, node: Node, subject: Subject) -> ScorePart | None:
+    """Return the first part about `subject` that forbids the node, or None."""
+    for where, what, score, source in resource.score_parts:
+        if where not in (None, node) or score > -INFINITY or what == PROMOTED_ROLE:
+            continue
+        if classify(what)[1] is subject:
+            return _part(what, score, source)
+    return None
+
+
+def _part(what: str, score: int, source: str) -> ScorePart:
+    text, _, rule = classify(what)
+    return ScorePart(what=text, score=score, source=source, rule=rule)

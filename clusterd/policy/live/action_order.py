@@ -1,0 +1,330 @@
+"""Which actions are carried out now, and after which others (06, section 1).
+
+The scheduler's graph has points where nothing is done; a transition names the real
+actions that must have succeeded before. Two things are decided here because only we
+know them: what really waits for the fencing of a lost node, and what waits for
+something under way.
+"""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from heapq import heapify, heappop, heappush
+
+from clusterd.model.reason import Reason
+from clusterd.policy.live.address_conflicts import conflict_orderings
+from clusterd.policy.live.context import DecisionContext
+from clusterd.policy.live.pending import Change, PendingOperation, PendingOperations
+from clusterd.policy.world.action import Action, Edge
+from clusterd.policy.world.order_flags import ORDERED, SERIALIZE
+
+HISTORY_TASKS = frozenset({"delete", "lrm_delete", "clear_failcount"})
+"""What tidies up histories: nothing waits for it. Fail counts: `forgetting`."""
+
+
+Inputs = dict[Action, tuple[Action, ...]]
+
+
+@dataclass(slots=True, kw_only=True, eq=False)
+class ActionOrder:
+    """The actions to be carried out in a possible order, and why others are not."""
+
+    actions: list[Action] = field(default_factory=list)
+    after: dict[Action, list[Action]] = field(default_factory=dict)
+    """The real actions that come before, the nearest only."""
+    left_out: dict[Action, Reason] = field(default_factory=dict)
+    """Why a needed action cannot be carried out."""
+    waiting: dict[Action, Reason] = field(default_factory=dict)
+    """What a needed action waits for (D10)."""
+    replacing: dict[Action, Reason] = field(default_factory=dict)
+    """Whose address, say, a start takes over (`heirs`)."""
+
+    def reasons_for(self, action: Action) -> list[Reason]:
+        """Return what keeps an action, the strongest first."""
+        stands = (self.left_out, self.waiting, self.replacing)
+        return [known[action] for known in stands if action in known]
+
+
+def order_actions(context: DecisionContext) -> ActionOrder:
+    """Choose and order what is carried out."""
+    inputs = {
+        synapse.action: tuple(_inputs(context, synapse.action, synapse.inputs))
+        for synapse in context.decision.graph.synapses
+    }
+    for action, fencing in _ended_by_fencing(context, tuple(inputs)):
+        inputs[action] = (*inputs[action], fencing)
+    action_order = ActionOrder()
+    for action, stop in conflict_orderings(context, tuple(inputs)):
+        if action.task == "monitor":
+            _unblock_stop(inputs, stop, action)
+        inputs[action] = (*inputs[action], stop)
+        if action.task == "start" and stop.resource is not None:
+            text = f"it replaces {context.name(stop.resource)}, which stops first"
+            action_order.replacing[action] = Reason(text=text)
+    ordered = _sort(context, inputs, action_order)
+    ready = _RunnableFilter(
+        context=context, inputs=inputs, action_order=action_order
+    ).select(ordered)
+    _flatten(ready, inputs, action_order)
+    return action_order
+
+
+def _unblock_stop(inputs: Inputs, stop: Action, probe: Action) -> None:
+    """Let nothing up to `stop` wait for `probe`, which has to come after it.
+
+    The scheduler wants to know all of what is ordered after something before that is
+    stopped (ORD-76); here the probe would find what is being stopped. Where no stop is
+    planned, a monitor will tell whether one is needed: the stops and demotions that
+    come before that monitor do not wait either.
+    """
+    is_planned = stop in inputs
+    pending = [stop] if is_planned else _monitors_instead(stop)
+    seen = set(pending)
+    while pending:
+        action = pending.pop()
+        firsts = tuple(e for e in inputs.get(action, ()) if e is not probe)
+        if action in inputs and (is_planned or action.task in {"stop", "demote"}):
+            inputs[action] = firsts
+        pending.extend(each for each in firsts if each not in seen)
+        seen.update(firsts)
+
+
+def _monitors_instead(stop: Action) -> list[Action]:
+    """Return the recurring monitors of what `stop` would end."""
+    actions = stop.resource.actions if stop.resource is not None else []
+    return [
+        each
+        for each in actions
+        if each.task == "monitor" and each.interval and each.node is stop.node
+    ]
+
+
+def is_placeholder(action: Action) -> bool:
+    """Tell whether nothing is done: it only has its place in the order."""
+    return action.pseudo or action.task in HISTORY_TASKS
+
+
+def _inputs(
+    context: DecisionContext, action: Action, edges: tuple[Edge, ...]
+) -> Iterator[Action]:
+    for edge in edges:
+        first = edge.first
+        if first.task == "stonith" and not _waits_for(context, action, first):
+            continue
+        # Never at the same time: no reason against a second without its first.
+        if not first.in_graph and not edge.flags & ~(SERIALIZE | ORDERED):
+            continue
+        yield first
+
+
+def _ended_by_fencing(
+    context: DecisionContext, actions: tuple[Action, ...]
+) -> Iterator[tuple[Action, Action]]:
+    """Yield what nobody does on a node that answers, with the fencing that does it.
+
+    The scheduler takes such a stop for done where a start needs quorum alone.
+    """
+    fencings = {each.node: each for each in actions if each.task == "stonith"}
+    for action in actions:
+        node, resource = action.node, action.resource
+        if node is None or node not in fencings or resource is None:
+            continue
+        is_implied = action.pseudo and action.task in {"stop", "demote"}
+        if is_implied and context.is_stopped_by_fencing(resource, node):
+            yield action, fencings[node]
+
+
+def _waits_for(context: DecisionContext, action: Action, fencing: Action) -> bool:
+    """Tell whether `action` needs the proof that a node holds nothing."""
+    if action.resource is None or fencing.node is None:
+        return True
+    if context.is_fenced_while_online(fencing.node):
+        return True
+    if action.task == "stop" and action.node not in (None, fencing.node):
+        return False  # Whatever runs there, one less here does no harm.
+    return context.awaits_proof(action.resource, fencing.node)
+
+
+def _sort(
+    context: DecisionContext, inputs: Inputs, action_order: ActionOrder
+) -> list[Action]:
+    """Return the actions so that none stands before its inputs; name loops (ORD-81)."""
+    followers: dict[Action, list[Action]] = {}
+    missing = dict.fromkeys(inputs, 0)
+    for action, firsts in inputs.items():
+        for first in firsts:
+            if first in inputs:
+                followers.setdefault(first, []).append(action)
+                missing[action] += 1
+    ready = [(*_rank(each), each) for each, count in missing.items() if not count]
+    heapify(ready)
+    ordered: list[Action] = []
+    while ready:
+        *_, action = heappop(ready)
+        ordered.append(action)
+        for follower in followers.get(action, ()):
+            missing[follower] -= 1
+            if not missing[follower]:
+                heappush(ready, (*_rank(follower), follower))
+    stuck = [each for each, count in missing.items() if count]
+    for action, text in _loops(context, stuck, inputs):
+        action_order.left_out[action] = Reason(text=text, rule="ORD-81")
+    return ordered
+
+
+def _rank(action: Action) -> tuple[int, int]:
+    """Return what is first to the eye: fencing waits for nobody."""
+    return (0 if action.task == "stonith" else 1, action.number)
+
+
+def _loops(
+    context: DecisionContext, stuck: list[Action], inputs: Inputs
+) -> Iterator[tuple[Action, str]]:
+    """Yield the actions that wait for each other, and in which loop."""
+    members = set(stuck)
+    for action in sorted(stuck, key=_rank):
+        loop = _loop_through(action, members, inputs)
+        yield (
+            action,
+            "order loop: " + ", ".join(describe(context, each) for each in loop),
+        )
+
+
+def _loop_through(start: Action, stuck: set[Action], inputs: Inputs) -> list[Action]:
+    """Return a loop found by going back from `start`, in the order of its actions."""
+    trail: list[Action] = []
+    seen: dict[Action, int] = {}
+    action = start
+    while action not in seen:
+        seen[action] = len(trail)
+        trail.append(action)
+        action = next(first for first in inputs[action] if first in stuck)
+    loop = trail[seen[action] :][::-1]
+    first = min(range(len(loop)), key=lambda place: loop[place].number)
+    loop = loop[first:] + loop[:first]
+    return [each for each in loop if not each.pseudo] or loop
+
+
+def describe(context: DecisionContext, action: Action) -> str:
+    """Return an action in words: `start of vip on n1`, `running of web`."""
+    where = f" on {action.node.name}" if action.node is not None else ""
+    if action.resource is None:
+        return f"fencing{where}" if action.task == "stonith" else action.key
+    return f"{action.task} of {context.name(action.resource)}{where}"
+
+
+@dataclass(slots=True, kw_only=True, eq=False)
+class _RunnableFilter:
+    """Leaves out what can never run, or must wait for something under way."""
+
+    context: DecisionContext
+    inputs: Inputs
+    action_order: ActionOrder
+    pending: PendingOperations = field(init=False)
+    carried: dict[Action, list[PendingOperation]] = field(default_factory=dict)
+    """What is under way and must have ended before what follows an action."""
+    behind: dict[Action, tuple[Action, ...]] = field(default_factory=dict)
+    """The changes that wait themselves, of those that come before an action."""
+
+    def __post_init__(self) -> None:
+        self.pending = PendingOperations(context=self.context)
+
+    def select(self, ordered: list[Action]) -> list[Action]:
+        """Return the actions that can be carried out, and points, in this order."""
+        return [action for action in ordered if self._passes(action)]
+
+    def _passes(self, action: Action) -> bool:
+        reason = self._blocker(action)
+        in_flight = self._under_way(action)
+        self.carried[action] = in_flight
+        if reason is not None:
+            self.action_order.left_out[action] = reason
+            return False
+        if in_flight and not is_placeholder(action):
+            text = f"waits: {in_flight[0].text} is under way"
+            self.action_order.waiting[action] = Reason(text=text, rule="D10")
+            return False
+        return True
+
+    def _blocker(self, action: Action) -> Reason | None:
+        if action.task == "stonith":
+            return _why_not_fence(self.context, action)
+        for first in self.inputs[action]:
+            if first in self.action_order.left_out:
+                return self.action_order.left_out[first]
+            if first not in self.inputs and not self.pending.before(first):
+                text = f"{describe(self.context, first)} is not possible"
+                return Reason(text=text, rule="ORD-83")
+        return None
+
+    def _waiting_before(self, action: Action) -> tuple[Action, ...]:
+        found: dict[Action, None] = {}
+        for first in self.inputs[action]:
+            if first not in self.action_order.waiting:
+                found |= dict.fromkeys(self.behind.get(first, ()))
+            elif first.task != "notify":
+                found[first] = None
+        return tuple(found)
+
+    def _under_way(self, action: Action) -> list[PendingOperation]:
+        found = dict.fromkeys(self.pending.before(action))
+        hidden = self.pending.held.get(action, [])
+        self.behind[action] = self._waiting_before(action)
+        for first in self.behind[action]:
+            change = Change(first.resource, first.node, first.task)
+            if not self.pending.can_ignore(action, change):
+                found |= dict.fromkeys(self.carried[first])
+        for first in self.inputs[action]:
+            hidden = [*hidden, *self.carried.get(first, ())]
+            hidden += self.pending.before(first) if first not in self.inputs else ()
+        for pending_operation in hidden:
+            if not self.pending.can_ignore(action, pending_operation.change):
+                found[pending_operation] = None
+        return list(found)
+
+
+def _why_not_fence(context: DecisionContext, action: Action) -> Reason | None:
+    """Return why a node is not fenced: nobody may without quorum, whatever the policy.
+
+    What answers is fenced only where there is a device.
+    """
+    if not context.state.has_quorum:
+        return Reason(text="no quorum", rule="ACT-82")
+    node = action.node
+    if node is not None and (
+        context.is_lost(node) or context.is_fenced_while_online(node)
+    ):
+        return None
+    return Reason(text="a node that answers is not fenced", rule="ACT-82")
+
+
+def _flatten(ready: list[Action], inputs: Inputs, action_order: ActionOrder) -> None:
+    """Replace points by what is before them; keep the nearest only."""
+    reach: dict[Action, int] = {}
+    direct: dict[Action, int] = {}
+    real: list[Action] = []
+    for action in ready:
+        before, near = 0, 0
+        for first in inputs[action]:
+            before |= reach.get(first, 0)
+            near |= direct.get(first, 0)
+        if is_placeholder(action):
+            reach[action], direct[action] = before, near
+            continue
+        nearest: list[Action] = []
+        covered = 0
+        for bit in sorted(_bits(near), reverse=True):
+            if not covered >> bit & 1:
+                nearest.append(real[bit])
+            covered |= reach[real[bit]] & ~(1 << bit)
+        bit = len(real)
+        real.append(action)
+        reach[action], direct[action] = before | 1 << bit, 1 << bit
+        action_order.after[action] = nearest[::-1]
+    action_order.actions = real
+
+
+def _bits(mask: int) -> Iterator[int]:
+    while mask:
+        low = mask & -mask
+        yield low.bit_length() - 1
+        mask ^= low

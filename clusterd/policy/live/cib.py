@@ -1,0 +1,252 @@
+"""The live cluster as a CIB: what the scheduler decides from.
+
+`to_cib` is the place of every deliberate difference from Pacemaker's defaults: see
+README. A CIB made here can be read by the field's own tools as well.
+"""
+
+from collections.abc import Iterator, Mapping, Set
+from dataclasses import replace
+
+from clusterd.model.attribute import AttributeKind
+from clusterd.model.cib import (
+    Block,
+    Cib,
+    CibNode,
+    HistoryResource,
+    NodeState,
+    TicketState,
+)
+from clusterd.model.cluster import ClusterState
+from clusterd.model.exclusive import lease_loss_policies
+from clusterd.model.membership import Member, MemberState
+from clusterd.model.names import NodeName, ResourceName, history_name
+from clusterd.model.resource import Clone, Primitive
+from clusterd.model.result import OperationResult
+from clusterd.model.status import NodeHistory
+from clusterd.policy.live.cib_configuration import (
+    constraints,
+    defaults,
+    node_names,
+    options,
+    resources,
+)
+from clusterd.policy.live.cib_history import history_resource, recorded_operation
+from clusterd.policy.live.cib_operations import operation_defaults
+from clusterd.policy.live.digests import CHANGED
+from clusterd.policy.live.fencing import is_surely_stopped, may_fence
+from clusterd.policy.live.holds import maintenance, settings_of, standby
+from clusterd.policy.live.notation import Pair, block, boolean, score
+from clusterd.policy.to_cib.blocks import blocks
+from clusterd.policy.to_cib.cib import tags
+
+Histories = dict[NodeName, list[tuple[ResourceName, NodeHistory]]]
+
+ONLINE = {
+    "in_ccm": "true",
+    "crmd": "online",
+    "join": "member",
+    "expected": "member",
+}
+LOST = {
+    "in_ccm": "false",
+    "crmd": "offline",
+    "join": "down",
+    "expected": "member",
+}
+"""It was expected to be there, so it has to be fenced (INP-34)."""
+DOWN = {
+    "in_ccm": "false",
+    "crmd": "offline",
+    "join": "down",
+    "expected": "down",
+}
+"""Nobody expects it: offline and clean (INP-34). Also what was never admitted."""
+
+
+def to_cib(state: ClusterState) -> Cib:
+    """Return the document that says what `state` says; equal for equal input."""
+    names = [NodeName(each) for each in node_names(state)]
+    return Cib(
+        attributes={
+            "have-quorum": boolean(state.has_quorum),
+            "epoch": str(state.version),
+            "num_updates": str(state.index),
+            "execution-date": str(int(state.now_wall)),
+        },
+        options=options(state),
+        nodes=tuple(_node(state, name) for name in names),
+        resources=resources(state),
+        constraints=constraints(state),
+        rsc_defaults=defaults(state),
+        op_defaults=operation_defaults(state.configuration, may_fence=may_fence(state)),
+        tags=tags(state.configuration),
+        node_states=tuple(_node_states(state, names)),
+        tickets=tuple(_tickets(state)),
+    )
+
+
+def _tickets(state: ClusterState) -> Iterator[TicketState]:
+    """Yield the tickets this site has; any other is not granted (PLC-153)."""
+    for each in state.status.attributes:
+        if each.kind is AttributeKind.TICKET:
+            rests = boolean(each.value == "standby")
+            yield TicketState(
+                id=each.name, attributes={"granted": "true", "standby": rests}
+            )
+
+
+def _node(state: ClusterState, name: NodeName) -> CibNode:
+    settings = settings_of(state, name)
+    own = settings.attributes if settings is not None else {}
+    switches: list[Pair] = []
+    if standby(state, name) is not None:
+        switches.append(("standby", "true"))
+    if maintenance(state, name) is not None:
+        switches.append(("maintenance", "true"))
+    points = settings.score if settings is not None else None
+    capacity = settings.utilization if settings is not None else {}
+    set_own = _attributes(state, name, AttributeKind.PERMANENT)
+    set_capacity = _attributes(state, name, AttributeKind.UTILIZATION)
+    rules = settings.rules if settings is not None else ()
+    return CibNode(
+        id=name,
+        name=name,
+        score=None if points is None else score(points),
+        attributes=blocks(
+            f"{name}-attributes",
+            [*switches, *{**own, **set_own}.items()],
+            ((each.when, each.attributes) for each in rules),
+        ),
+        utilization=blocks(
+            f"{name}-utilization",
+            {**capacity, **set_capacity}.items(),
+            ((each.when, each.utilization) for each in rules),
+        ),
+    )
+
+
+def _node_states(state: ClusterState, names: list[NodeName]) -> Iterator[NodeState]:
+    members = {each.name: each for each in state.members}
+    primitives = {each.name: each for each in state.configuration.primitives()}
+    histories = _by_node(state)
+    leased = {
+        name
+        for name, loss_policy in lease_loss_policies(state.configuration).items()
+        if loss_policy is not None and loss_policy.is_leased
+    }
+    for name in names:
+        member = members.get(name)
+        yield NodeState(
+            attributes={"id": name, "uname": name, **_presence(member)},
+            transient=(*_failures(state, name), *_transient(state, name)),
+            resources=_history_resources(member, histories, primitives, leased),
+        )
+
+
+def _presence(member: Member | None) -> dict[str, str]:
+    match member.state if member is not None else MemberState.OFFLINE:
+        case MemberState.ONLINE:
+            return ONLINE
+        case MemberState.LOST:
+            return LOST
+        case MemberState.OFFLINE | MemberState.PENDING:
+            return DOWN
+
+
+def _by_node(state: ClusterState) -> Histories:
+    found: Histories = {}
+    for history in state.status.history.values():
+        entry = (history_name(history.instance), history)
+        found.setdefault(history.node, []).append(entry)
+    for each in found.values():
+        each.sort(key=lambda pair: pair[0])
+    return found
+
+
+def _history_resources(
+    member: Member | None,
+    histories: Histories,
+    primitives: dict[ResourceName, Primitive],
+    leased: Set[ResourceName],
+) -> tuple[HistoryResource, ...]:
+    """Return what can still be true: what is offline holds nothing (HIS-2).
+
+    Of what is neither configured nor was ever brought up nothing is told: nobody
+    knows which agent could stop it. A cleanup ends it. Nor of what is configured and
+    has to be looked for again.
+    """
+    if member is None or member.state not in (MemberState.ONLINE, MemberState.LOST):
+        return ()
+    return tuple(
+        history_resource(
+            _restart_if_lease_changed(history, is_leased=name in leased),
+            primitives.get(name),
+        )
+        for name, history in histories.get(member.name, ())
+        if (
+            not history.needs_probe
+            if name in primitives
+            else recorded_operation(history) is not None
+        )
+    )
+
+
+def _restart_if_lease_changed(history: NodeHistory, *, is_leased: bool) -> NodeHistory:
+    """Let start again what runs by a lease and needs none now, or the reverse.
+
+    Its node would do with it what was right when it began.
+    """
+    begun = history.started
+    if begun is None or begun.exclusive is is_leased:
+        return history
+    return replace(
+        history, last=_outdated(history.last), last_start=_outdated(history.last_start)
+    )
+
+
+def _outdated(result: OperationResult | None) -> OperationResult | None:
+    return None if result is None else replace(result, digest=CHANGED)
+
+
+def _failures(state: ClusterState, node: NodeName) -> tuple[Block, ...]:
+    """Return the fail counts; ours tell operations together (HIS-85)."""
+    pairs: list[Pair] = []
+    for count in state.status.fail_counts:
+        if count.node == node:
+            name = f"{history_name(count.instance)}#all_0"
+            pairs.append((f"fail-count-{name}", score(count.count)))
+            pairs.append((f"last-failure-{name}", str(int(count.last_wall))))
+    return block(f"{node}-failures", sorted(pairs))
+
+
+def _transient(state: ClusterState, node: NodeName) -> tuple[Block, ...]:
+    """Return what is known of a running node: promotion scores above all (PLC-110)."""
+    known = _attributes(state, node, AttributeKind.TRANSIENT)
+    return block(f"{node}-status", sorted(known.items()))
+
+
+def _attributes(
+    state: ClusterState, node: NodeName, kind: AttributeKind
+) -> dict[str, str]:
+    known = {
+        each.name: each.value
+        for each in state.status.attributes
+        if each.node == node and each.kind is kind and each.value is not None
+    }
+    return {**dict(_instance_promotion_scores(state, node, known)), **known}
+
+
+def _instance_promotion_scores(
+    state: ClusterState, node: NodeName, known: Mapping[str, str]
+) -> Iterator[Pair]:
+    """Give the copy that is on `node` the promotion score of whatever copy is there."""
+    for top in state.configuration.resources:
+        if not isinstance(top, Clone) or not top.copies:
+            continue
+        shared = known.get(f"master-{top.child.name}")
+        if shared is None:
+            continue
+        for each in top.copies:
+            history = state.status.of(node, each.name)
+            if history is not None and not is_surely_stopped(history):
+                yield f"master-{each.name}", shared

@@ -1,0 +1,301 @@
+"""What is wanted, as a CIB says it: options, resources, constraints.
+
+Where our semantics are not the scheduler's defaults, it is written out here. Without a
+fence device a failed stop blocks and `on_fail: fence` stops (HIS-62, HIS-64); what
+waits for fencing is decided resource by resource (`proof`).
+"""
+
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+
+from clusterd.model.attribute import AttributeKind
+from clusterd.model.cib import (
+    Block,
+    CibClone,
+    CibConstraint,
+    CibGroup,
+    CibPrimitive,
+    CibResource,
+)
+from clusterd.model.cluster import ClusterState
+from clusterd.model.configuration import (
+    Configuration,
+    NoQuorumPolicy,
+    Properties,
+)
+from clusterd.model.constraint import Colocation
+from clusterd.model.names import ResourceName
+from clusterd.model.resource import (
+    Bundle,
+    Clone,
+    Group,
+    Meta,
+    Primitive,
+    Resource,
+    Ruled,
+)
+from clusterd.policy.live.cib_operations import configured_operations
+from clusterd.policy.live.fencing import awaits_some_proof, may_fence, may_fence_for
+from clusterd.policy.live.holds import (
+    HoldLocation,
+    cluster_maintenance,
+    hold_locations,
+    primitives_in_maintenance,
+)
+from clusterd.policy.live.notation import Pair, boolean, score
+from clusterd.policy.to_cib.blocks import Choice, blocks
+from clusterd.policy.to_cib.constraints import constraint
+from clusterd.policy.to_cib.meta import meta_pairs
+from clusterd.policy.to_cib.options import explicit_options
+from clusterd.policy.to_cib.resources import agent_class, param_blocks
+
+SUPPORTED_OPTIONS = frozenset(
+    {"placement-strategy", "node-health-strategy", "node-health-base"}
+    | {"node-health-green", "node-health-yellow", "node-health-red"}
+    | {"stop-removed-resources", "cancel-removed-actions", "enable-startup-probes"}
+)
+"""Options beyond the common ones that mean something without fencing."""
+IGNORED_META = frozenset({"container", "notify", "provides", "remote-node", "requires"})
+"""Meta-attributes for what nothing here can carry out yet, or decides otherwise."""
+
+
+def options(state: ClusterState) -> tuple[Block, ...]:
+    """Return the cluster's options (INP-19).
+
+    The watchdog stands for whatever proves that a lost node holds nothing: with it
+    fencing is possible (ACT-82).
+    """
+    properties = state.configuration.properties
+    held = properties.maintenance or cluster_maintenance(state) is not None
+    choices = (
+        (each.when, {k: v for k, v in each.meta.items() if k in SUPPORTED_OPTIONS})
+        for each in properties.rules
+    )
+    return blocks("cluster-options", _options(state, properties, held=held), choices)
+
+
+_WITHOUT_QUORUM = {
+    NoQuorumPolicy.STOP: NoQuorumPolicy.STOP,
+    NoQuorumPolicy.DEMOTE: NoQuorumPolicy.STOP,
+    NoQuorumPolicy.FENCE: NoQuorumPolicy.STOP,
+    NoQuorumPolicy.FREEZE: NoQuorumPolicy.FREEZE,
+    NoQuorumPolicy.IGNORE: NoQuorumPolicy.FREEZE,
+}
+"""What each comes to: a part without quorum decides nothing (`model.exclusive`)."""
+
+
+def _options(
+    state: ClusterState, properties: Properties, *, held: bool
+) -> Iterator[Pair]:
+    yield "cluster-name", state.configuration.cluster_name
+    yield "no-quorum-policy", _WITHOUT_QUORUM[properties.no_quorum_policy].value
+    yield "symmetric-cluster", boolean(properties.symmetric)
+    yield "stonith-enabled", "true"
+    yield "have-watchdog", "true"
+    yield "maintenance-mode", boolean(held)
+    yield "stop-all-resources", boolean(properties.stop_all)
+    yield "start-failure-is-fatal", boolean(properties.start_failure_is_fatal)
+    yield "batch-limit", str(properties.batch_limit)
+    for name, value in explicit_options(properties):
+        if name in SUPPORTED_OPTIONS:
+            yield name, value
+
+
+def resources(state: ClusterState) -> tuple[CibResource, ...]:
+    """Return every configured resource."""
+    writer = _Writer(
+        state=state,
+        held=frozenset(primitives_in_maintenance(state)),
+        anti_colocated=frozenset(_anti_colocated_clones(state.configuration)),
+        may_fence=may_fence(state),
+        needs=_needs(state),
+    )
+    found = (writer.resource(each) for each in state.configuration.resources)
+    return tuple(each for each in found if each is not None)
+
+
+def defaults(state: ClusterState) -> tuple[Block, ...]:
+    """Return the meta-attributes of what does not say otherwise."""
+    configuration = state.configuration
+    meta, rules = configuration.resource_defaults, configuration.resource_default_rules
+    return meta_blocks("rsc-options", meta, rules)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Writer:
+    state: ClusterState
+    held: frozenset[ResourceName]
+    """Primitives in maintenance by an operator's hold."""
+    anti_colocated: frozenset[ResourceName]
+    """Clones that shall stay away from other clones."""
+    may_fence: bool
+    needs: Mapping[str, Mapping[str, str]]
+    """What resources take of a node, as their agents found out."""
+
+    def resource(self, resource: Resource) -> CibResource | None:
+        """Return a resource; None for what nothing here can carry out yet.
+
+        Above all for a remote node: others would be sent there, and never arrive.
+        """
+        match resource:
+            case Primitive(agent=agent) if agent.is_remote_node:
+                return None
+            case Clone():
+                return self.clone(resource)
+            case Primitive() | Group():
+                return self.child(resource)
+            case Bundle():
+                return None
+
+    def clone(self, clone: Clone) -> CibClone:
+        """Return a clone; copies without names of their own are one on a node."""
+        interleave = clone.interleave and clone.name not in self.anti_colocated
+        own: list[Pair] = [
+            ("globally-unique", boolean(bool(clone.copies))),
+            ("interleave", boolean(interleave)),
+        ]
+        if clone.ordered:  # Said only if so: a group inside would inherit a no.
+            own.append(("ordered", "true"))
+        if clone.copies:
+            own.append(("clone-max", str(len(clone.copies))))
+            own.append(("clone-node-max", str(clone.maximum_per_node)))
+        elif clone.maximum is not None:
+            nodes = max(1, len(node_names(self.state)))
+            own.append(("clone-max", str(max(0, min(clone.maximum, nodes)))))
+        if clone.notify:
+            own.append(("notify", "true"))
+        if clone.minimum is not None:
+            own.append(("clone-min", str(clone.minimum)))
+        own += _promotion(clone)
+        return CibClone(
+            id=clone.name,
+            params=param_blocks(clone),
+            meta=meta_blocks(
+                f"{clone.name}-meta_attributes", clone.meta, clone.rules, own
+            ),
+            child=self.child(clone.copies[0] if clone.copies else clone.child),
+            copies=tuple(map(self.primitive, clone.copies)),
+        )
+
+    def child(self, resource: Primitive | Group) -> CibPrimitive | CibGroup:
+        match resource:
+            case Group(name=name, members=members):
+                own = [
+                    ("ordered", boolean(resource.ordered)),
+                    ("collocated", boolean(resource.collocated)),
+                ]
+                return CibGroup(
+                    id=name,
+                    params=param_blocks(resource),
+                    meta=meta_blocks(
+                        f"{name}-meta_attributes", resource.meta, resource.rules, own
+                    ),
+                    members=tuple(self.primitive(each) for each in members),
+                )
+            case Primitive():
+                return self.primitive(resource)
+
+    def primitive(self, primitive: Primitive) -> CibPrimitive:
+        name = primitive.name
+        waits = "fencing" if awaits_some_proof(self.state, name) else "quorum"
+        own: list[Pair] = [("requires", waits)]
+        if name in self.held:
+            own.append(("maintenance", "true"))
+        fences = self.may_fence and may_fence_for(self.state, name)
+        return CibPrimitive(
+            id=name,
+            standard=agent_class(primitive.agent),
+            provider=primitive.agent.provider,
+            type=primitive.agent.type,
+            params=param_blocks(primitive),
+            meta=meta_blocks(
+                f"{name}-meta_attributes", primitive.meta, primitive.rules, own
+            ),
+            utilization=blocks(
+                f"{name}-utilization",
+                {**primitive.utilization, **self.needs.get(name, {})}.items(),
+                ((each.when, each.utilization) for each in primitive.rules),
+            ),
+            operations=configured_operations(primitive, may_fence=fences),
+        )
+
+
+def _needs(state: ClusterState) -> dict[str, dict[str, str]]:
+    """Return what agents say that their resources take of a node."""
+    found: dict[str, dict[str, str]] = {}
+    for each in state.status.attributes:
+        if each.kind is AttributeKind.NEED and each.value is not None:
+            name, _, capacity = each.name.partition("/")
+            found.setdefault(name, {})[capacity] = each.value
+    return found
+
+
+def _promotion(clone: Clone) -> Iterator[Pair]:
+    if clone.promotable:
+        yield "promotable", "true"
+    if clone.promoted_maximum is not None:
+        yield "promoted-max", str(clone.promoted_maximum)
+    if clone.promoted_maximum_per_node is not None:
+        yield "promoted-node-max", str(clone.promoted_maximum_per_node)
+
+
+def _anti_colocated_clones(configuration: Configuration) -> Iterator[ResourceName]:
+    """Yield the clones that a constraint keeps away from other clones.
+
+    They are not interleaved: matched copy by copy (PLC-101), each sees only the other
+    on its own node, and the two change places for ever.
+    """
+    for each in configuration.constraints:
+        if isinstance(each, Colocation) and each.score < 0:
+            top = configuration.top_of(each.resource)
+            other = configuration.top_of(each.with_resource)
+            if isinstance(top, Clone) and isinstance(other, Clone):
+                yield top.name
+
+
+def meta_blocks(
+    identity: str,
+    meta: Meta,
+    rules: Iterable[Ruled] = (),
+    own: Iterable[Pair] = (),
+) -> tuple[Block, ...]:
+    """Return meta-attributes; `own` outweighs what is configured, by rule or not."""
+    values = dict(own)
+    choices: list[Choice] = [
+        (each.when, _supported_meta(each.meta.items())) for each in rules if each.meta
+    ]
+    if choices:  # What a rule says outweighs the plain block.
+        choices.insert(0, (None, values))
+    return blocks(
+        identity, {**_supported_meta(meta_pairs(meta)), **values}.items(), choices
+    )
+
+
+def _supported_meta(pairs: Iterable[Pair]) -> dict[str, str]:
+    return {name: value for name, value in pairs if name not in IGNORED_META}
+
+
+def node_names(state: ClusterState) -> list[str]:
+    """Return every node, configured or joined, each once."""
+    names: dict[str, None] = dict.fromkeys(each.name for each in state.members)
+    names.update(dict.fromkeys(each.name for each in state.configuration.nodes))
+    return list(names)
+
+
+def constraints(state: ClusterState) -> tuple[CibConstraint, ...]:
+    """Return the configured constraints, then what operators wish: it is newest."""
+    return (
+        *map(constraint, state.configuration.constraints),
+        *map(_hold_constraint, hold_locations(state)),
+    )
+
+
+def _hold_constraint(location: HoldLocation) -> CibConstraint:
+    values = {
+        "rsc": location.resource,
+        "node": location.node,
+        "score": score(location.score),
+    }
+    if location.is_promotion:
+        values["role"] = "Promoted"
+    return CibConstraint(kind="rsc_location", id=location.id, attributes=values)

@@ -1,0 +1,283 @@
+"""What nodes remember, as a CIB says it: the status section (02-history).
+
+An entry says what happened; what it means now is for the scheduler to say. Three
+things it could not know are put into its words: a result that was lost is no entry
+at all, so somebody looks again; a recurring operation in force counts as answered
+from the moment it was ordered; and what is under way is pending (D10).
+"""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+
+from clusterd.model.agent import RELOAD, AgentName
+from clusterd.model.cib import HistoryOp, HistoryResource
+from clusterd.model.names import ResourceName, history_name
+from clusterd.model.resource import Primitive, Role
+from clusterd.model.result import ExitCode, OperationResult, Outcome
+from clusterd.model.status import NodeHistory, Operation, monitor_key
+from clusterd.policy.live.digests import current_digest, op_digests, spec_of
+from clusterd.policy.live.fencing import READ_ONLY_OPERATIONS, is_surely_stopped
+from clusterd.policy.live.notation import milliseconds
+from clusterd.policy.to_cib.resources import agent_class
+
+_STATUS = {
+    Outcome.PENDING: "-1",
+    Outcome.DONE: "0",
+    Outcome.TIMEOUT: "2",
+    Outcome.ERROR: "4",
+}
+_HARD_ERRORS = frozenset(
+    {
+        ExitCode.BAD_ARGUMENTS,
+        ExitCode.UNIMPLEMENTED,
+        ExitCode.NO_PERMISSION,
+        ExitCode.NOT_INSTALLED,
+        ExitCode.NOT_CONFIGURED,
+    }
+)
+"""What also counts if nothing could be executed; anything else is just an error."""
+_UUID = "clusterd"
+_CHANGES = ("start", "promote", "migrate_from")
+"""Pending, these alone make the scheduler think that something is active (HIS-54)."""
+
+
+def history_resource(
+    history: NodeHistory, primitive: Primitive | None
+) -> HistoryResource:
+    """Return what one node did with one primitive; None: it is not configured.
+
+    Raises ValueError if it is neither configured nor `remembered`.
+    """
+    name = history_name(history.instance)
+    agent = primitive.agent if primitive is not None else recorded_agent(history)
+    return HistoryResource(
+        id=name,
+        attributes={
+            "class": agent_class(agent),
+            "provider": agent.provider,
+            "type": agent.type,
+        },
+        operations=tuple(
+            _HistoryWriter(name=name, primitive=primitive).entries(history)
+        ),
+    )
+
+
+def recorded_agent(history: NodeHistory) -> AgentName:
+    """Return the agent that started what is no longer configured.
+
+    Raises ValueError if nobody knows.
+    """
+    order = recorded_operation(history)
+    if order is None:
+        raise ValueError(f"nobody knows the agent of {history.instance}")
+    return AgentName.parse(order.agent)
+
+
+def recorded_operation(history: NodeHistory) -> Operation | None:
+    """Return an order that tells how it was started, or None."""
+    known = [history.recurring[key] for key in sorted(history.recurring)]
+    started = () if history.started is None else (history.started,)
+    orders = (*started, *known, *history.pending)
+    return next((each for each in orders if each.agent), None)
+
+
+def results_in_order(history: NodeHistory) -> Iterator[tuple[str, OperationResult]]:
+    """Yield the results that count, oldest first, each with the name of its entry.
+
+    An older failure, the last start, the last change, monitors, an open failure. A
+    failure is filed beside the result it came from; each result counts once.
+    """
+    monitors = [history.monitors[key] for key in sorted(history.monitors)]
+    recent = [history.last, *monitors]
+    older, start = history.last_failure, history.last_start
+    if older is not None and older not in recent and older != history.failure:
+        yield "last_failure_0", older
+    if start is not None and start not in recent and start != history.failure:
+        yield "last_start_0", start
+    if history.last is not None:
+        yield _entry_name(history, history.last, "last_0"), history.last
+    for each in monitors:
+        yield f"{each.operation}_{milliseconds(each.interval)}", each
+    if history.failure is not None and history.failure not in recent:
+        yield "last_failure_0", history.failure
+
+
+def _entry_name(history: NodeHistory, result: OperationResult, name: str) -> str:
+    return "last_failure_0" if result == history.last_failure else name
+
+
+@dataclass(slots=True, kw_only=True)
+class _HistoryWriter:
+    """Writes the entries of one node's history of one primitive."""
+
+    name: ResourceName
+    primitive: Primitive | None
+    calls: int = 0
+
+    def entries(self, history: NodeHistory) -> Iterator[HistoryOp]:
+        if self.primitive is None and history.needs_probe:
+            # Nobody can look for it any more: what may run on is stopped.
+            order = recorded_operation(history)
+            assert order is not None, "`history_resource` asks for it"
+            yield self._assumed_start(history, order)
+            return
+        if _is_last_result_lost(history):
+            yield from self._pending(history)
+            return
+        for identity, result in results_in_order(history):
+            yield from self._result(identity, history, result)
+        yield from self._pending(history)
+
+    def _result(
+        self, identity: str, history: NodeHistory, result: OperationResult
+    ) -> Iterator[HistoryOp]:
+        if result.interval:
+            result = self._in_force(history, result)
+        if result.operation == RELOAD:  # Failed: else it is no entry of its own.
+            result = replace(result, operation="monitor")
+        if result.outcome in (Outcome.PENDING, Outcome.CANCELLED, Outcome.LOST):
+            return
+        yield self._entry(
+            identity,
+            result,
+            {
+                "rc-code": str(_code(result)),
+                "op-status": _STATUS[result.outcome],
+                "last-rc-change": str(int(result.finished_wall)),
+                **op_digests(self.primitive, result),
+            },
+        )
+        if identity.startswith("last_failure") or result != history.last_failure:
+            return
+        # The failure is filed once more: it outlives the operation (HIS-45).
+        yield from self._result("last_failure_0", history, result)
+
+    def _in_force(
+        self, history: NodeHistory, result: OperationResult
+    ) -> OperationResult:
+        """Return a recurring operation as answered, if it was not until now."""
+        if result.outcome is not Outcome.PENDING:
+            return result
+        key = monitor_key(result.operation, result.interval)
+        order = history.recurring.get(key)
+        expected = ExitCode.SUCCESS if order is None else ExitCode(order.expected)
+        if self._monitors_stopped_role(result):
+            expected = ExitCode.NOT_RUNNING
+        return OperationResult(
+            operation_id=result.operation_id,
+            node=history.node,
+            instance=history.instance,
+            operation=result.operation,
+            interval=result.interval,
+            code=expected,
+            expected=expected,
+            digest=result.digest,
+        )
+
+    def _monitors_stopped_role(self, result: OperationResult) -> bool:
+        if self.primitive is None:
+            return False
+        spec = spec_of(self.primitive, result.operation, result.interval)
+        return spec is not None and spec.role is Role.STOPPED
+
+    def _pending(self, history: NodeHistory) -> Iterator[HistoryOp]:
+        """Yield what the node has not answered; its state is unknown until then."""
+        changes = [
+            each
+            for each in history.pending
+            if each.operation not in READ_ONLY_OPERATIONS
+        ]
+        if changes and not _may_have_started(history, changes):
+            yield self._assumed_start(history, changes[0])
+        for number, order in enumerate(changes):
+            result = _synthetic_result(history, order, ExitCode(order.expected))
+            details = {"rc-code": "193", "op-status": _STATUS[Outcome.PENDING]}
+            details["op-digest"] = self._current_digest(order.operation)
+            yield self._entry(f"pending_{number}", result, details)
+
+    def _assumed_start(self, history: NodeHistory, order: Operation) -> HistoryOp:
+        """Return a start nobody remembers: what is about to change may be active."""
+        result = _synthetic_result(history, order, ExitCode.SUCCESS, operation="start")
+        details = {
+            "rc-code": "0",
+            "op-status": "0",
+            "op-digest": self._current_digest("start"),
+        }
+        return self._entry("assumed_start_0", result, details)
+
+    def _current_digest(self, operation: str) -> str:
+        if self.primitive is None:
+            return ""
+        return current_digest(self.primitive, spec_of(self.primitive, operation, 0.0))
+
+    def _entry(
+        self, identity: str, result: OperationResult, details: dict[str, str]
+    ) -> HistoryOp:
+        interval = milliseconds(result.interval)
+        key = f"{self.name}_{result.operation}_{interval}"
+        self.calls += 1
+        return HistoryOp(
+            attributes={
+                "id": f"{self.name}_{identity}",
+                "operation": result.operation,
+                "operation_key": key,
+                "interval": str(interval),
+                "call-id": str(self.calls),
+                "transition-key": f"0:0:{result.expected.value}:{_UUID}",
+                "on_node": result.node,
+                **_migration_nodes(result),
+                **details,
+            }
+        )
+
+
+def _migration_nodes(result: OperationResult) -> dict[str, str]:
+    """Return both ends of a live migration (HIS-115)."""
+    if not result.peer:
+        return {}
+    here, there = "source", "target"
+    if result.operation == "migrate_from":
+        here, there = there, here
+    return {f"migrate_{here}": result.node, f"migrate_{there}": result.peer}
+
+
+def _is_last_result_lost(history: NodeHistory) -> bool:
+    """Tell whether the last answer was lost: then nobody knows anything."""
+    return history.last is not None and history.last.outcome is Outcome.LOST
+
+
+def _may_have_started(history: NodeHistory, changes: list[Operation]) -> bool:
+    starting = any(each.operation in _CHANGES for each in changes)
+    known = history.last is not None and not _is_last_result_lost(history)
+    return starting or (known and not is_surely_stopped(_settled(history)))
+
+
+def _settled(history: NodeHistory) -> NodeHistory:
+    return NodeHistory(node=history.node, instance=history.instance, last=history.last)
+
+
+def _synthetic_result(
+    history: NodeHistory,
+    order: Operation,
+    expected: ExitCode,
+    *,
+    operation: str = "",
+) -> OperationResult:
+    return OperationResult(
+        operation_id=order.operation_id,
+        node=history.node,
+        instance=history.instance,
+        operation=operation or order.operation,
+        expected=expected,
+        peer="" if operation else order.peer,
+    )
+
+
+def _code(result: OperationResult) -> int:
+    """Return the exit code that counts (HIS-51): without an answer there is none."""
+    if result.outcome is Outcome.DONE or (
+        result.outcome is Outcome.ERROR and result.code in _HARD_ERRORS
+    ):
+        return result.code.value
+    return ExitCode.GENERIC_ERROR.value

@@ -1,0 +1,111 @@
+"""The state and what was decided about it, side by side."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+
+from clusterd.model.cluster import ClusterState
+from clusterd.model.exclusive import LeaseLossPolicy, lease_loss_policies
+from clusterd.model.membership import Member, MemberState
+from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
+from clusterd.model.resource import Clone, Primitive, primitives_of
+from clusterd.model.status import NodeHistory
+from clusterd.policy.decide import Decision
+from clusterd.policy.live.fencing import awaits_proof, may_fence, may_hold
+from clusterd.policy.live.instance_names import instance_names
+from clusterd.policy.world.node import Node
+from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.world import World
+
+
+def base_name(resource: Resource) -> ResourceName:
+    """Return the primitive a leaf is, or is a copy of."""
+    return history_name(InstanceName(resource.id))
+
+
+def leaves(w: World) -> Iterator[Resource]:
+    """Yield every primitive and copy, in the order of the resources."""
+    for top in w.resources:
+        yield from top.leaves()
+
+
+@dataclass(slots=True, kw_only=True, eq=False)
+class DecisionContext:
+    """Where to look things up while a decision becomes a transition."""
+
+    state: ClusterState
+    decision: Decision
+    names: dict[Resource, InstanceName] = field(init=False)
+    members: dict[NodeName, Member] = field(init=False)
+    primitives: dict[ResourceName, Primitive] = field(init=False)
+    clones: dict[ResourceName, Clone] = field(init=False)
+    """The clone a primitive is in."""
+    loss_policies: dict[ResourceName, LeaseLossPolicy | None] = field(init=False)
+    _proofs: dict[tuple[ResourceName, str], bool] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        """Index what is looked up by name."""
+        tops = self.state.configuration.resources
+        self.names = instance_names(self.state, self.world)
+        self.members = {each.name: each for each in self.state.members}
+        self.primitives = {p.name: p for top in tops for p in primitives_of(top)}
+        self.loss_policies = lease_loss_policies(self.state.configuration)
+        self.clones = {
+            p.name: top
+            for top in tops
+            if isinstance(top, Clone)
+            for p in primitives_of(top)
+        }
+
+    @property
+    def world(self) -> World:
+        """Return the scheduler's working memory."""
+        return self.decision.world
+
+    def name(self, resource: Resource) -> InstanceName:
+        """Return what people and nodes call a resource."""
+        return self.names.get(resource, InstanceName(resource.id))
+
+    def member_state(self, node: Node) -> MemberState:
+        """Return where a node stands; what never joined is offline."""
+        member = self.members.get(NodeName(node.name))
+        return member.state if member is not None else MemberState.OFFLINE
+
+    def is_lost(self, node: Node) -> bool:
+        """Tell whether nobody can reach it, and nothing proves that it is down."""
+        return self.member_state(node) is MemberState.LOST
+
+    def is_fenced_while_online(self, node: Node) -> bool:
+        """Tell whether a node is to be fenced although it answers: a stop failed."""
+        return (
+            node.unclean
+            and self.member_state(node) is MemberState.ONLINE
+            and may_fence(self.state)
+        )
+
+    def is_stopped_by_fencing(self, resource: Resource, node: Node) -> bool:
+        """Tell whether only the fencing of a condemned node ends `resource` there."""
+        member = self.members.get(NodeName(node.name))
+        return (
+            member is not None
+            and self.is_fenced_while_online(node)
+            and any(
+                may_hold(self.state, base_name(e), member) for e in resource.leaves()
+            )
+        )
+
+    def history(self, resource: Resource, node: Node) -> NodeHistory | None:
+        """Return what a node remembers of a leaf."""
+        return self.state.status.of(NodeName(node.name), base_name(resource))
+
+    def awaits_proof(self, resource: Resource, node: Node) -> bool:
+        """Tell whether anything in `resource` has to wait for `node`'s fencing."""
+        return any(self._awaits(base_name(leaf), node) for leaf in resource.leaves())
+
+    def _awaits(self, name: ResourceName, node: Node) -> bool:
+        key = (name, node.name)
+        if key not in self._proofs:
+            member = self.members.get(NodeName(node.name))
+            self._proofs[key] = member is not None and awaits_proof(
+                self.state, name, member
+            )
+        return self._proofs[key]

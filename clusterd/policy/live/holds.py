@@ -1,0 +1,181 @@
+"""What operators asked for beyond the configuration: holds and moves (D11).
+
+In the scheduler's terms a ban, a pin or a move under way is a location constraint,
+standby and maintenance are attributes of nodes and resources.
+"""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+
+from clusterd.model.cluster import ClusterState
+from clusterd.model.configuration import NodeSettings
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.reason import Reason
+from clusterd.model.resource import Clone, Group, Resource
+from clusterd.model.score import INFINITY
+from clusterd.model.status import Hold, HoldKind, Move
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class HoldLocation:
+    """A ban, a pin or a move as the score of one resource on one node."""
+
+    id: str
+    """Of the location constraint that stands for it."""
+    what: str
+    author: str
+    resource: ResourceName
+    node: NodeName
+    score: int
+    is_promotion: bool = False
+    """It is about the promoted role alone."""
+
+
+def active_holds(state: ClusterState) -> Iterator[Hold]:
+    """Yield the holds in force."""
+    for hold in state.status.holds:
+        if hold.until_wall is None or hold.until_wall > state.now_wall:
+            yield hold
+
+
+def hold_locations(state: ClusterState) -> Iterator[HoldLocation]:
+    """Yield what operators wish of placement, oldest first."""
+    for number, hold in enumerate(active_holds(state)):
+        for location in _of_hold(number, hold, state):
+            yield replace(
+                location, resource=_constraint_target(state, location.resource)
+            )
+    found = [_of_move(number, each) for number, each in enumerate(state.status.moves)]
+    yield from (each for each in found if each is not None)
+
+
+def _constraint_target(state: ClusterState, name: ResourceName) -> ResourceName:
+    """Return the clone for what its copies have in common, which runs nowhere."""
+    top = state.configuration.top_of(name)
+    is_common = isinstance(top, Clone) and top.copies and name == top.child.name
+    return top.name if top and is_common else name
+
+
+def _of_hold(number: int, hold: Hold, state: ClusterState) -> Iterator[HoldLocation]:
+    if hold.resource is None or hold.node is None:
+        return
+    if hold.kind is HoldKind.WAIT:
+        for member in state.members:
+            if member.name != hold.node:
+                yield HoldLocation(
+                    id=f"hold-{number}-{member.name}",
+                    what=f"waits for {hold.node}",
+                    author=_attribution(hold),
+                    resource=hold.resource,
+                    node=member.name,
+                    score=-INFINITY,
+                )
+    if hold.kind not in (HoldKind.BAN, HoldKind.PIN):
+        return
+    yield HoldLocation(
+        id=f"hold-{number}",
+        what=hold.kind.value,
+        author=_attribution(hold),
+        resource=hold.resource,
+        node=hold.node,
+        score=-INFINITY if hold.kind is HoldKind.BAN else INFINITY,
+    )
+
+
+def _of_move(number: int, move: Move) -> HoldLocation | None:
+    node, score = (move.node, INFINITY) if move.node else (move.source, -INFINITY)
+    if node is None:
+        return None
+    return HoldLocation(
+        id=f"move-{number}",
+        what="move here" if move.node else "move away",
+        author=_attribution(move),
+        resource=move.resource,
+        node=node,
+        score=score,
+        is_promotion=move.is_promotion,
+    )
+
+
+def standby(state: ClusterState, node: NodeName) -> Reason | None:
+    """Return why a node shall not run resources, or None (INP-25)."""
+    settings = settings_of(state, node)
+    if settings is not None and settings.standby:
+        return Reason(text="standby (configured)", rule="INP-25")
+    return _held(state, node, HoldKind.STANDBY)
+
+
+def maintenance(state: ClusterState, node: NodeName) -> Reason | None:
+    """Return why nothing on a node is touched, or None (INP-25)."""
+    settings = settings_of(state, node)
+    if settings is not None and settings.maintenance:
+        return Reason(text="maintenance (configured)", rule="INP-25")
+    return _held(state, node, HoldKind.MAINTENANCE)
+
+
+def settings_of(state: ClusterState, node: NodeName) -> NodeSettings | None:
+    """Return what is configured for a node, or None."""
+    named = (each for each in state.configuration.nodes if each.name == node)
+    return next(named, None)
+
+
+def cluster_maintenance(state: ClusterState) -> Reason | None:
+    """Return the hold that puts the whole cluster into maintenance, or None."""
+    for hold in active_holds(state):
+        if hold.kind is HoldKind.MAINTENANCE and not hold.node and not hold.resource:
+            return _reason(hold)
+    return None
+
+
+def resources_in_maintenance(state: ClusterState) -> dict[ResourceName, Reason]:
+    """Return the resources in maintenance by a hold of themselves (INP-45)."""
+    return {
+        hold.resource: _reason(hold)
+        for hold in active_holds(state)
+        if hold.kind is HoldKind.MAINTENANCE and hold.resource
+    }
+
+
+def primitives_in_maintenance(state: ClusterState) -> dict[ResourceName, Reason]:
+    """Return the primitives in maintenance by a hold of them or what contains them."""
+    held = resources_in_maintenance(state)
+    found: dict[ResourceName, Reason] = {}
+    for top in state.configuration.resources if held else ():
+        _collect(top, None, held, found)
+    return found
+
+
+def _collect(
+    resource: Resource,
+    above: Reason | None,
+    held: dict[ResourceName, Reason],
+    found: dict[ResourceName, Reason],
+) -> None:
+    reason = held.get(resource.name, above)
+    match resource:
+        case Group(members=members):
+            for member in members:
+                _collect(member, reason, held, found)
+        case Clone(child=child, copies=copies) if copies:
+            for each in copies:
+                _collect(each, held.get(child.name, reason), held, found)
+        case Clone(child=child):
+            _collect(child, reason, held, found)
+        case _:
+            if reason is not None:
+                found[resource.name] = reason
+
+
+def _held(state: ClusterState, node: NodeName, kind: HoldKind) -> Reason | None:
+    for hold in active_holds(state):
+        if hold.kind is kind and hold.node == node and not hold.resource:
+            return _reason(hold)
+    return None
+
+
+def _reason(hold: Hold) -> Reason:
+    return Reason(text=hold.kind.value, rule="D11", source=_attribution(hold))
+
+
+def _attribution(request: Hold | Move) -> str:
+    return ": ".join(part for part in (request.author, request.message) if part)

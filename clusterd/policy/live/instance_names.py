@@ -1,0 +1,79 @@
+"""What copies of clones are called.
+
+Copies are interchangeable, and the scheduler numbers them anew each time, in the order
+of the nodes (HIS-20). A copy that runs keeps its name here, whatever its number is
+there: names that stay are easier to read.
+"""
+
+from collections.abc import Iterator
+
+from clusterd.model.cluster import ClusterState
+from clusterd.model.names import (
+    InstanceName,
+    NodeName,
+    history_name,
+    instance_name,
+)
+from clusterd.model.status import NodeHistory
+from clusterd.policy.world.node import Node
+from clusterd.policy.world.resource import Resource
+from clusterd.policy.world.world import World
+
+
+def instance_names(state: ClusterState, w: World) -> dict[Resource, InstanceName]:
+    """Return the names of interchangeable copies, leaves and groups alike."""
+    names: dict[Resource, InstanceName] = {}
+    for top in w.resources:
+        if top.is_clone and not top.unique:
+            for instance, number in _numbers(state, w, top).items():
+                for each in instance.subtree():
+                    base = history_name(InstanceName(each.id))
+                    names[each] = instance_name(base, number)
+    return names
+
+
+def _numbers(state: ClusterState, w: World, clone: Resource) -> dict[Resource, int]:
+    """Give every copy a number: the one it has, else the lowest free one.
+
+    No good number is spent on a dead node (HIS-21): who answers comes first, and what
+    is too much comes last.
+    """
+    taken: dict[int, Resource] = {}
+    for online in (True, False):
+        for node in (each for each in w.nodes if each.online is online):
+            for instance in clone.children:
+                if online or not instance.removed:
+                    _keep(taken, instance, _recorded_numbers(state, instance, node))
+    numbers = {instance: number for number, instance in taken.items()}
+    free = (each for each in range(len(clone.children)) if each not in taken)
+    for instance in sorted(
+        clone.children, key=lambda each: (each.removed, each.number)
+    ):
+        if instance not in numbers:
+            numbers[instance] = next(free)
+    return numbers
+
+
+def _keep(taken: dict[int, Resource], instance: Resource, known: Iterator[int]) -> None:
+    for number in known:
+        if instance not in taken.values():
+            taken.setdefault(number, instance)
+
+
+def _recorded_numbers(
+    state: ClusterState, instance: Resource, node: Node
+) -> Iterator[int]:
+    """Yield the numbers under which a node knows what of the copy is active there."""
+    for leaf in instance.leaves():
+        if node not in leaf.active:
+            continue
+        name = history_name(InstanceName(leaf.id))
+        history = state.status.of(NodeName(node.name), name)
+        number = _number(history) if history is not None else None
+        if number is not None:
+            yield number
+
+
+def _number(history: NodeHistory) -> int | None:
+    digits = history.instance.partition(":")[2]
+    return int(digits) if digits.isdecimal() else None

@@ -1,0 +1,166 @@
+"""Operations that nodes were told to carry out and have not answered: facts (D10).
+
+The scheduler assumes that nothing is under way. So what it decides again is left out,
+and what needs the outcome waits, also where the scheduler sees no need to act: while
+a stop is under way, the start it would have kept optional is in the way of what
+depends on it.
+"""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+
+from clusterd.model.names import ResourceName, history_name
+from clusterd.model.status import Operation
+from clusterd.policy.live.context import DecisionContext, base_name, leaves
+from clusterd.policy.world.action import Action, Edge
+from clusterd.policy.world.enums import Role
+from clusterd.policy.world.node import Node
+from clusterd.policy.world.order_flags import FIRST_BLOCKS_THEN
+from clusterd.policy.world.resource import Resource
+
+
+@dataclass(frozen=True, slots=True)
+class Change:
+    """What is, or will be, done to a resource on a node."""
+
+    leaf: Resource | None
+    node: Node | None
+    task: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class PendingOperation:
+    """An operation under way on a node that answers."""
+
+    operation: Operation
+    leaf: Resource | None
+    """What it is done to, as far as the scheduler knows it there."""
+    node: Node
+
+    @property
+    def change(self) -> Change:
+        """What is being done."""
+        return Change(self.leaf, self.node, self.operation.operation)
+
+    @property
+    def text(self) -> str:
+        """Return `start of db on n1`."""
+        order = self.operation
+        task = "probe" if order.operation == "monitor" else order.operation
+        return f"{task} of {order.instance} on {order.node}"
+
+
+@dataclass(slots=True, kw_only=True, eq=False)
+class PendingOperations:
+    """All that is under way, and what it holds up."""
+
+    context: DecisionContext
+    by_place: dict[tuple[ResourceName, str], list[PendingOperation]] = field(
+        default_factory=dict
+    )
+    held: dict[Action, list[PendingOperation]] = field(default_factory=dict)
+    """Actions in the graph that would follow what the scheduler keeps optional."""
+
+    def __post_init__(self) -> None:
+        """Find what is under way, and what it holds up unseen."""
+        for pending_operation in _find_pending(self.context):
+            place = (
+                history_name(pending_operation.operation.instance),
+                pending_operation.node.name,
+            )
+            self.by_place.setdefault(place, []).append(pending_operation)
+            for action in _blocked_by(pending_operation):
+                self.held.setdefault(action, []).append(pending_operation)
+
+    def before(self, action: Action) -> list[PendingOperation]:
+        """Return what has to end before `action`, of its own resource and node.
+
+        A node carries out one operation of a resource at a time.
+        """
+        if action.resource is None or action.node is None or action.pseudo:
+            return []
+        if action.resource.is_collective:
+            return []
+        return self.by_place.get((base_name(action.resource), action.node.name), [])
+
+    def can_ignore(self, action: Action, change: Change) -> bool:
+        """Tell whether `action` need not wait for a copy that changes elsewhere.
+
+        Where a copy runs already, or is promoted if that is needed, nobody waits for a
+        slow one on another node. But one is not promoted before the other is demoted;
+        and copies that are told of each other change in turn: one that is just starting
+        hears nothing.
+        """
+        if change.leaf is None or not change.leaf.in_clone:
+            return False
+        if change.task == "monitor" or action.node in (None, change.node):
+            return False
+        clone = change.leaf.top_below_bundle
+        own = action.resource
+        if own is not None and own.top_below_bundle is clone:
+            if action.task == "monitor":
+                return True  # It looks at nothing but its own copy.
+            if clone.notify:
+                return False
+        return change.task != "demote" and any(
+            action.node in leaf.active
+            and (change.task != "promote" or leaf.role is Role.PROMOTED)
+            and (base_name(leaf), action.node.name) not in self.by_place
+            for leaf in clone.leaves()
+        )
+
+
+def _find_pending(context: DecisionContext) -> Iterator[PendingOperation]:
+    known = {
+        (base_name(leaf), node): leaf
+        for leaf in leaves(context.world)
+        for node in leaf.active
+    }
+    for key in sorted(context.state.status.history):
+        history = context.state.status.history[key]
+        node = context.world.node(history.node)
+        if node is None or not node.online:
+            continue
+        name = history_name(history.instance)
+        for operation in history.pending:
+            leaf = known.get((name, node))
+            yield PendingOperation(operation=operation, leaf=leaf, node=node)
+
+
+def _blocked_by(pending_operation: PendingOperation) -> Iterator[Action]:
+    """Yield what follows the start or promotion that is, or seems to be, done already.
+
+    Also by way of the points of groups and clones, which the scheduler leaves out
+    where it has nothing to do.
+    """
+    operation = pending_operation.operation.operation
+    if pending_operation.leaf is None or operation == "notify":
+        return
+    held = "promote" if operation in ("promote", "demote") else "start"
+    stopping = operation not in ("start", "promote")
+    queue = [
+        edge
+        for action in pending_operation.leaf.actions
+        if action.task == held and not (stopping and action.in_graph)
+        for edge in action.after
+    ]
+    seen: set[Action] = set()
+    while queue:
+        edge = queue.pop()
+        if edge.then in seen or not _propagates(edge, strict=stopping):
+            continue
+        seen.add(edge.then)
+        if edge.then.in_graph:
+            yield edge.then
+        elif edge.then.pseudo:
+            queue += edge.then.after
+
+
+def _propagates(edge: Edge, *, strict: bool) -> bool:
+    """Tell whether an edge carries the question on (05 section 1)."""
+    first, then = edge.first.resource, edge.then.resource
+    if not edge.flags or then is None or first is None:
+        return False
+    if then.is_ancestor_of(first):
+        return True
+    return not strict or bool(edge.flags & FIRST_BLOCKS_THEN)

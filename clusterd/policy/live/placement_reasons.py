@@ -1,0 +1,182 @@
+"""What speaks for and against a node, in words: the first check that fails."""
+
+import re
+from collections.abc import Iterator
+
+from clusterd.model.constraint import Colocation
+from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName
+from clusterd.model.reason import Reason, ScorePart
+from clusterd.model.score import INFINITY, score_text
+from clusterd.policy.assign.nodes import assigned_nodes
+from clusterd.policy.live.context import DecisionContext, base_name
+from clusterd.policy.live.failure_reasons import ban_text, open_failures, standby_text
+from clusterd.policy.live.holds import (
+    cluster_maintenance,
+    hold_locations,
+    maintenance,
+    primitives_in_maintenance,
+    standby,
+)
+from clusterd.policy.unpack.values import is_true
+from clusterd.policy.world.node import Node
+from clusterd.policy.world.resource import Resource
+
+_RULE = re.compile(r" \(([A-Z]{3}-\d+)\)$")
+_OF_FAILURES = ("HIS-53", "HIS-55", "HIS-56")
+"""The rules by which a failure bans nodes."""
+_TOO_OFTEN = " failed too often"
+_AS_DEPENDENT = "colocation with"
+
+
+class PlacementReasons:
+    """Finds the words for one picture."""
+
+    def __init__(self, context: DecisionContext) -> None:
+        """Look up what operators asked for."""
+        state = context.state
+        self.context = context
+        self._hold_locations = {
+            location.id: location for location in hold_locations(state)
+        }
+        self._held = primitives_in_maintenance(state)
+        self._colocations: dict[str, Colocation] = {
+            each.name: each
+            for each in state.configuration.constraints
+            if isinstance(each, Colocation)
+        }
+        self._all_held = cluster_maintenance(state)
+
+    def unavailable(self, node: Node) -> Reason | None:
+        """Return why a node may run nothing at all, or None (PLC-10)."""
+        name, state = NodeName(node.name), self.context.member_state(node)
+        if state is not MemberState.ONLINE:
+            return Reason(text=state.value, rule="PLC-10")
+        asked = standby(self.context.state, name)
+        if node.standby and asked is None:
+            return Reason(text=standby_text(self.context, node), rule="HIS-68")
+        return asked or maintenance(self.context.state, name)
+
+    def why_not_on(self, resource: Resource, node: Node) -> Reason | None:
+        """Return why a leaf may not run on a node, or None if it may."""
+        general = self.unavailable(node)
+        if general is not None:
+            verb = ":" if node.online else " is"
+            text = f"{node.name}{verb} {general.text}"
+            return Reason(text=text, rule="PLC-10", source=general.source)
+        score = resource.table.scores.get(node)
+        if score is None:
+            text = f"{node.name}: not named by any location"
+            return Reason(text=text, rule="PLC-7")
+        if score >= 0:
+            return None
+        bans = (p for p in self.parts(resource, node) if p.score <= -INFINITY)
+        ban = next(bans, ScorePart(what=f"score {score_text(score)}", score=score))
+        text = f"{node.name}: {ban.what}"
+        return Reason(text=text, rule="PLC-39", source=ban.source)
+
+    def parts(self, resource: Resource, node: Node) -> Iterator[ScorePart]:
+        """Yield what a node's score for a leaf is made of, each once."""
+        seen: set[ScorePart] = set()
+        for where, what, score, source in resource.score_parts:
+            if where is not None and where is not node:
+                continue
+            part = self._part(node, what, score, source)
+            if part not in seen:
+                seen.add(part)
+                yield part
+
+    def _part(self, node: Node, what: str, score: int, source: str) -> ScorePart:
+        location = self._hold_locations.get(source)
+        if location is not None:
+            return ScorePart(what=location.what, score=score, source=location.author)
+        if what.endswith(_TOO_OFTEN):
+            return ScorePart(what=_TOO_OFTEN.strip(), score=score, source=source)
+        if source in self._colocations:
+            text = self._describe_colocation(self._colocations[source], what, score)
+            return ScorePart(what=text, score=score, source=source)
+        found = _RULE.search(what)
+        if found is None:
+            return ScorePart(what=what, score=score, source=source)
+        text = what[: found.start()]
+        if found[1] in _OF_FAILURES:
+            text = ban_text(self.context, source, node) or text
+        return ScorePart(what=text, score=score, source=source)
+
+    def _describe_colocation(
+        self, constraint: Colocation, what: str, score: int
+    ) -> str:
+        """Return what a colocation did to a node, seen from either side."""
+        if not what.startswith(_AS_DEPENDENT):
+            return what.replace("colocation of", "wishes of")
+        other = constraint.with_resource
+        if constraint.score < 0:
+            return f"not with {other}"
+        if score > -INFINITY:
+            return f"with {other}"
+        partner = self.context.world.by_id.get(other)
+        if partner is not None and assigned_nodes(partner):
+            return f"no {other} there"
+        return f"with {other}, which runs nowhere"
+
+    def why_move(self, resource: Resource, current: Node, new: Node) -> Reason:
+        """Return why a leaf leaves one node for another (PLC-33)."""
+        against = self.why_not_on(resource, current)
+        if against is not None:
+            return against
+        here = resource.table.scores.get(current, 0)
+        there = resource.table.scores.get(new, 0)
+        if there > here:
+            scores = f"{score_text(there)} against {score_text(here)}"
+            text = f"{new.name} scores higher ({scores})"
+        else:
+            text = f"{new.name} has fewer resources"
+        return Reason(text=text, rule="PLC-33")
+
+    def why_nowhere(self, resource: Resource) -> list[Reason]:
+        """Return why a leaf runs on no node, the first blocking check first."""
+        w, notes = self.context.world, self.notes(resource)
+        if w.options.stop_all:
+            text = "all resources are to stop"
+            return [Reason(text=text, rule="PLC-31", source="stop_all")]
+        if resource.meta.get("target-role", "").lower() == "stopped":
+            source = str(base_name(resource))
+            text = "its target-role is stopped"
+            return [Reason(text=text, rule="PLC-160", source=source)]
+        if not any(node.avail for node in w.nodes):
+            return [Reason(text="no node is available", rule="PLC-10"), *notes]
+        if resource.removed and notes:
+            return notes
+        order = [*resource.active[:1], *w.nodes]
+        found = [self.why_not_on(resource, node) for node in order]
+        objections = [each for each in found if each is not None]
+        failures = open_failures(self.context, resource)
+        known = {f"{node.name}: {each.text}" for node in w.nodes for each in failures}
+        objections = [each for each in objections if each.text not in known]
+        return list(dict.fromkeys([*failures, *objections, *notes]))
+
+    def notes(self, resource: Resource) -> list[Reason]:
+        """Return what matters to a leaf's placement: holds, then failures."""
+        found = [*self._why_unmanaged(resource)]
+        found += open_failures(self.context, resource)
+        if resource.removed and base_name(resource) not in self.context.primitives:
+            found.append(Reason(text="it is no longer configured", rule="HIS-14"))
+        return found
+
+    def _why_unmanaged(self, resource: Resource) -> Iterator[Reason]:
+        if resource.managed:
+            return
+        held = self._all_held or self._held.get(base_name(resource))
+        if held is not None:
+            yield held
+        if self.context.world.options.maintenance and self._all_held is None:
+            text = "the cluster is in maintenance (configured)"
+            yield Reason(text=text, rule="INP-45")
+        elif is_true(resource.meta.get("maintenance")) and held is None:
+            yield Reason(text="maintenance (configured)", rule="INP-45")
+        elif resource.meta.get("is-managed") == "false":
+            yield Reason(text="unmanaged (configured)", rule="INP-45")
+        for node in resource.active:
+            reason = maintenance(self.context.state, NodeName(node.name))
+            if reason is not None:
+                yield reason

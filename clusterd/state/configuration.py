@@ -1,0 +1,243 @@
+"""Replacing the configuration, holds and moves: what operators change."""
+
+from dataclasses import replace
+
+from clusterd.model.configuration import Configuration
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.resource import Clone
+from clusterd.model.status import Hold, HoldKind, Move, Status
+from clusterd.state.activity import is_active, is_promoted
+from clusterd.state.attributes import drop_unconfigured_needs
+from clusterd.state.command import (
+    ClearHold,
+    Configure,
+    EndMove,
+    SetHold,
+    StartMove,
+)
+from clusterd.state.formats import FORMAT_2, uses_release_stop
+from clusterd.state.history import append_history, entry
+from clusterd.state.protection import inherit_from_removed, suspend_for_maintenance
+from clusterd.state.replicated import ConfigVersion, Replicated
+from clusterd.state.reply import Accepted, Refusal, Refused, Reply
+from clusterd.state.resource_state import in_standby, parts_of
+
+VERSIONS_KEPT = 20
+
+
+def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]:
+    """Put a new configuration in force, unless it was based on another version."""
+    if command.base is not None and command.base != state.version:
+        return state, Refused(
+            why=Refusal.CONFLICT,
+            text=f"configuration is now v{state.version},"
+            f" you based your change on v{command.base}",
+            hint=f"clusterctl config diff --version {command.base}",
+        )
+    if state.format < FORMAT_2 and uses_release_stop(command.configuration):
+        return state, Refused(
+            why=Refusal.NOT_SAFE,
+            text="`release: stop` is not available until the upgrade is finalized",
+            hint="clusterctl cluster upgrade finalize",
+        )
+    version = ConfigVersion(
+        version=state.version + 1,
+        text=command.text,
+        author=command.author,
+        message=command.message,
+        wall=command.wall,
+    )
+    name = command.configuration.cluster_name
+    changed = replace(
+        state,
+        cluster=state.cluster if name == Configuration().cluster_name else name,
+        configuration=command.configuration,
+        versions=(*state.versions, version)[-VERSIONS_KEPT:],
+    )
+    changed = suspend_for_maintenance(
+        inherit_from_removed(drop_unconfigured_needs(changed))
+    )
+    event = entry(
+        "configured",
+        f"configuration v{version.version}",
+        command.wall,
+        author=command.author,
+        cause=command.message,
+    )
+    accepted = Accepted(index=state.index, detail=version.version)
+    return append_history(changed, event), accepted
+
+
+def set_hold(state: Replicated, command: SetHold) -> tuple[Replicated, Reply]:
+    """Put a hold in force, in place of one of the same kind, node and resource."""
+    hold = command.hold
+    refused = _check_hold_target(state, hold)
+    if refused is not None:
+        return state, refused
+    kept = tuple(h for h in state.status.holds if _target(h) != _target(hold))
+    event = entry(
+        hold.kind.value,
+        f"{hold.kind.value} {_describe_target(hold)}",
+        hold.since_wall,
+        node=hold.node or "",
+        resource=hold.resource or "",
+        author=hold.author,
+        cause=hold.message,
+    )
+    changed = _with_status(state, replace(state.status, holds=(*kept, hold)))
+    if hold.kind is HoldKind.MAINTENANCE:
+        changed = suspend_for_maintenance(changed)
+    return append_history(changed, event), Accepted(index=state.index)
+
+
+def clear_hold(state: Replicated, command: ClearHold) -> tuple[Replicated, Reply]:
+    """End the holds that match; that there are none is not an error."""
+    gone = tuple(h for h in state.status.holds if _matches(h, command))
+    if not gone:
+        return state, Accepted(index=state.index)
+    kept = tuple(h for h in state.status.holds if h not in gone)
+    event = [
+        entry(
+            f"{hold.kind.value}-ended",
+            f"{hold.kind.value} of {_describe_target(hold)} ended",
+            command.wall,
+            node=hold.node or "",
+            resource=hold.resource or "",
+            author=command.author,
+        )
+        for hold in gone
+    ]
+    changed = _with_status(state, replace(state.status, holds=kept))
+    return append_history(changed, *event), Accepted(
+        index=state.index, detail=len(gone)
+    )
+
+
+def start_move(state: Replicated, command: StartMove) -> tuple[Replicated, Reply]:
+    """Begin a move, in place of an earlier one of the same resource."""
+    move = command.move
+    if not _moved_primitives(state, move):
+        return state, Refused(
+            why=Refusal.UNKNOWN_RESOURCE,
+            text=f'no resource "{move.resource}" at the top level',
+        )
+    kept = tuple(m for m in state.status.moves if m.resource != move.resource)
+    event = entry(
+        "move",
+        f"move {move.resource} {move.source or ''} → {move.node or 'elsewhere'}",
+        move.since_wall,
+        resource=move.resource,
+        node=move.node or "",
+        author=move.author,
+        cause=move.message,
+    )
+    changed = _with_status(state, replace(state.status, moves=(*kept, move)))
+    return append_history(changed, event), Accepted(index=state.index)
+
+
+def end_move(state: Replicated, command: EndMove) -> tuple[Replicated, Reply]:
+    """Give up a move."""
+    kept = tuple(m for m in state.status.moves if m.resource != command.resource)
+    if len(kept) == len(state.status.moves):
+        return state, Accepted(index=state.index)
+    event = entry(
+        "move-ended",
+        f"move of {command.resource} ended: {command.cause}",
+        command.wall,
+        resource=command.resource,
+        cause=command.cause,
+    )
+    changed = _with_status(state, replace(state.status, moves=kept))
+    return append_history(changed, event), Accepted(index=state.index)
+
+
+def finish_moves(state: Replicated) -> Replicated:
+    """Drop the moves whose resource has arrived, or failed to start where it went.
+
+    And what waited for a node that is back, if it runs there again or cannot.
+    """
+    moves = tuple(m for m in state.status.moves if not _is_over(state, m))
+    holds = tuple(h for h in state.status.holds if not _is_wait_over(state, h))
+    if (len(moves), len(holds)) == (len(state.status.moves), len(state.status.holds)):
+        return state
+    return _with_status(state, replace(state.status, moves=moves, holds=holds))
+
+
+def _is_wait_over(state: Replicated, hold: Hold) -> bool:
+    if hold.kind is not HoldKind.WAIT or not hold.node or not hold.resource:
+        return False
+    if in_standby(hold.node, state):
+        return False  # It is about to go down.
+    back = Move(resource=hold.resource, node=hold.node, source=None)
+    return _is_over(state, back)
+
+
+def _is_over(state: Replicated, move: Move) -> bool:
+    nodes = [m.name for m in state.members if m.name != move.source]
+    targets = [move.node] if move.node else nodes
+    return any(
+        _has_arrived(state, move, node) or _has_failed(state, move, node)
+        for node in targets
+    )
+
+
+def _has_arrived(state: Replicated, move: Move, node: NodeName) -> bool:
+    is_there = is_promoted if move.is_promotion else is_active
+    found = [
+        is_there(state.status.of(node, each)) for each in _moved_primitives(state, move)
+    ]
+    top = state.configuration.top_of(move.resource)
+    if isinstance(top, Clone) and top.copies:
+        return any(found)
+    return bool(found) and all(found)
+
+
+def _has_failed(state: Replicated, move: Move, node: NodeName) -> bool:
+    parts = _moved_primitives(state, move)
+    histories = [state.status.of(node, each) for each in parts]
+    return not parts or any(h is not None and h.failure is not None for h in histories)
+
+
+def _moved_primitives(state: Replicated, move: Move) -> frozenset[ResourceName]:
+    """Return the primitives that move; none: it does not move by itself.
+
+    Of what is inside others, only a copy with a name of its own does.
+    """
+    top = state.configuration.top_of(move.resource)
+    copies = top.copies if isinstance(top, Clone) else ()
+    if top is None or move.resource not in (top.name, *(each.name for each in copies)):
+        return frozenset()
+    return parts_of(move.resource, state)
+
+
+def _check_hold_target(state: Replicated, hold: Hold) -> Refused | None:
+    if hold.node is not None and state.member(hold.node) is None:
+        return Refused(why=Refusal.UNKNOWN_NODE, text=f'no node "{hold.node}"')
+    if hold.resource is not None and not state.configuration.top_of(hold.resource):
+        text = f'no resource "{hold.resource}"'
+        return Refused(why=Refusal.UNKNOWN_RESOURCE, text=text)
+    return None
+
+
+def _matches(hold: Hold, command: ClearHold) -> bool:
+    return (
+        command.kind in (None, hold.kind)
+        and command.node in (None, hold.node)
+        and command.resource in (None, hold.resource)
+        # "online n1" must not end a hold of the whole cluster or of a resource.
+        and (command.node is not None or hold.node is None)
+        and (command.resource is not None or hold.resource is None)
+    )
+
+
+def _target(hold: Hold) -> tuple[str, str | None, str | None]:
+    return hold.kind.value, hold.node, hold.resource
+
+
+def _describe_target(hold: Hold) -> str:
+    parts = [part for part in (hold.resource, hold.node) if part]
+    return " on ".join(parts) or "the whole cluster"
+
+
+def _with_status(state: Replicated, status: Status) -> Replicated:
+    return replace(state, status=status)

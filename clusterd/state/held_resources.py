@@ -1,0 +1,150 @@
+"""What a node may hold that must exist only once, and how it would let go.
+
+Both sides of the lease inequality ask here: the node, for what its guard has to
+take away, and the coordinator, for how long that can take. They must agree.
+"""
+
+from clusterd.model.exclusive import is_unleased, release_in_force
+from clusterd.model.membership import Member
+from clusterd.model.names import NodeName, ResourceName, history_name
+from clusterd.model.protection import GuardRule, Protection, StopStep, Suspension
+from clusterd.model.resource import Release
+from clusterd.model.status import NodeHistory
+from clusterd.model.stop_plan import stop_plan
+from clusterd.safety.timing import BOUNDS
+from clusterd.state.activity import may_be_active
+from clusterd.state.protection import is_in_maintenance
+from clusterd.state.replicated import Replicated
+
+
+def held_resources(state: Replicated, node: NodeName) -> dict[ResourceName, Release]:
+    """Return every exclusive primitive that may be active on `node`.
+
+    One that was never looked for there counts: nobody can say that it is not.
+    """
+    member = state.member(node)
+    if member is not None and member.is_witness:
+        return {}
+    status = state.status
+    names = {each.name for each in state.configuration.primitives()}
+    names |= {
+        history_name(each.instance)
+        for each in status.history.values()
+        if each.node == node
+    }
+    found: dict[ResourceName, Release] = {}
+    for name in sorted(names):
+        history = status.of(node, name)
+        if history is not None and not may_be_active(history):
+            continue  # Most of all, and this is asked at every change.
+        release = release_in_force(state.configuration, name, history)
+        if release is not None:
+            found[name] = release
+    return found
+
+
+def leased_resources(state: Replicated, node: NodeName) -> dict[ResourceName, Release]:
+    """Return those of `holdings` that end with the lease."""
+    configuration, status = state.configuration, state.status
+    return {
+        name: release
+        for name, release in held_resources(state, node).items()
+        if not is_unleased(configuration, name, status.of(node, name))
+    }
+
+
+def unleased_resources(state: Replicated, node: NodeName) -> frozenset[ResourceName]:
+    """Return those of `holdings` that go on there whatever becomes of the lease."""
+    return frozenset(
+        held_resources(state, node).keys() - leased_resources(state, node).keys()
+    )
+
+
+def guard_rules(state: Replicated, node: NodeName) -> dict[ResourceName, GuardRule]:
+    """Return what the guard of `node` does with each holding when the lease ends."""
+    configuration, status = state.configuration, state.status
+    rules: dict[ResourceName, GuardRule] = {}
+    for name, release in held_resources(state, node).items():
+        history = status.of(node, name)
+        if history is not None and history.protection is not None:
+            rules[name] = _rule(history, history.protection)
+        elif is_unleased(configuration, name, history):
+            continue
+        elif release is Release.FENCE and _outlasts_lease(state, node, name):
+            rules[name] = GuardRule.SUSPENDED
+        else:
+            rules[name] = GuardRule(release.value)
+    return rules
+
+
+def _outlasts_lease(state: Replicated, node: NodeName, name: ResourceName) -> bool:
+    """Tell whether class `fence` without a record may be left alone in maintenance.
+
+    Without a watchdog the coordinator waits for fencing in any case.
+    """
+    member = state.member(node)
+    return member is not None and not member.watchdog and is_in_maintenance(state, name)
+
+
+def _rule(history: NodeHistory, protection: Protection) -> GuardRule:
+    """Return a rule that also satisfies any class the log may hold before we see it."""
+    if protection.suspension is Suspension.ACTIVE:
+        return GuardRule.SUSPENDED
+    configured = protection.configured
+    if protection.is_explicit or configured is Release.FENCE:
+        # During a change of the setting the coordinator still waits for the old one.
+        is_known = protection.release is configured or configured is Release.FENCE
+    else:
+        is_known = protection.evidence is not None
+    # An agent that is still bringing it up must be killed before the stop runs.
+    is_starting = protection.awaits or any(
+        each.operation == "promote" for each in history.pending
+    )
+    if not is_known or (is_starting and protection.release is Release.STOP):
+        return GuardRule.UNKNOWN
+    return GuardRule(protection.release.value)
+
+
+def stop_wait(state: Replicated, node: NodeName) -> float:
+    """Return the seconds that `node` may need to stop its resources of class `stop`."""
+    plan = stop_plan(state.configuration)
+    waits = [0.0]
+    for name, release in held_resources(state, node).items():
+        if release is not Release.STOP:
+            continue
+        history = state.status.of(node, name)
+        if history is not None and history.protection is not None:
+            waits.append(history.protection.stop_wait)
+        else:
+            waits.append(plan.get(name, StopStep()).within)
+    return max(waits)
+
+
+def teardown_time(state: Replicated, node: NodeName) -> float:
+    """Return the seconds that `node` may need to stop its resources of all classes."""
+    plan = stop_plan(state.configuration)
+    steps = (plan.get(name, StopStep()) for name in leased_resources(state, node))
+    longest = max((each.within for each in steps), default=0.0)
+    return BOUNDS.stop_startup + max(longest, stop_wait(state, node))
+
+
+def release_bound(state: Replicated, member: Member, release: Release) -> float | None:
+    """Return how long after its lease `member` may still hold this class (seconds).
+
+    None: until it is fenced.
+    """
+    has_filter = member.has_filter
+    if release is Release.FENCE:
+        watchdog = effective_watchdog(state, member)
+        return BOUNDS.of(release, has_filter=has_filter, watchdog=watchdog)
+    stop = stop_wait(state, member.name) if release is Release.STOP else 0.0
+    return BOUNDS.of(
+        release, has_filter=has_filter, watchdog=member.watchdog, stop=stop
+    )
+
+
+def effective_watchdog(state: Replicated, member: Member) -> float:
+    """Return the timeout of a watchdog that ends all that `member` runs; 0: none."""
+    if not member.watchdog or unleased_resources(state, member.name):
+        return 0.0
+    return member.watchdog

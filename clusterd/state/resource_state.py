@@ -1,0 +1,226 @@
+"""What is known of one primitive on one node, and what was wanted of it."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from enum import Enum
+
+from clusterd.model.attribute import AttributeKind
+from clusterd.model.constraint import Ticket
+from clusterd.model.membership import Member, MemberState
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.resource import (
+    Bundle,
+    Clone,
+    Group,
+    Meta,
+    Primitive,
+    Resource,
+    Role,
+    primitives_of,
+)
+from clusterd.model.result import ExitCode, OperationResult
+from clusterd.model.status import Hold, HoldKind, NodeHistory
+from clusterd.state.replicated import Replicated
+
+
+def _missing_ticket(names: frozenset[ResourceName], state: Replicated) -> str:
+    """Return a ticket that one of these needs and this site has not; empty: none.
+
+    A ticket for the promoted role alone lets the copies run.
+    """
+    attributes = state.status.attributes
+    tickets = [each for each in attributes if each.kind is AttributeKind.TICKET]
+    granted = {each.name for each in tickets if each.value != "standby"}
+    return next(
+        (
+            each.ticket
+            for each in state.configuration.constraints
+            if isinstance(each, Ticket)
+            and each.role is None
+            and each.ticket not in granted
+            and names & _dependents(each, state)
+        ),
+        "",
+    )
+
+
+def _dependents(constraint: Ticket, state: Replicated) -> set[str]:
+    members = {each for one in constraint.sets for each in one.members}
+    named = members | {constraint.resource or ""}
+    tagged = (each.members for each in state.configuration.tags if each.name in named)
+    return {*named, *(each for tag in tagged for each in tag)}
+
+
+_ACTIVE_CODES = frozenset(
+    {
+        ExitCode.SUCCESS,
+        ExitCode.PROMOTED,
+        ExitCode.DEGRADED,
+        ExitCode.PROMOTED_DEGRADED,
+    }
+)
+_ACTIVATING = frozenset({"start", "migrate_from"})
+_DEACTIVATING = frozenset({"stop", "migrate_to"})
+
+
+class Presence(Enum):
+    """How a primitive is present on a node."""
+
+    ACTIVE = "active"
+    INACTIVE = "inactive"
+    STARTING = "starting"
+    STOPPING = "stopping"
+    FAILED = "failed"
+    BLOCKED = "blocked"
+    """Its stop failed: it may be active, and nobody dares to start it elsewhere."""
+    UNKNOWN = "unknown"
+    """It was active when the node was lost, and nothing proves that it is gone."""
+
+
+def presence(history: NodeHistory | None, member: Member) -> Presence:
+    """Tell how the primitive of `history` is present on `member`."""
+    if history is None or member.state in (MemberState.OFFLINE, MemberState.PENDING):
+        return Presence.INACTIVE
+    settled = _settled(history)
+    if member.state is MemberState.LOST:
+        gone = settled is Presence.INACTIVE and not history.pending
+        return Presence.INACTIVE if gone else Presence.UNKNOWN
+    for operation in reversed(history.pending):
+        if operation.operation in _ACTIVATING:
+            return Presence.STARTING
+        if operation.operation in _DEACTIVATING:
+            return Presence.STOPPING
+    return settled
+
+
+def _settled(history: NodeHistory) -> Presence:
+    failure = history.failure
+    if failure is not None:
+        return Presence.BLOCKED if failure.operation == "stop" else Presence.FAILED
+    last = history.last
+    if last is None or last.operation == "stop":
+        return Presence.INACTIVE
+    if last.operation == "migrate_to":
+        return Presence.STOPPING  # What is left behind is stopped next.
+    return Presence.ACTIVE if last.code in _ACTIVE_CODES else Presence.INACTIVE
+
+
+def active_since(history: NodeHistory | None) -> float | None:
+    """Return when (wall) the primitive was started or found running there."""
+    result: OperationResult | None = history.last_start if history else None
+    return result.finished_wall if result else None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DesiredState:
+    """What holds for one top-level resource after inheritance."""
+
+    why_stopped: str
+    """Why an administrator wants it stopped; empty: nobody does."""
+    is_managed: bool
+    why_unmanaged: str
+
+
+def desired_state(resource: Resource, replicated: Replicated) -> DesiredState:
+    """Work out what is wanted of a top-level resource."""
+    configuration = replicated.configuration
+    chain = [resource.meta, configuration.resource_defaults]
+    why = _why_unmanaged(names_within(resource), chain, replicated)
+    return DesiredState(
+        why_stopped=_why_stopped(resource, chain, replicated),
+        is_managed=not why,
+        why_unmanaged=why,
+    )
+
+
+def is_managed(top: Resource, name: ResourceName, replicated: Replicated) -> bool:
+    """Tell whether the cluster may start and stop primitive `name` of `top`."""
+    own = [each.meta for each in primitives_of(top) if each.name == name]
+    chain = [*own, top.meta, replicated.configuration.resource_defaults]
+    siblings = {each.name for each in primitives_of(top)} - {name}
+    return not _why_unmanaged(names_within(top) - siblings, chain, replicated)
+
+
+def _why_stopped(resource: Resource, chain: list[Meta], replicated: Replicated) -> str:
+    if replicated.configuration.properties.stop_all:
+        return "all are stopped: clusterctl cluster start"
+    role = next((each.target_role for each in chain if each.target_role), None)
+    if role is Role.STOPPED:
+        return "disabled (target role stopped)"
+    ticket = _missing_ticket(names_within(resource), replicated)
+    return f"this site has no ticket {ticket}" if ticket else ""
+
+
+def _why_unmanaged(
+    names: frozenset[ResourceName], chain: list[Meta], replicated: Replicated
+) -> str:
+    for hold in replicated.status.holds:
+        if hold.kind is HoldKind.MAINTENANCE and hold.node is None:
+            if hold.resource is None:
+                return f"cluster maintenance{attribution(hold)}"
+            if hold.resource in names:
+                return f"maintenance{attribution(hold)}"
+    if replicated.configuration.properties.maintenance:
+        return "cluster maintenance (configured)"
+    for meta in chain:
+        if meta.maintenance:
+            return "maintenance (configured)"
+    for meta in chain:
+        if meta.is_managed is not None:
+            return "" if meta.is_managed else "unmanaged (configured)"
+    return ""
+
+
+def attribution(hold: Hold) -> str:
+    """Return ` by alice "why"` as far as it is known."""
+    author = f" by {hold.author}" if hold.author else ""
+    message = f' "{hold.message}"' if hold.message else ""
+    return f"{author}{message}"
+
+
+def names_within(resource: Resource) -> frozenset[ResourceName]:
+    """Return the resource's name and those of everything inside it."""
+    match resource:
+        case Primitive():
+            return frozenset({resource.name})
+        case Group(members=members):
+            return frozenset({resource.name, *(each.name for each in members)})
+        case Clone(child=child, copies=copies):
+            own = (resource.name, *(each.name for each in copies))
+            return names_within(child).union(own)
+        case Bundle(child=child):
+            inside = frozenset() if child is None else names_within(child)
+            return inside | {resource.name}
+
+
+def parts_of(resource: ResourceName, state: Replicated) -> frozenset[ResourceName]:
+    """Return the primitives that a resource is or consists of; none: there is none."""
+    top = state.configuration.top_of(resource)
+    parts = frozenset(each.name for each in primitives_of(top)) if top else frozenset()
+    return parts & {resource} or parts
+
+
+def all_names(replicated: Replicated) -> Iterator[ResourceName]:
+    """Yield the names of all resources, outer before inner, as configured."""
+    for resource in replicated.configuration.resources:
+        yield resource.name
+        yield from sorted(names_within(resource) - {resource.name})
+
+
+def in_standby(node: NodeName, replicated: Replicated) -> bool:
+    """Tell whether `node` shall not run resources (by a hold or configured)."""
+    return _has_hold(node, HoldKind.STANDBY, replicated) or any(
+        each.standby for each in replicated.configuration.nodes if each.name == node
+    )
+
+
+def in_maintenance(node: NodeName, replicated: Replicated) -> bool:
+    """Tell whether the cluster keeps its hands off everything on `node`."""
+    return _has_hold(node, HoldKind.MAINTENANCE, replicated) or any(
+        each.maintenance for each in replicated.configuration.nodes if each.name == node
+    )
+
+
+def _has_hold(node: NodeName, kind: HoldKind, replicated: Replicated) -> bool:
+    holds = replicated.status.holds
+    return any(each.kind is kind and each.node == node for each in holds)

@@ -1,0 +1,332 @@
+"""What nodes answered: results, failures and their counts."""
+
+from dataclasses import replace
+
+from clusterd.model.agent import RELOAD
+from clusterd.model.membership import MemberState
+from clusterd.model.names import InstanceName, NodeName, ResourceName, history_name
+from clusterd.model.resource import primitives_of
+from clusterd.model.result import ExitCode, FailCount, OperationResult, Outcome
+from clusterd.model.score import INFINITY
+from clusterd.model.status import NodeHistory, Status, monitor_key
+from clusterd.state.activity import is_active, reset_for_probe
+from clusterd.state.command import CleanUp, Forget, Record
+from clusterd.state.configuration import finish_moves
+from clusterd.state.history import append_history, entry
+from clusterd.state.operations import with_history
+from clusterd.state.protection import after_result
+from clusterd.state.replicated import Replicated
+from clusterd.state.reply import Accepted, Reply
+
+NOTICED = "noticed"
+"""What the executor adds to the id of a start whose process it saw exit."""
+
+NOTIFY = "notify"
+"""The action that only tells an agent something."""
+_CANNOT_PROBE = (ExitCode.NOT_INSTALLED, ExitCode.BAD_ARGUMENTS)
+_SETS_PARAMETERS = frozenset({"start", "migrate_from", "monitor"})
+"""After these it is known with which parameters it runs."""
+
+
+def record(state: Replicated, command: Record) -> tuple[Replicated, Reply]:
+    """Take in results; those nobody waits for (any more) are ignored."""
+    taken = 0
+    for result in command.results:
+        history = state.status.of(result.node, history_name(result.instance))
+        if history is None or not _is_awaited(history, result):
+            continue
+        state = _apply_result(state, history, result)
+        taken += 1
+    return finish_moves(state), Accepted(index=state.index, detail=taken)
+
+
+def clean_up(state: Replicated, command: CleanUp) -> tuple[Replicated, Reply]:
+    """Forget failures, and histories without anything pending: probe again."""
+    status = state.status
+    names = _names(state, command.resource)
+
+    def concerned(node: NodeName, instance: InstanceName) -> bool:
+        name = history_name(instance)
+        return command.node in (None, node) and (names is None or name in names)
+
+    counts = tuple(c for c in status.fail_counts if not concerned(c.node, c.instance))
+    online = {m.name for m in state.members if m.state is MemberState.ONLINE}
+    # What a lost node may still run is all that is known of it: it stays.
+    history = {
+        key: _cleaned(each, state)
+        if each.node in online and concerned(each.node, each.instance)
+        else each
+        for key, each in status.history.items()
+    }
+    kept = {key: each for key, each in history.items() if each is not None}
+    changed = replace(
+        state,
+        status=replace(status, history=kept, fail_counts=counts),
+    )
+    what = command.resource or "all resources"
+    where = f" on {command.node}" if command.node else ""
+    event = entry(
+        "cleanup",
+        f"failures of {what}{where} forgotten",
+        command.wall,
+        resource=command.resource or "",
+        node=command.node or "",
+        author=command.author,
+    )
+    return append_history(changed, event), Accepted(index=state.index)
+
+
+def forget(state: Replicated, command: Forget) -> tuple[Replicated, Reply]:
+    """Drop an expired fail count and the failure it counted."""
+    status = state.status
+    name = history_name(command.instance)
+    counts = tuple(
+        c
+        for c in status.fail_counts
+        if (c.node, history_name(c.instance)) != (command.node, name)
+    )
+    status = replace(status, fail_counts=counts)
+    old = status.of(command.node, name)
+    if old is not None:
+        status = with_history(status, replace(old, last_failure=old.failure))
+    return replace(state, status=status), Accepted(index=state.index)
+
+
+def _is_awaited(history: NodeHistory, result: OperationResult) -> bool:
+    is_ordered = any(p.operation_id == result.operation_id for p in history.pending)
+    if history.failure is not None and history.failure.operation == "stop":
+        # What a monitor says late would take the place of that, and end the block.
+        return is_ordered
+    if result.interval:
+        key = monitor_key(result.operation, result.interval)
+        known = history.recurring.get(key)
+        # A node reports until it sees its result committed: the same one again
+        # must not be counted again.
+        return (
+            known is not None
+            and known.operation_id == result.operation_id
+            and history.monitors.get(key) != result
+        )
+    return is_ordered or (_is_event(history, result) and history.failure != result)
+
+
+def _is_event(history: NodeHistory, result: OperationResult) -> bool:
+    """Tell whether an event found out that what runs there has failed (D7).
+
+    The executor answers in the name of the start for resources without a
+    recurring monitor.
+    """
+    start = history.last_start
+    begun, _, suffix = result.operation_id.partition("@")
+    return start is not None and suffix == NOTICED and begun == start.operation_id
+
+
+def _apply_result(
+    state: Replicated, history: NodeHistory, result: OperationResult
+) -> Replicated:
+    if result.interval:
+        new = _apply_recurring(history, result)
+    else:
+        if _verifies(history, result) and result.code in _CANNOT_PROBE:
+            # Of a resource that is known to run, this does not mean that it stopped.
+            result = replace(result, code=ExitCode.GENERIC_ERROR)
+        new = _apply_one_off(history, result)
+        if new.protection is not None:
+            new = replace(new, protection=after_result(new, result))
+    status = with_history(state.status, new)
+    if _is_same_failure(history, result):
+        return replace(state, status=status)
+    if _counts_as_failure(result):
+        status = _increment_fail_count(status, result, fatal=_is_fatal(state, result))
+    operation = next(
+        (p for p in history.pending if p.operation_id == result.operation_id), None
+    )
+    transition = operation.transition if operation is not None else ""
+    return _record_history(replace(state, status=status), result, transition)
+
+
+def _is_same_failure(history: NodeHistory, result: OperationResult) -> bool:
+    """Tell whether a monitor only says again what is being recovered from."""
+    known = history.failure
+    return (
+        bool(result.interval)
+        and result.is_failure
+        and known is not None
+        and (known.operation_id, known.code) == (result.operation_id, result.code)
+    )
+
+
+def _counts_as_failure(result: OperationResult) -> bool:
+    """Tell whether the resource failed, and not the node that ran it."""
+    is_lost = result.outcome is Outcome.LOST
+    is_word = result.operation == NOTIFY
+    failed = result.is_failure and not is_lost and not is_word
+    return failed and not _is_discovery(result)
+
+
+def _apply_recurring(history: NodeHistory, result: OperationResult) -> NodeHistory:
+    key = monitor_key(result.operation, result.interval)
+    new = replace(history, monitors={**history.monitors, key: result})
+    if result.is_failure:
+        return replace(new, failure=result, last_failure=result)
+    failure = new.failure
+    if failure is not None and failure.operation_id == result.operation_id:
+        return replace(new, failure=None)  # It got better by itself.
+    return new
+
+
+def _apply_one_off(history: NodeHistory, result: OperationResult) -> NodeHistory:
+    pending = tuple(p for p in history.pending if p.operation_id != result.operation_id)
+    if _is_event(history, result):
+        return replace(history, failure=result, last_failure=result)
+    new = replace(history, pending=pending, last=result)
+    if result.outcome is Outcome.CANCELLED or result.operation == NOTIFY:
+        return replace(history, pending=pending)  # Nothing has changed.
+    is_running = _is_discovery(result) and result.code is not ExitCode.NOT_RUNNING
+    if is_running and _verifies(history, result):
+        return replace(history, pending=pending)
+    if result.is_failure and not _is_discovery(result):
+        return replace(new, failure=result, last_failure=result)
+    if result.operation == RELOAD:
+        return _with_parameters(replace(history, pending=pending), result, history)
+    new = replace(new, failure=None)
+    if not is_active(new):
+        return replace(new, started=None)
+    return _record_start(new, result, history)
+
+
+def _verifies(history: NodeHistory, result: OperationResult) -> bool:
+    """Tell whether this answers a probe that only renews the release evidence."""
+    orders = (p for p in history.pending if p.operation_id == result.operation_id)
+    return any(each.verifies for each in orders)
+
+
+def _record_start(
+    new: NodeHistory, result: OperationResult, history: NodeHistory
+) -> NodeHistory:
+    """Take note of the parameters with which it runs."""
+    if result.operation not in _SETS_PARAMETERS:
+        return new  # Promoted or demoted: it runs as it was started.
+    operation = next(
+        (p for p in history.pending if p.operation_id == result.operation_id), None
+    )
+    return replace(new, last_start=result, started=operation)
+
+
+def _with_parameters(
+    new: NodeHistory, result: OperationResult, history: NodeHistory
+) -> NodeHistory:
+    """Take note that it runs as before, but with the parameters of `result`."""
+    operation = next(
+        p for p in history.pending if p.operation_id == result.operation_id
+    )
+    last, start, started = new.last, new.last_start, new.started
+    return replace(
+        new,
+        last=last and replace(last, digest=result.digest),
+        last_start=start and replace(start, digest=result.digest),
+        started=started
+        and replace(started, params=operation.params, digest=operation.digest),
+    )
+
+
+def _is_discovery(result: OperationResult) -> bool:
+    """Tell whether a probe merely found out what nobody claimed to know."""
+    return (
+        result.operation == "monitor"
+        and not result.interval
+        and not result.operation_id.endswith(f"@{NOTICED}")
+        and result.outcome is Outcome.DONE
+        and result.code.value in (0, 7, 8, 190, 191)
+    )
+
+
+def _is_fatal(state: Replicated, result: OperationResult) -> bool:
+    """Tell whether one such failure bans the node. Source: Pacemaker's controller."""
+    if result.operation == "start":
+        return state.configuration.properties.start_failure_is_fatal
+    return result.operation == "stop"
+
+
+def _increment_fail_count(
+    status: Status, result: OperationResult, *, fatal: bool
+) -> Status:
+    name = history_name(result.instance)
+    old = next(
+        (
+            c
+            for c in status.fail_counts
+            if (c.node, history_name(c.instance)) == (result.node, name)
+        ),
+        None,
+    )
+    counted = old.count if old is not None else 0
+    new = FailCount(
+        node=result.node,
+        instance=InstanceName(name),
+        count=INFINITY if fatal else min(INFINITY, counted + 1),
+        last_wall=result.finished_wall,
+    )
+    others = tuple(c for c in status.fail_counts if c is not old)
+    return replace(status, fail_counts=(*others, new))
+
+
+_HISTORY_KINDS = {
+    "start": "started",
+    "stop": "stopped",
+    "promote": "promoted",
+    "demote": "demoted",
+    "migrate_from": "migrated",
+    RELOAD: "reloaded",
+}
+
+
+def _record_history(
+    state: Replicated, result: OperationResult, transition: str
+) -> Replicated:
+    if result.operation == NOTIFY:
+        return state
+    if result.is_failure and not _is_discovery(result):
+        kind, text = "failed", f"{result.operation} of {result.instance} failed"
+        cause = result.reason or f"exit {result.code.value}"
+    elif result.operation in _HISTORY_KINDS and not result.interval:
+        kind = _HISTORY_KINDS[result.operation]
+        text, cause = f"{result.instance} {kind}", ""
+    else:
+        return state
+    event = entry(
+        kind,
+        f"{text} on {result.node}",
+        result.finished_wall,
+        node=result.node,
+        resource=result.instance,
+        cause=cause,
+        transition=transition,
+    )
+    return append_history(state, replace(event, duration=result.duration))
+
+
+def _names(state: Replicated, resource: ResourceName | None) -> set[str] | None:
+    if resource is None:
+        return None
+    top = state.configuration.top_of(resource)
+    if top is None:
+        return {resource}
+    parts: set[str] = {each.name for each in primitives_of(top)}
+    return parts & {resource} or parts
+
+
+def _cleaned(history: NodeHistory, state: Replicated) -> NodeHistory | None:
+    """Return what is left after a cleanup; None: nothing, so it is probed again.
+
+    What runs well, and what is under way, is kept: it needs no second look.
+    """
+    runs_well = is_active(history) and history.failure is None
+    if history.pending or runs_well:
+        return replace(history, failure=None, last_failure=None)
+    is_configured = state.configuration.top_of(history_name(history.instance))
+    if history.protection is not None and is_configured:
+        return reset_for_probe(
+            history
+        )  # Its release class holds until the probe's result.
+    return None

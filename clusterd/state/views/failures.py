@@ -1,0 +1,80 @@
+"""What failed and is still remembered, as users see it."""
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from clusterd.model.names import history_name
+from clusterd.model.result import FailCount, OperationResult
+from clusterd.model.score import INFINITY
+from clusterd.state.documents import FailureDocument
+from clusterd.state.replicated import Replicated
+
+OUTPUT_TAIL_MAX = 200
+"""Characters of what an agent said last, where it gave no reason."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Failure:
+    """A failure that is still remembered: the count, and the last result of it."""
+
+    count: FailCount
+    result: OperationResult | None
+    is_current: bool
+    """Nothing has superseded it: the resource is failed there now."""
+
+
+def failures(state: Replicated) -> tuple[Failure, ...]:
+    """Return what failed, the latest first."""
+    return latest_first(_failure(each, state) for each in state.status.fail_counts)
+
+
+def latest_first(found: Iterable[Failure]) -> tuple[Failure, ...]:
+    """Return failures in the order in which they matter to who looks now."""
+    return tuple(sorted(found, key=lambda each: -each.count.last_wall))
+
+
+def _failure(count: FailCount, state: Replicated) -> Failure:
+    history = state.status.of(count.node, history_name(count.instance))
+    return Failure(
+        count=count,
+        result=history.last_failure if history else None,
+        is_current=bool(history and history.failure),
+    )
+
+
+def failure_document(failure: Failure) -> FailureDocument:
+    """Return one remembered failure as users see it."""
+    result, count = failure.result, failure.count
+    return {
+        "resource": history_name(count.instance),
+        "node": count.node,
+        "operation": result.operation if result else "",
+        "code": result.code.value if result else 0,
+        "reason": _reason(result),
+        "at_wall": count.last_wall,
+        "count": count.count,
+    }
+
+
+def _reason(result: OperationResult | None) -> str:
+    if result is None:
+        return ""
+    if result.reason:
+        return result.reason
+    code = result.code
+    said = f"exit {code.value} ({code.name.lower().replace('_', ' ')})"
+    # Without a reason in the standard's form the last thing said is the best guess.
+    last = result.output.strip().rpartition("\n")[2]
+    words = "".join(filter(str.isprintable, last)).strip()[-OUTPUT_TAIL_MAX:]
+    return f"{said}: {words}" if words else said
+
+
+def describe_failure(failure: Failure) -> str:
+    """Return what failed, how often, where and why, without the resource's name."""
+    result = failure.result
+    times = failure.count.count
+    often = "" if times <= 1 or times >= INFINITY else f" {times} times"
+    if result is None:  # The node came back since: only the count is remembered.
+        return f"it failed{often} on {failure.count.node} before"
+    where = f"on {failure.count.node}"
+    return f"{result.operation} failed{often} {where}: {_reason(result)}"

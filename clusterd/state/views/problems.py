@@ -1,0 +1,410 @@
+"""What is not as it should be, worst first, each with the next thing to type."""
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from clusterd.model.configuration import NoQuorumPolicy
+from clusterd.model.exclusive import release_in_force
+from clusterd.model.fencing import FencingState
+from clusterd.model.membership import Member, MemberState, Proof
+from clusterd.model.names import NodeName, ResourceName, history_name
+from clusterd.model.resource import Clone, Group, Release, Resource, primitives_of
+from clusterd.state.documents import (
+    ProblemDocument,
+    ResourceDocument,
+    Severity,
+)
+from clusterd.state.held_resources import (
+    leased_resources,
+    release_bound,
+    unleased_resources,
+)
+from clusterd.state.local_view import REMOVED_HINT, LocalView, removed_text
+from clusterd.state.replicated import Replicated
+from clusterd.state.resource_state import Presence
+from clusterd.state.views.bans import is_banned
+from clusterd.state.views.failures import Failure, describe_failure, latest_first
+from clusterd.state.views.resources import presence_by_node
+
+_KEEP_RUNNING = (NoQuorumPolicy.FREEZE, NoQuorumPolicy.IGNORE)
+LOSSY = 0.1
+"""Part of the heartbeats a link may lose before it is worth a line."""
+STALE_AFTER = 5.0
+"""Seconds without a leader after which the answer is called old."""
+
+
+Failed = Mapping[ResourceName, Sequence[Failure]]
+"""What failed of each primitive, the latest first."""
+
+
+def problems(
+    state: Replicated,
+    live: LocalView,
+    resources: list[ResourceDocument],
+    known: Sequence[Failure],
+) -> list[ProblemDocument]:
+    """Return everything that is wrong, errors before warnings. `known`: `failures`."""
+    if live.removal:  # Everything else that this node knows is out of date.
+        text = removed_text(live.node)
+        return [_problem("error", "membership", text, live.removal, REMOVED_HINT)]
+    failed: dict[ResourceName, list[Failure]] = {}
+    for failure in known:
+        failed.setdefault(history_name(failure.count.instance), []).append(failure)
+    found = [
+        *_quorum_problems(state, live),
+        *_unreleased(live),
+        *(each for member in state.members for each in _member(member)),
+        *(each for member in state.members for each in _fencing(member, state)),
+        *(each for member in state.members for each in _links(member, live)),
+        *_resources(state, resources, failed),
+    ]
+    found += _recovered_failures(known, "\n".join(each["cause"] for each in found))
+    return sorted(found, key=lambda each: each["severity"] != "error")
+
+
+def _problem(
+    severity: Severity,
+    what: str,
+    text: str,
+    cause: str = "",
+    hint: str = "",
+    since_wall: float | None = None,
+) -> ProblemDocument:
+    return {
+        "severity": severity,
+        "what": what,
+        "text": text,
+        "cause": cause,
+        "since_wall": since_wall,
+        "next": hint,
+    }
+
+
+def _unreleased(live: LocalView) -> Iterator[ProblemDocument]:
+    for name in live.unreleased:
+        text = f"{name} may still be running on {live.node}"
+        cause = "it could not be stopped after the lease ended"
+        hint = f"on {live.node}: journalctl -u clusterd"
+        yield _problem("error", name, text, cause, hint)
+
+
+def _quorum_problems(state: Replicated, live: LocalView) -> Iterator[ProblemDocument]:
+    policy = state.configuration.properties.no_quorum_policy
+    if live.has_quorum:
+        if live.freshness is None or live.freshness > STALE_AFTER:
+            text = "this view is old: no leader was heard"
+            yield _problem("warning", "freshness", text)
+        return
+    yield _no_coordinator(live) if live.has_majority else _no_quorum(live)
+    if live.lease_valid:
+        return
+    if policy in _KEEP_RUNNING:
+        text = (
+            f"{live.node} lets run on what it runs (no-quorum-policy:"
+            f" {policy.value}), and starts nothing"
+        )
+        yield _problem("warning", f"node {live.node}", text)
+    else:
+        yield _problem("error", f"node {live.node}", _lease_ended(state, live))
+
+
+def _lease_ended(state: Replicated, live: LocalView) -> str:
+    if live.is_releasing:
+        done = "it is stopping its exclusive resources"
+    elif live.unreleased:
+        done = "it could not stop all of its exclusive resources"
+    else:
+        done = "it has stopped its exclusive resources"
+    kept = ", ".join(sorted(unleased_resources(state, live.node)))
+    if kept and not leased_resources(state, live.node):
+        return f"the lease of {live.node} has ended; still running without it: {kept}"
+    rest = f"; still running without it: {kept}" if kept else ""
+    return f"the lease of {live.node} has ended: {done}{rest}"
+
+
+def _no_coordinator(live: LocalView) -> ProblemDocument:
+    seen = live.reachable_voters()
+    text = f"no coordinator: {len(seen)} of {len(live.voters)} votes are electing one"
+    return _problem("warning", "coordinator", text)
+
+
+def _no_quorum(live: LocalView) -> ProblemDocument:
+    seen = live.reachable_voters()
+    unseen = sorted(set(live.voters) - set(seen))
+    return _problem(
+        "error",
+        "quorum",
+        f"no quorum: this node sees {len(seen)} of {len(live.voters)} votes"
+        f" ({', '.join(seen)})",
+        f"not reachable: {', '.join(unseen)}" if unseen else "",
+        _no_quorum_hint(live, unseen),
+    )
+
+
+def _no_quorum_hint(live: LocalView, unseen: list[NodeName]) -> str:
+    """Return what to do without quorum: of two nodes one may go on by a human word."""
+    if len(live.voters) == 2 and len(unseen) == 1:
+        return f"if it is off for certain: clusterctl node confirm-off {unseen[0]}"
+    return "clusterctl node list"
+
+
+def _member(member: Member) -> Iterator[ProblemDocument]:
+    name = f"node {member.name}"
+    match member.state:
+        case MemberState.LOST:
+            yield _problem(
+                "error",
+                name,
+                f"{name} is lost",
+                member.reason,
+                f"clusterctl node show {member.name}",
+                member.since_wall,
+            )
+        case MemberState.OFFLINE:
+            released = member.proof is Proof.RELEASED
+            yield _problem(
+                "warning" if released else "error",
+                name,
+                f"{name} is offline",
+                "it left in good order" if released else member.reason,
+                f"clusterctl node show {member.name}",
+                member.since_wall,
+            )
+        case MemberState.PENDING:
+            yield _problem("warning", name, f"{name} has joined, but never came online")
+        case MemberState.ONLINE:
+            pass
+
+
+def _fencing(member: Member, state: Replicated) -> Iterator[ProblemDocument]:
+    """Say why a node that is not there could not be fenced, or is not let in."""
+    ended = [
+        each
+        for each in state.fencings
+        if (each.target, each.session) == (member.name, member.session)
+        and not each.is_pending
+    ]
+    if member.state is MemberState.ONLINE or not ended:
+        return
+    last = ended[-1]
+    if last.state is FencingState.FAILED:
+        what = (
+            "could not be fenced"
+            if last.stops_resources
+            else "is kept out by a fence device"
+        )
+        yield _problem(
+            "error",
+            f"node {member.name}",
+            f"{member.name} {what}",
+            last.detail,
+            "clusterctl fencing status",
+            last.ended_wall,
+        )
+
+
+def _links(member: Member, live: LocalView) -> Iterator[ProblemDocument]:
+    """Name the ways to a node that is there; one that is not has other troubles."""
+    name = member.name
+    if member.state is not MemberState.ONLINE or name == live.node:
+        return
+    if not live.has_quorum:
+        return  # It is this node that others do not hear.
+    hint = "clusterctl node link list"
+    if not live.reaches(name):
+        text = f"{live.node} does not hear {name}, which others do"
+        yield _problem("warning", f"node {name}", text, "the path between them", hint)
+        return
+    for link in live.links:
+        if link.peer != name or (link.state == "up" and link.loss < LOSSY):
+            continue
+        how = f"loses {link.loss:.0%}" if link.state == "up" else f"is {link.state}"
+        text = f"link {link.address} to {name} {how}"
+        yield _problem("warning", f"link {link.address}", text, link.trouble, hint)
+
+
+def _resources(
+    state: Replicated, documents: list[ResourceDocument], failed: Failed
+) -> Iterator[ProblemDocument]:
+    by_name = {each["name"]: each for each in documents}
+    short: dict[str, list[ProblemDocument]] = {}
+    for resource in state.configuration.resources:
+        document = by_name[resource.name]
+        if document["state"] == "unmanaged":
+            if document["running"] < document["expected"]:
+                yield _down_in_maintenance(resource, document, state)
+            continue
+        yield from _multiply_active(resource, state)
+        if document["running"] < document["expected"]:
+            problem = _not_running(resource, document, state, failed)
+            is_short = isinstance(resource, Clone) and document["running"]
+            absent = _offline_hosts(resource, state) if is_short else ""
+            if absent and problem["cause"] == absent:
+                short.setdefault(absent, []).append(problem)
+            else:
+                yield problem
+        elif document["state"] == "blocked":
+            yield _blocked(resource, document, state, failed)
+    for absent, alike in short.items():
+        yield alike[0] if len(alike) == 1 else _merge_clone_problems(alike, absent)
+
+
+def _down_in_maintenance(
+    resource: Resource, document: ResourceDocument, state: Replicated
+) -> ProblemDocument:
+    name = document["name"]
+    how = "is only partly running" if document["nodes"] else "is not running"
+    seen = (
+        each
+        for part in primitives_of(resource)
+        for each in presence_by_node(part, state)
+    )
+    if lost := next((e.node for e in seen if e.presence is Presence.UNKNOWN), None):
+        how = f"last ran on {lost}, which is lost"
+    text = f"{name} {how}, and the cluster does not start it"
+    hint = f"clusterctl explain {name}"
+    return _problem("warning", name, text, document["note"], hint)
+
+
+def _merge_clone_problems(alike: list[ProblemDocument], absent: str) -> ProblemDocument:
+    """Say once what one lost node does to many clones."""
+    names = [each["what"] for each in alike]
+    others = f" and {len(names) - 2} more" if len(names) > 2 else ""
+    told = f"{', '.join(names[:2])}{others}" if others else " and ".join(names)
+    text = f"{told} have not all their copies"
+    return _problem("error", names[0], text, absent, alike[0]["next"])
+
+
+def _not_running(
+    resource: Resource, document: ResourceDocument, state: Replicated, failed: Failed
+) -> ProblemDocument:
+    word = document["state"]
+    share = f"{document['running']} of {document['expected']} copies"
+    text = f"{resource.name} {word}"
+    if isinstance(resource, Clone):
+        text = f"{resource.name}: {share} running"
+    cause = _cause(resource, state, failed)
+    # Only a failure keeps it away: until somebody says that it is mended.
+    verb = (
+        "cleanup"
+        if cause and cause == _recorded_failures(resource, failed)
+        else "explain"
+    )
+    return _problem(
+        "error" if word not in ("starting", "stopping") else "warning",
+        resource.name,
+        text,
+        cause,
+        f"clusterctl {verb} {resource.name}",
+    )
+
+
+def _blocked(
+    resource: Resource, document: ResourceDocument, state: Replicated, failed: Failed
+) -> ProblemDocument:
+    text = f"{resource.name} is blocked on {', '.join(document['nodes']) or 'a node'}"
+    cause = _cause(resource, state, failed)
+    return _problem(
+        "error", resource.name, text, cause, f"clusterctl cleanup {resource.name}"
+    )
+
+
+def _multiply_active(
+    resource: Resource, state: Replicated
+) -> Iterator[ProblemDocument]:
+    if isinstance(resource, Clone) and not resource.copies:
+        return
+    for part in primitives_of(resource):
+        seen = presence_by_node(part, state)
+        nodes = [each.node for each in seen if each.presence is Presence.ACTIVE]
+        if len(nodes) > 1:
+            yield _problem(
+                "error",
+                part.name,
+                f"{part.name} is active on {len(nodes)} nodes: {', '.join(nodes)}",
+                "",
+                f"clusterctl explain {resource.name}",
+            )
+
+
+def _cause(resource: Resource, state: Replicated, failed: Failed) -> str:
+    """Return the first reason the log knows why `resource` is not running."""
+    for part in primitives_of(resource):
+        for each in presence_by_node(part, state):
+            cause = _cause_at(part.name, each.node, each.presence, failed)
+            if cause and each.presence is Presence.UNKNOWN:
+                return cause + _failover_condition(state, part.name, each.node)
+            if cause:
+                return cause
+    absent = _offline_hosts(resource, state) if isinstance(resource, Clone) else ""
+    known = [each for each in (absent, _recorded_failures(resource, failed)) if each]
+    if known:
+        return "; ".join(known)
+    if not any(m.state is MemberState.ONLINE for m in state.members):
+        return "no node is online"
+    return "a member is not running" if isinstance(resource, Group) else ""
+
+
+def _failover_condition(state: Replicated, name: ResourceName, node: NodeName) -> str:
+    """Say what ends a wait that takes longer than a few seconds."""
+    member = state.member(node)
+    release = release_in_force(state.configuration, name, state.status.of(node, name))
+    if member is None or release is None:
+        return ""
+    if release in (Release.KERNEL, Release.PROCESS, *member.cleared):
+        return ""
+    if release_bound(state, member, release) is not None:
+        until = "its stop timeouts" if release is Release.STOP else "the watchdog reset"
+        return f"; it fails over by itself after {until}"
+    if state.configuration.has_fencing:
+        return f"; it fails over when {node} is fenced"
+    return f"; if {node} is off for certain: clusterctl node confirm-off {node}"
+
+
+def _recorded_failures(resource: Resource, failed: Failed) -> str:
+    """Return the failures that keep it from its nodes, the latest first."""
+    found = [f for part in primitives_of(resource) for f in failed.get(part.name, ())]
+    return "; ".join(describe_failure(each) for each in latest_first(found)[:3])
+
+
+def _offline_hosts(clone: Resource, state: Replicated) -> str:
+    away = [m for m in state.members if m.state is MemberState.OFFLINE]
+    names = [m.name for m in away if not is_banned(clone, m.name, state)]
+    return (
+        f"{', '.join(names)} {'is' if len(names) == 1 else 'are'} offline"
+        if names
+        else ""
+    )
+
+
+def _cause_at(
+    name: ResourceName, node: NodeName, presence: Presence, failed: Failed
+) -> str:
+    match presence:
+        case Presence.UNKNOWN:
+            return f"waits for proof that {node} has released it (it ran there)"
+        case Presence.BLOCKED | Presence.FAILED:
+            for failure in failed.get(name, ()):
+                if failure.count.node == node:
+                    return describe_failure(failure)
+            return f"it failed on {node}"
+        case _:
+            return ""
+
+
+def _recovered_failures(
+    known: Sequence[Failure], told: str
+) -> Iterator[ProblemDocument]:
+    """Yield failures that were overcome, and are no cause of what is `told` already."""
+    for failure in known:
+        sentence = describe_failure(failure)
+        if failure.is_current or sentence in told:
+            continue
+        name = history_name(failure.count.instance)
+        yield _problem(
+            "warning",
+            name,
+            f"{name}: {sentence}",
+            "",
+            f"clusterctl cleanup {name}",
+            failure.count.last_wall,
+        )

@@ -1,0 +1,237 @@
+"""What protects each exclusive resource, how long its failover waits, and advice."""
+
+import math
+from collections.abc import Iterator
+from functools import cache
+
+from clusterd.model.exclusive import (
+    LeaseLossPolicy,
+    lease_loss_policies,
+    release_setting,
+)
+from clusterd.model.membership import Member
+from clusterd.model.names import ResourceName, history_name
+from clusterd.model.protection import Protection, StopStep, Suspension
+from clusterd.model.release_class import most_cautious
+from clusterd.model.resource import Release
+from clusterd.model.stop_plan import slowest_related, stop_plan
+from clusterd.safety.lease import takeover_wait
+from clusterd.safety.timing import BOUNDS, DEFAULT, parse_timing
+from clusterd.state.activity import is_active
+from clusterd.state.documents import ProtectionBasis, ProtectionDocument
+from clusterd.state.formats import FORMAT_2
+from clusterd.state.held_resources import held_resources, release_bound
+from clusterd.state.protection import is_in_maintenance
+from clusterd.state.replicated import Replicated
+
+_MECHANISMS = {
+    Release.KERNEL: "the kernel drops the address when the lease ends",
+    Release.PROCESS: "the guard kills it when the lease ends",
+    Release.STOP: "its agent stops it when the lease ends",
+    Release.FENCE: "only fencing or a watchdog reset ends it for certain",
+}
+_WATCHDOG = "`clusterd --watchdog`"
+
+
+def protection_documents(state: Replicated, timing: str) -> list[ProtectionDocument]:
+    """Return one entry for each exclusive resource and node that it runs on.
+
+    `timing`: the name of the cluster's profile; empty for the default one.
+    """
+    view = _View(state, timing)
+    documents = [
+        document
+        for name, loss_policy in lease_loss_policies(state.configuration).items()
+        if loss_policy is not None and loss_policy.proof is not None and state.hosts
+        for document in view.documents(name, loss_policy)
+    ]
+    for node in {each["node"] for each in documents}:
+        _add_ordering(state, [each for each in documents if each["node"] == node])
+    return documents
+
+
+def _add_ordering(state: Replicated, documents: list[ProtectionDocument]) -> None:
+    """Raise each wait to that of the slowest resource that it is ordered with."""
+    own = {each["resource"]: each["wait"] for each in documents}
+    if len(set(own.values())) < 2:
+        return
+    waits = {name: math.inf if each is None else each for name, each in own.items()}
+    slowest = slowest_related(state.configuration, waits)
+    for each in documents:
+        if (other := slowest[each["resource"]]) != each["resource"]:
+            each["wait"], each["waits_for"] = own[other], other
+
+
+class _View:
+    def __init__(self, state: Replicated, timing: str) -> None:
+        self._state = state
+        self._timing = parse_timing(timing or DEFAULT.name)
+        self._has_fencing = state.configuration.has_fencing
+        self._holdings = cache(lambda member: held_resources(state, member.name))
+        self._longest_stop = cache(self._find_longest_stop)
+        self._bound = cache(lambda member, each: release_bound(state, member, each))
+
+    def documents(
+        self, name: ResourceName, loss_policy: LeaseLossPolicy
+    ) -> Iterator[ProtectionDocument]:
+        state = self._state
+        hosts = [
+            each
+            for each in state.hosts
+            if is_active(state.status.of(each.name, name))
+            and self._holdings(each).get(name) not in each.cleared
+        ]
+        for member in hosts:
+            yield self._running(name, loss_policy, member)
+        if not hosts:
+            yield self._not_running(name, loss_policy)
+
+    def _running(
+        self, name: ResourceName, loss_policy: LeaseLossPolicy, member: Member
+    ) -> ProtectionDocument:
+        history = self._state.status.of(member.name, name)
+        protection = None if history is None else history.protection
+        release = self._holdings(member).get(name, Release.FENCE)
+        basis = self._basis(name, loss_policy, protection)
+        is_leased = basis not in ("maintenance", "unleased")
+        bound = self._bound(member, release) if is_leased else None
+        document = self._document(name, release, basis, bound, member)
+        document["node"] = member.name
+        document["evidence"] = protection.detail if protection and is_leased else ""
+        if protection is not None and is_leased:
+            self._explain(document, protection, member)
+        return document
+
+    def _explain(
+        self, document: ProtectionDocument, protection: Protection, member: Member
+    ) -> None:
+        """Point out a longer stop on the same node, and an optimistic `release:`."""
+        release, found = protection.release, protection.evidence
+        if release is Release.STOP:
+            longest, name = self._longest_stop(member)
+            document["waits_for"] = name if longest > protection.stop_wait else ""
+        if found is not None and most_cautious(release, found) is not release:
+            document["advice"] = (
+                f"the node found class {found.value}, so this may run twice;"
+                " remove `release:` unless that is harmless"
+            )
+
+    def _find_longest_stop(self, member: Member) -> tuple[float, str]:
+        histories = (
+            self._state.status.of(member.name, n) for n in self._holdings(member)
+        )
+        return max(
+            (each.protection.stop_wait, str(history_name(each.instance)))
+            for each in histories
+            if each and each.protection and each.protection.release is Release.STOP
+        )
+
+    def _not_running(
+        self, name: ResourceName, loss_policy: LeaseLossPolicy
+    ) -> ProtectionDocument:
+        """Describe it as on the host that would make its successor wait longest."""
+        state = self._state
+        basis = self._basis(name, loss_policy, None)
+        release = Release.STOP if basis == "pending" else loss_policy.proof
+        assert release is not None, "only exclusive resources are described"
+        member = max(
+            state.hosts, key=lambda m: (not m.watchdog, m.watchdog, not m.has_filter)
+        )
+        bound = BOUNDS.of(
+            release,
+            has_filter=member.has_filter,
+            watchdog=member.watchdog if loss_policy.is_leased else 0.0,
+            stop=stop_plan(state.configuration).get(name, StopStep()).within,
+        )
+        return self._document(name, release, basis, bound, member)
+
+    def _basis(
+        self,
+        name: ResourceName,
+        loss_policy: LeaseLossPolicy,
+        protection: Protection | None,
+    ) -> ProtectionBasis:
+        if not loss_policy.is_leased:
+            return "unleased"
+        configured, is_explicit = release_setting(self._state.configuration, name)
+        if protection is not None:
+            if protection.suspension is not Suspension.NONE:
+                return (
+                    "maintenance"
+                    if is_in_maintenance(self._state, name)
+                    else "unleased"
+                )
+            configured, is_explicit = protection.configured, protection.is_explicit
+            is_raised = protection.release is not configured
+            if is_raised and not is_explicit and protection.evidence is not None:
+                return "evidence"
+        if configured is not None:
+            return "explicit" if is_explicit else "declared"
+        return "pending" if self._state.format >= FORMAT_2 else "assumed"
+
+    def _document(
+        self,
+        name: ResourceName,
+        release: Release,
+        basis: ProtectionBasis,
+        bound: float | None,
+        member: Member,
+    ) -> ProtectionDocument:
+        return {
+            "resource": name,
+            "node": None,
+            "release": release.value,
+            "basis": basis,
+            "mechanism": _mechanism(release, basis),
+            "evidence": "",
+            "wait": None if bound is None else takeover_wait(self._timing, bound),
+            "waits_for": "",
+            "has_fencing": self._has_fencing,
+            "advice": self._advice(release, basis, member),
+        }
+
+    def _advice(self, release: Release, basis: ProtectionBasis, member: Member) -> str:
+        if basis == "maintenance":
+            return "end the maintenance to get failover back"
+        if basis == "assumed":
+            return "`clusterctl cluster upgrade finalize` has the nodes inspect it"
+        if basis == "pending":
+            return "set `release:`, or declare the class in the agent's metadata"
+        if basis == "unleased":
+            if self._has_fencing:
+                return ""
+            return "add a fence device; after a loss: `clusterctl node confirm-off`"
+        match release:
+            case Release.KERNEL:
+                return "" if member.has_filter else "install nftables to wait less"
+            case Release.PROCESS:
+                return "" if member.watchdog else f"{_WATCHDOG} covers a frozen guard"
+            case Release.STOP if self._has_fencing:
+                return ""
+            case Release.STOP if member.watchdog:
+                return "shorter stop timeouts or a fence device shorten the wait"
+            case Release.STOP:
+                return (
+                    f"a fence device or {_WATCHDOG} covers a stop that fails;"
+                    " shorter stop timeouts shorten the wait"
+                )
+            case Release.FENCE if self._has_fencing:
+                return ""
+            case Release.FENCE if member.watchdog:
+                return "a fence device shortens the wait"
+            case Release.FENCE:
+                return f"add a fence device or {_WATCHDOG} for automatic failover"
+
+
+def _mechanism(release: Release, basis: ProtectionBasis) -> str:
+    match basis:
+        case "maintenance":
+            return "it keeps running without a lease, and is not started elsewhere"
+        case "unleased":
+            return "it keeps running without a lease; only fencing ends it"
+        case "pending":
+            return "not inspected yet, so it is both killed and stopped by its agent"
+        case "assumed":
+            return "the guard kills its processes, but nobody checked that it has any"
+        case _:
+            return _MECHANISMS[release]

@@ -1,0 +1,413 @@
+"""Resources as users see them: one word, where, how many, and why not."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from itertools import count
+
+from clusterd.model.exclusive import is_unleased, release_in_force, release_of
+from clusterd.model.membership import Member, MemberState
+from clusterd.model.names import NodeName
+from clusterd.model.resource import (
+    Bundle,
+    Clone,
+    Group,
+    Primitive,
+    Release,
+    Resource,
+    primitives_of,
+)
+from clusterd.model.status import HoldKind
+from clusterd.state.activity import is_active, is_promoted
+from clusterd.state.documents import (
+    ReleaseName,
+    ResourceDocument,
+    ResourceStateName,
+    RoleName,
+)
+from clusterd.state.replicated import Replicated
+from clusterd.state.resource_state import (
+    DesiredState,
+    Presence,
+    active_since,
+    attribution,
+    desired_state,
+    in_maintenance,
+    in_standby,
+    names_within,
+    presence,
+)
+from clusterd.state.views.bans import is_banned
+
+_ADDRESS_PARAMETERS = ("ip", "address")
+_STATE_NAMES: tuple[tuple[Presence, ResourceStateName], ...] = (
+    (Presence.BLOCKED, "blocked"),
+    (Presence.STOPPING, "stopping"),
+    (Presence.STARTING, "starting"),
+    (Presence.ACTIVE, "started"),
+    (Presence.FAILED, "failed"),
+)
+_DOMINANT_STATES: tuple[ResourceStateName, ...] = (
+    "blocked",
+    "failed",
+    "stopping",
+    "starting",
+)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NodePresence:
+    """One primitive on one node."""
+
+    node: NodeName
+    presence: Presence
+    since_wall: float | None
+
+
+def presence_by_node(
+    primitive: Primitive, state: Replicated
+) -> tuple[NodePresence, ...]:
+    """Return how the primitive is present on each member, in member order."""
+    return tuple(_node_presence(primitive, member, state) for member in state.members)
+
+
+def _node_presence(
+    primitive: Primitive, member: Member, state: Replicated
+) -> NodePresence:
+    history = state.status.of(member.name, primitive.name)
+    return NodePresence(
+        node=member.name,
+        presence=presence(history, member),
+        since_wall=active_since(history),
+    )
+
+
+def resource_document(resource: Resource, state: Replicated) -> ResourceDocument:
+    """Return what users see of one top-level resource."""
+    wanted = desired_state(resource, state)
+    return _with_desired_state(_observed(resource, state), resource, wanted, state)
+
+
+def _observed(resource: Resource, state: Replicated) -> ResourceDocument:
+    match resource:
+        case Primitive():
+            return _primitive(resource, presence_by_node(resource, state), state)
+        case Group():
+            return _group(resource, resource.name, None, state)
+        case Clone():
+            return _clone(resource, state)
+        case Bundle():
+            return _bundle(resource, state)
+
+
+def _with_desired_state(
+    document: ResourceDocument,
+    resource: Resource,
+    wanted: DesiredState,
+    state: Replicated,
+) -> ResourceDocument:
+    if wanted.why_stopped:
+        document["expected"] = 0
+        if document["state"] == "partial":
+            document["state"] = "stopping"
+    if not wanted.is_managed or _all_in_maintenance(document["nodes"], state):
+        document["state"] = "unmanaged"
+    document["note"] = _note(resource, document, wanted, state)
+    return document
+
+
+def _all_in_maintenance(nodes: Sequence[str], state: Replicated) -> bool:
+    return bool(nodes) and all(in_maintenance(NodeName(n), state) for n in nodes)
+
+
+def _primitive(
+    primitive: Primitive, seen: Sequence[NodePresence], state: Replicated
+) -> ResourceDocument:
+    active = [each for each in seen if each.presence is Presence.ACTIVE]
+    since = [each.since_wall for each in active if each.since_wall is not None]
+    return {
+        "name": primitive.name,
+        "kind": "primitive",
+        "agent": str(primitive.agent),
+        "state": _primitive_state([each.presence for each in seen]),
+        "role": "",
+        "nodes": [each.node for each in active],
+        "expected": 1,
+        "running": min(1, len(active)),
+        "address": _address(primitive),
+        "since_wall": max(since, default=None),
+        "note": "",
+        "release": _release(primitive, state),
+        "members": [],
+    }
+
+
+def _group(
+    group: Group, name: str, node: NodeName | None, state: Replicated
+) -> ResourceDocument:
+    """Describe a group; `node`: only its copy there (below a clone)."""
+    members = [
+        _primitive(each, _on(node, presence_by_node(each, state)), state)
+        for each in group.members
+    ]
+    complete = all(each["state"] == "started" for each in members)
+    nodes = [n for each in members for n in each["nodes"]]
+    return {
+        "name": name,
+        "kind": "group",
+        "agent": "",
+        "state": _group_state([each["state"] for each in members]),
+        "role": "",
+        "nodes": list(dict.fromkeys(nodes)),
+        "expected": 1,
+        "running": int(complete),
+        "address": next((e["address"] for e in members if e["address"]), None),
+        "since_wall": _latest(members),
+        "note": "",
+        "release": members[0]["release"] if members else "none",
+        "members": members,
+    }
+
+
+def _bundle(bundle: Bundle, state: Replicated) -> ResourceDocument:
+    """Describe a bundle that could not be made a clone: nothing of it runs."""
+    inside = bundle.child
+    members = [] if inside is None else [_primitive(inside, (), state)]
+    return {
+        "name": bundle.name,
+        "kind": "bundle",
+        "agent": "",
+        "state": "stopped",
+        "role": "",
+        "nodes": [],
+        "expected": 0,
+        "running": 0,
+        "address": None,
+        "since_wall": None,
+        "note": "a bundle of this kind is not run by this version",
+        "release": "none",
+        "members": members,
+    }
+
+
+def _on(
+    node: NodeName | None, seen: tuple[NodePresence, ...]
+) -> tuple[NodePresence, ...]:
+    return tuple(each for each in seen if node in (None, each.node))
+
+
+def _clone(clone: Clone, state: Replicated) -> ResourceDocument:
+    copies = (
+        _named_instances(clone, state)
+        if clone.copies
+        else _anonymous_instances(clone, state)
+    )
+    started = [each for each in copies if each["state"] == "started"]
+    expected = expected_instances(clone, state)
+    first = next(primitives_of(clone))
+    return {
+        "name": clone.name,
+        "kind": "clone",
+        "agent": str(first.agent) if isinstance(clone.child, Primitive) else "",
+        "state": _clone_state([each["state"] for each in copies], expected),
+        "role": "",
+        "nodes": [n for each in started for n in each["nodes"]],
+        "expected": expected,
+        "running": len(started),
+        "address": None,
+        "since_wall": _latest(copies),
+        "note": "",
+        "release": _release(first, state),
+        "members": copies,
+    }
+
+
+def _anonymous_instances(clone: Clone, state: Replicated) -> list[ResourceDocument]:
+    """Describe interchangeable copies, one for each node."""
+    copy = _instance_describer(clone, state)
+    return [copy(name, node) for node, name in _instance_names(clone, state).items()]
+
+
+def _named_instances(clone: Clone, state: Replicated) -> list[ResourceDocument]:
+    """Describe copies that are somebody wherever they run."""
+
+    def described(copy: Primitive) -> ResourceDocument:
+        document = _primitive(copy, presence_by_node(copy, state), state)
+        document["shared_name"] = clone.child.name
+        if not clone.promotable or document["state"] != "started":
+            return document
+        histories = (state.status.of(NodeName(n), copy.name) for n in document["nodes"])
+        is_one = any(map(is_promoted, histories))
+        return {**document, "role": "promoted" if is_one else "unpromoted"}
+
+    return [described(each) for each in clone.copies]
+
+
+def _instance_names(clone: Clone, state: Replicated) -> dict[NodeName, str]:
+    """Return the name of each node's copy; one that never ran there gets a free one."""
+    hosts, child = _hosts(clone, state), clone.child.name
+    histories = {node: state.status.of(node, child) for node in hosts}
+    known = {node: each.instance for node, each in histories.items() if each}
+    taken = {*known.values()}
+    free = (name for n in count() if (name := f"{child}:{n}") not in taken)
+    return {node: known.get(node) or next(free) for node in hosts}
+
+
+def _instance_describer(
+    clone: Clone, state: Replicated
+) -> Callable[[str, NodeName], ResourceDocument]:
+    def copy(name: str, node: NodeName) -> ResourceDocument:
+        document = plain(name, node)
+        return {**document, "role": _role(clone, node, document, state)}
+
+    def plain(name: str, node: NodeName) -> ResourceDocument:
+        match clone.child:
+            case Primitive() as child:
+                document = _primitive(
+                    child, _on(node, presence_by_node(child, state)), state
+                )
+                return {**document, "name": name}
+            case Group() as child:
+                return _group(child, name, node, state)
+
+    return copy
+
+
+def _role(
+    clone: Clone, node: NodeName, copy: ResourceDocument, state: Replicated
+) -> RoleName:
+    if not clone.promotable or copy["state"] != "started":
+        return ""
+    parts = primitives_of(clone)
+    histories = (state.status.of(node, each.name) for each in parts)
+    return "promoted" if all(map(is_promoted, histories)) else "unpromoted"
+
+
+def _hosts(clone: Clone, state: Replicated) -> list[NodeName]:
+    """Return the members where a copy belongs or is known, in member order."""
+    parts = list(primitives_of(clone))
+
+    def known(node: NodeName) -> bool:
+        return any(
+            each.node == node and each.presence is not Presence.INACTIVE
+            for part in parts
+            for each in presence_by_node(part, state)
+        )
+
+    return [
+        m.name for m in state.members if _may_host(clone, m, state) or known(m.name)
+    ]
+
+
+def expected_instances(clone: Clone, state: Replicated) -> int:
+    """Return how many copies should run: lost and offline nodes still count.
+
+    Nodes in standby and nodes that a constraint forbids do not: that is somebody's
+    wish and no defect.
+    """
+    homes = sum(_may_host(clone, member, state) for member in state.members)
+    room = homes * clone.maximum_per_node
+    return room if clone.maximum is None else min(room, clone.maximum)
+
+
+def _may_host(resource: Resource, member: Member, state: Replicated) -> bool:
+    if member.state is MemberState.PENDING or in_standby(member.name, state):
+        return False
+    return not is_banned(resource, member.name, state)
+
+
+def _primitive_state(seen: Sequence[Presence]) -> ResourceStateName:
+    for found, word in _STATE_NAMES:
+        if found in seen:
+            return word
+    return "stopped"
+
+
+def _group_state(words: Sequence[ResourceStateName]) -> ResourceStateName:
+    """Return the one word for several members of which all are needed."""
+    if len(set(words)) == 1:
+        return words[0]
+    return next((loud for loud in _DOMINANT_STATES if loud in words), "partial")
+
+
+def _clone_state(
+    words: Sequence[ResourceStateName], expected: int
+) -> ResourceStateName:
+    running = words.count("started")
+    if running and running >= expected:
+        return "started"
+    if running:
+        return "partial"
+    return next((loud for loud in _DOMINANT_STATES if loud in words), "stopped")
+
+
+def _latest(documents: Sequence[ResourceDocument]) -> float | None:
+    known = [each["since_wall"] for each in documents]
+    return max((wall for wall in known if wall is not None), default=None)
+
+
+def _address(primitive: Primitive) -> str | None:
+    named = (primitive.params.get(each) for each in _ADDRESS_PARAMETERS)
+    return next((value for value in named if value), None)
+
+
+def _release(primitive: Primitive, state: Replicated) -> ReleaseName:
+    """Return its class; `node` for `fence` where the watchdog of each host ends it."""
+    configuration, name = state.configuration, primitive.name
+    histories = (state.status.of(each.name, name) for each in state.hosts)
+    active = (e for e in histories if e and (e.protection or is_active(e)))
+    history = next(active, None)
+    release = release_of(configuration, name)
+    if release is not None:
+        release = release_in_force(configuration, name, history)
+    if (
+        release is Release.FENCE
+        and all(each.watchdog for each in state.hosts)
+        and not is_unleased(configuration, name, history)
+    ):
+        return "node"
+    return "none" if release is None else release.value
+
+
+_HOLD_TEXT = {HoldKind.BAN: "ban", HoldKind.PIN: "pin", HoldKind.WAIT: "waits for"}
+
+
+def _note(
+    resource: Resource,
+    document: ResourceDocument,
+    wanted: DesiredState,
+    state: Replicated,
+) -> str:
+    if wanted.why_unmanaged:
+        return wanted.why_unmanaged
+    move = next((m for m in state.status.moves if m.resource == resource.name), None)
+    if move is not None:
+        whom = f" by {move.author}" if move.author else ""
+        return f"moving {move.source or '?'} → {move.node or 'elsewhere'}{whom}"
+    if wanted.why_stopped:
+        return wanted.why_stopped
+    if document["state"] == "unmanaged":
+        return "its node is in maintenance"
+    held = [
+        f"{_HOLD_TEXT[hold.kind]} {hold.node}{attribution(hold)}"
+        for hold in state.status.holds
+        if hold.resource in names_within(resource) and hold.kind in _HOLD_TEXT
+    ]
+    return "; ".join(held) or _moved_note(resource, document, state)
+
+
+def _moved_note(
+    resource: Resource, document: ResourceDocument, state: Replicated
+) -> str:
+    """Say who moved it here, while it has not been started anew since."""
+    since = document["since_wall"]
+    starts = 0
+    for event in reversed(state.history):
+        if event.resource != resource.name:
+            continue
+        starts += event.kind == "started"
+        if event.kind == "move":
+            is_current = since is not None and since >= event.at_wall and starts <= 1
+            message = f' "{event.cause}"' if event.cause else ""
+            here = not event.node or document["nodes"] == [event.node]
+            return f"moved by {event.author}{message}" if is_current and here else ""
+    return ""

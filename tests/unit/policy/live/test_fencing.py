@@ -1,0 +1,161 @@
+"""What waits for a lost node."""
+
+from dataclasses import replace
+
+import pytest
+
+from clusterd.model.cluster import ClusterState
+from clusterd.model.membership import Member, MemberState
+from clusterd.model.names import InstanceName, NodeName, ResourceName
+from clusterd.model.resource import Meta, OnDoubt, Release, Resource
+from clusterd.model.result import ExitCode, OperationResult, Outcome
+from clusterd.model.status import NodeHistory, Operation
+from clusterd.policy.live.fencing import awaits_proof, is_surely_stopped
+from clusterd.policy.plan import plan
+from tests.unit.policy.cluster import (
+    Cluster,
+    clone,
+    cluster,
+    lines,
+    primitive,
+    with_meta,
+)
+
+VIP = ResourceName("vip")
+
+
+def state_of(
+    resource: Resource, *, lost: MemberState = MemberState.LOST
+) -> ClusterState:
+    """Return a state in which the vip runs on n1, which is in that state."""
+    told = cluster(["n1"], [resource]).settle()
+    told.members["n1"] = lost
+    return told.state()
+
+
+def member(state: ClusterState, *cleared: Release) -> Member:
+    """Return n1, cleared of these classes."""
+    return replace(state.members[0], cleared=cleared)
+
+
+def test_what_ran_there_waits() -> None:
+    """D5: it may still run."""
+    state = state_of(primitive("vip"))
+
+    assert awaits_proof(state, VIP, member(state)) is True
+
+
+@pytest.mark.parametrize(
+    "resource",
+    [
+        pytest.param(
+            with_meta(primitive("vip"), Meta(on_doubt=OnDoubt.KEEP)), id="kept in doubt"
+        ),
+        pytest.param(clone("all", primitive("vip")), id="a copy"),
+    ],
+)
+def test_what_may_run_twice_never_waits(resource: Resource) -> None:
+    """Rather two than none; a copy is bound to its node."""
+    state = state_of(resource)
+
+    assert awaits_proof(state, VIP, member(state)) is False
+
+
+@pytest.mark.parametrize(
+    ("cleared", "waits"),
+    [
+        pytest.param([], True, id="of nothing"),
+        pytest.param([Release.KERNEL], True, id="of another class"),
+        pytest.param([Release.KERNEL, Release.PROCESS], False, id="of its class"),
+    ],
+)
+def test_a_node_is_cleared_class_by_class(cleared: list[Release], waits: bool) -> None:  # noqa: FBT001  # A case.
+    """Member.cleared: of these it certainly holds nothing."""
+    state = state_of(primitive("vip"))
+
+    assert awaits_proof(state, VIP, member(state, *cleared)) is waits
+
+
+@pytest.mark.parametrize("gone", [MemberState.ONLINE, MemberState.OFFLINE])
+def test_only_lost_nodes_keep_anybody_waiting(gone: MemberState) -> None:
+    """Who answers is asked; who is down holds nothing."""
+    state = state_of(primitive("vip"), lost=gone)
+
+    assert awaits_proof(state, VIP, member(state)) is False
+
+
+def a_history(
+    operation: str,
+    code: int,
+    *,
+    outcome: Outcome = Outcome.DONE,
+    pending: str = "",
+) -> NodeHistory:
+    """Return a history whose last result is this."""
+    node, name = NodeName("n1"), InstanceName("vip")
+    last = OperationResult(
+        operation_id="1",
+        node=node,
+        instance=name,
+        operation=operation,
+        outcome=outcome,
+        code=ExitCode(code),
+    )
+    order = Operation(
+        operation_id="2", node=node, session=1, instance=name, operation=pending
+    )
+    return NodeHistory(
+        node=node, instance=name, last=last, pending=(order,) if pending else ()
+    )
+
+
+@pytest.mark.parametrize(
+    ("history", "stopped"),
+    [
+        pytest.param(a_history("stop", 0), True, id="stopped"),
+        pytest.param(a_history("stop", 1), False, id="could not stop"),
+        pytest.param(a_history("stop", 0, outcome=Outcome.LOST), False, id="no answer"),
+        pytest.param(a_history("monitor", 7), True, id="not found"),
+        pytest.param(a_history("monitor", 5), True, id="no agent"),
+        pytest.param(a_history("monitor", 0), False, id="found"),
+        pytest.param(a_history("monitor", 1), False, id="could not look"),
+        pytest.param(
+            a_history("monitor", 7, outcome=Outcome.TIMEOUT), False, id="no time"
+        ),
+        pytest.param(a_history("start", 7), False, id="a start that failed"),
+        pytest.param(a_history("stop", 0, pending="start"), False, id="to be started"),
+        pytest.param(a_history("stop", 0, pending="monitor"), True, id="being asked"),
+    ],
+)
+def test_only_the_node_itself_can_say_that_it_stopped(
+    history: NodeHistory,
+    stopped: bool,  # noqa: FBT001  # A case.
+) -> None:
+    """Everything else means: perhaps."""
+    assert is_surely_stopped(history) is stopped
+
+
+def two_lost() -> Cluster:
+    """Return five nodes: the vip ran on n1, and n1 and n2 are lost."""
+    told = cluster(["n1", "n2", "n3", "n4", "n5"], [primitive("vip")]).settle()
+    assert told.places("vip") == ["n1"]
+    told.members["n1"] = told.members["n2"] = MemberState.LOST
+    return told
+
+
+def test_a_start_waits_for_no_other_node_than_its_own() -> None:
+    """The scheduler lets it wait for every fencing (ACT-87); we know more."""
+    assert lines(plan(two_lost().state())) == [
+        "fence n1",
+        "fence n2",
+        "start vip n3 after 1",
+    ]
+
+
+def test_what_was_never_asked_for_keeps_it_waiting() -> None:
+    """It might run there as well."""
+    told = two_lost()
+    kept = {k: h for k, h in told.status.history.items() if h.node != "n2"}
+    told.status = replace(told.status, history=kept)
+
+    assert lines(plan(told.state()))[2] == "start vip n3 after 1 2"

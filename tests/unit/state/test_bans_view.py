@@ -1,0 +1,70 @@
+"""Which nodes a resource is kept off, by rules about their attributes as well."""
+
+from dataclasses import replace
+
+import pytest
+
+from clusterd.model.cib import Condition, Expression, Rule
+from clusterd.model.configuration import Configuration, NodeSettings, Properties, Tag
+from clusterd.model.constraint import RuledLocation
+from clusterd.model.names import ConstraintName, ResourceName
+from clusterd.model.score import INFINITY
+from clusterd.state.replicated import Replicated
+from clusterd.state.views.bans import is_banned
+from tests.unit.state.log import DB, N1, N2, a_primitive
+
+CONTROL = Expression(attribute="role", operation="eq", value="control")
+OTHER = Expression(attribute="role", operation="ne", value="control")
+NODES = (
+    NodeSettings(name=N1, attributes={"role": "Control"}),
+    NodeSettings(name=N2, attributes={"role": "compute"}),
+)
+
+
+def _banned(location: RuledLocation, *, symmetric: bool) -> tuple[bool, bool]:
+    """Tell it of a control node and of a compute node."""
+    configuration = Configuration(
+        properties=Properties(symmetric=symmetric),
+        nodes=NODES,
+        resources=(a_primitive(DB),),
+        constraints=(location,),
+        tags=(Tag(name="all", members=(DB,)),),
+    )
+    state = replace(Replicated(), configuration=configuration)
+    db = configuration.resources[0]
+    return is_banned(db, N1, state), is_banned(db, N2, state)
+
+
+def _location(when: Condition, score: int, name: str = "all") -> RuledLocation:
+    return RuledLocation(
+        name=ConstraintName("where"),
+        resource=ResourceName(name),
+        when=when,
+        score=score,
+    )
+
+
+@pytest.mark.parametrize(
+    ("when", "expected"),
+    [
+        (CONTROL, (False, True)),
+        (OTHER, (True, False)),
+        (Rule(conditions=(CONTROL,)), (False, True)),
+        (Rule(boolean_op="or", conditions=(CONTROL, OTHER)), (False, False)),
+        (Rule(boolean_op="and", conditions=(CONTROL, OTHER)), (True, True)),
+        (Expression(attribute="#uname", operation="eq", value="n2"), (True, False)),
+        (Expression(attribute="rack", operation="not_defined"), (False, False)),
+    ],
+)
+def test_where_only_what_is_named_may_run(
+    when: Condition, expected: tuple[bool, bool]
+) -> None:
+    """A cluster that is not symmetric: a rule names nodes by what they are."""
+    assert _banned(_location(when, 0), symmetric=False) == expected
+
+
+def test_a_rule_may_ban() -> None:
+    """In a symmetric cluster."""
+    assert _banned(_location(OTHER, -INFINITY), symmetric=True) == (False, True)
+    assert _banned(_location(OTHER, -INFINITY, "db"), symmetric=True) == (False, True)
+    assert _banned(_location(OTHER, -INFINITY, "web"), symmetric=True) == (False, False)

@@ -1,0 +1,41 @@
+"""What is different between two moments."""
+
+from clusterd.model.cluster import ClusterState
+from clusterd.model.names import NodeName
+from clusterd.model.status import Hold, HoldKind
+from clusterd.state.command import SetHold
+from clusterd.state.views.differences import differences
+from tests.fakes.backend import FakeBackend
+
+
+def _moment(door: FakeBackend) -> ClusterState:
+    return door.state().view(has_quorum=door.has_quorum, now_wall=door.wall)
+
+
+def test_a_failover_is_told_by_node_and_resource() -> None:
+    """Enough to see why the second decision was another one."""
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
+    before = _moment(door)
+    door.lose("n1")
+    door.settle()
+
+    found = differences(before, _moment(door))
+
+    assert "node n1: online → offline" in found
+    assert "vip runs on: n1 → n2" in found
+    assert "haproxy runs on: n1 n2 n3 → n2 n3" in found
+
+
+def test_holds_come_and_go_and_nothing_else_is_told() -> None:
+    """Time passes and monitors run: no difference for the policy."""
+    door = FakeBackend.with_nodes("n1", "n2")
+    before = _moment(door)
+    door.wall += 60
+    assert differences(before, _moment(door)) == []
+
+    hold = Hold(kind=HoldKind.STANDBY, node=NodeName("n2"), author="alice")
+    door.commit(SetHold(hold=hold))
+
+    after = _moment(door)
+    assert differences(before, after) == ["+ standby n2 by alice"]
+    assert differences(after, before) == ["- standby n2 by alice"]

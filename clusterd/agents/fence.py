@@ -10,7 +10,7 @@ from clusterd.model.agent import AgentMetadata, OperationAdvice
 from clusterd.model.result import ExitCode
 from clusterd.model.status import Operation
 
-SURROUNDINGS: Mapping[str, str] = {
+ENVIRONMENT: Mapping[str, str] = {
     "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
     "LC_ALL": "C",
     # The library of these agents then leaves all time limits to us.
@@ -20,7 +20,7 @@ SURROUNDINGS: Mapping[str, str] = {
 PREFIX = "fence_"
 """How the name of every fence agent begins."""
 
-FOLDERS = ("/usr/sbin", "/sbin")
+DIRECTORIES = ("/usr/sbin", "/sbin")
 
 TARGET = "fence_target"
 """The meta attribute of an operation that names the node to be fenced."""
@@ -28,15 +28,15 @@ TARGET = "fence_target"
 HOST_ARGUMENT = "pcmk_host_argument"
 """Parameter of a device: which one of the agent's takes the node; `none`: none."""
 
-OURS = frozenset(
+CLUSTER_PARAMETERS = frozenset(
     {"action", "provides", "stonith-timeout", "stonith_timeout", "crm_feature_set"}
 )
 """Parameters of a device that are for the cluster and not for the agent."""
 
-METADATA = "action=metadata\n"
+METADATA_REQUEST = "action=metadata\n"
 """What an agent reads that shall say what it is."""
 
-UPKEEP = (
+DEFAULT_OPERATIONS = (
     OperationAdvice(name="start", timeout=20.0),
     OperationAdvice(name="stop", timeout=20.0),
     OperationAdvice(name="monitor", timeout=20.0, interval=60.0),
@@ -51,7 +51,7 @@ def action(operation: str) -> str:
     return _ACTIONS.get(operation, operation)
 
 
-def foregone(operation: Operation) -> ExitCode | None:
+def fixed_result(operation: Operation) -> ExitCode | None:
     """Return the answer to what needs no call of the agent, or None.
 
     A device runs where somebody looks after it, and nowhere else: nothing has to be
@@ -81,12 +81,14 @@ def standard_input(operation: Operation) -> str:
     lines |= {
         name: value
         for name, value in operation.params.items()
-        if name not in OURS and not name.startswith("pcmk_") and value != "dynamic"
+        if name not in CLUSTER_PARAMETERS
+        and not name.startswith("pcmk_")
+        and value != "dynamic"
     }
     return "".join(f"{k}={v.partition(chr(10))[0]}\n" for k, v in lines.items())
 
 
-def understood(metadata: AgentMetadata) -> AgentMetadata:
+def adapt_metadata(metadata: AgentMetadata) -> AgentMetadata:
     """Return the metadata as users see it: what the cluster supplies is not theirs.
 
     As a resource a device is started, stopped, and looked at every minute.
@@ -98,10 +100,12 @@ def understood(metadata: AgentMetadata) -> AgentMetadata:
         if each.name != "action"
     )
     others = (each for each in metadata.operations if each.name != "monitor")
-    return replace(metadata, parameters=parameters, operations=(*others, *UPKEEP))
+    return replace(
+        metadata, parameters=parameters, operations=(*others, *DEFAULT_OPERATIONS)
+    )
 
 
-def meaning(operation: str, status: int) -> ExitCode:
+def to_ocf_code(operation: str, status: int) -> ExitCode:
     """Return what an exit status says: `status` has 2 for off, all else 0 or not."""
     if status == 0:
         return ExitCode.SUCCESS

@@ -38,13 +38,13 @@ TYPES = frozenset(
         *("time", "duration", "score", "second", "timeout", "epoch_time", "version"),
     }
 )
-MUST = ("start", "stop", "monitor", "meta-data")
+REQUIRED_ACTIONS = ("start", "stop", "monitor", "meta-data")
 PAIRS = (("promote", "demote"), ("migrate_to", "migrate_from"))
 VERSIONS = ("1.0", "1.1")
 ROLES = frozenset({"started", "stopped", "promoted", "unpromoted", "master", "slave"})
 _OLD_ROLES = {"master": "Promoted", "slave": "Unpromoted"}
 _VARIABLE = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
-_ORDER = {
+_ALLOWED_CHILDREN = {
     "resource-agent": {
         *("version", "longdesc", "shortdesc", "parameters", "actions", "special"),
     },
@@ -63,18 +63,18 @@ def lint_metadata(xml: str, name: AgentName) -> list[Finding]:
     try:
         parse_metadata(xml, name)
         root = metadata_root(xml, name)
-    except MetadataError as fault:
-        return [_error(fault.message, fault.line)]
+    except MetadataError as error:
+        return [_error(error.message, error.line)]
     found = [
-        *_about_root(root, name),
-        *_about_elements(root),
-        *_about_parameters(root),
-        *_about_actions(root),
+        *_check_root(root, name),
+        *_check_elements(root),
+        *_check_parameters(root),
+        *_check_actions(root),
     ]
     return sorted(found, key=lambda each: each.line)
 
 
-def _about_root(root: etree._Element, name: AgentName) -> Iterator[Finding]:
+def _check_root(root: etree._Element, name: AgentName) -> Iterator[Finding]:
     if root.get("name") != name.type:
         text = f"`name` is `{root.get('name', '')}`, the file is `{name.type}`"
         yield _error(text, _line(root))
@@ -91,16 +91,16 @@ def _about_root(root: etree._Element, name: AgentName) -> Iterator[Finding]:
             yield _error(f"no `<{tag}>`", _line(root))
 
 
-def _about_elements(root: etree._Element) -> Iterator[Finding]:
+def _check_elements(root: etree._Element) -> Iterator[Finding]:
     for element in root.iter():
-        allowed = _ORDER.get(str(element.tag))
+        allowed = _ALLOWED_CHILDREN.get(str(element.tag))
         for child in element if allowed is not None else ():
             if str(child.tag) not in (allowed or ()):
                 text = f"`<{child.tag}>` has no place in `<{element.tag}>`"
                 yield _error(text, _line(child))
 
 
-def _about_parameters(root: etree._Element) -> Iterator[Finding]:
+def _check_parameters(root: etree._Element) -> Iterator[Finding]:
     seen: set[str] = set()
     for each in root.iterfind(".//parameter"):
         name = each.get("name", "")
@@ -110,11 +110,11 @@ def _about_parameters(root: etree._Element) -> Iterator[Finding]:
         if not _VARIABLE.fullmatch(name):
             text = f"parameter `{name}` cannot be the name of a shell variable"
             yield _error(text, _line(each))
-        yield from _about_flags(each, name)
-        yield from _about_content(each, name)
+        yield from _check_flags(each, name)
+        yield from _check_content(each, name)
 
 
-def _about_flags(element: etree._Element, name: str) -> Iterator[Finding]:
+def _check_flags(element: etree._Element, name: str) -> Iterator[Finding]:
     for flag in ("required", "unique", "reloadable", "private"):
         if element.get(flag, "0") not in ("0", "1"):
             text = (
@@ -131,7 +131,7 @@ def _about_flags(element: etree._Element, name: str) -> Iterator[Finding]:
             yield _advice(f"parameter `{name}` has no `<{tag}>`", _line(element))
 
 
-def _about_content(element: etree._Element, name: str) -> Iterator[Finding]:
+def _check_content(element: etree._Element, name: str) -> Iterator[Finding]:
     content = element.find("content")
     if content is None:
         yield _error(f"parameter `{name}` has no `<content>`", _line(element))
@@ -151,10 +151,10 @@ def _about_content(element: etree._Element, name: str) -> Iterator[Finding]:
         yield _error(text, _line(content))
 
 
-def _about_actions(root: etree._Element) -> Iterator[Finding]:
+def _check_actions(root: etree._Element) -> Iterator[Finding]:
     actions = list(root.iterfind(".//action"))
     names = {each.get("name", "") for each in actions}
-    for name in MUST:
+    for name in REQUIRED_ACTIONS:
         if name not in names:
             yield _error(f"the action `{name}` is not listed", _line(root))
     if "validate-all" not in names:
@@ -167,10 +167,10 @@ def _about_actions(root: etree._Element) -> Iterator[Finding]:
     if reloadable and "reload-agent" not in names:
         yield _error("parameters are reloadable without `reload-agent`", _line(root))
     for each in actions:
-        yield from _about_action(each)
+        yield from _check_action(each)
 
 
-def _about_action(element: etree._Element) -> Iterator[Finding]:
+def _check_action(element: etree._Element) -> Iterator[Finding]:
     name, role = element.get("name", ""), element.get("role", "").lower()
     if not element.get("timeout"):
         yield _error(f"the action `{name}` advises no timeout", _line(element))

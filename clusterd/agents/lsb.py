@@ -11,12 +11,12 @@ from collections.abc import Iterator, Mapping
 from clusterd.model.agent import AgentMetadata, AgentName, OperationAdvice
 from clusterd.model.result import ExitCode
 
-SURROUNDINGS: Mapping[str, str] = {
+ENVIRONMENT: Mapping[str, str] = {
     "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
     "LC_ALL": "C",
 }
 
-FOLDER = "/etc/init.d"
+DIRECTORY = "/etc/init.d"
 
 OPERATIONS = (
     OperationAdvice(name="start", timeout=100.0),
@@ -43,7 +43,7 @@ def argument(operation: str) -> str:
     return "status" if operation == "monitor" else operation
 
 
-def meaning(operation: str, status: int) -> ExitCode:
+def to_ocf_code(operation: str, status: int) -> ExitCode:
     """Return what an exit status says; only `status` has codes of its own."""
     if argument(operation) == "status":
         return _STATUS.get(status, ExitCode.GENERIC_ERROR)

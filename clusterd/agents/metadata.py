@@ -73,7 +73,7 @@ def parse_metadata(xml: bytes | str, agent: AgentName) -> AgentMetadata:
 def metadata_root(xml: bytes | str, agent: AgentName) -> etree._Element:
     """Return the outermost element of harmless metadata. Raises MetadataError."""
     data = (xml.encode("utf-8", "replace") if isinstance(xml, str) else xml).strip()
-    _refuse_dangerous(data, agent)
+    _reject_unsafe(data, agent)
     parser = etree.XMLParser(
         resolve_entities=False,
         load_dtd=False,
@@ -85,9 +85,9 @@ def metadata_root(xml: bytes | str, agent: AgentName) -> etree._Element:
     )
     try:
         root = etree.fromstring(data, parser)
-    except etree.XMLSyntaxError as fault:
-        message = f"not well-formed: {fault.msg}"
-        raise MetadataError(agent, message, fault.lineno or 1) from None
+    except etree.XMLSyntaxError as error:
+        message = f"not well-formed: {error.msg}"
+        raise MetadataError(agent, message, error.lineno or 1) from None
     if root.tag != "resource-agent":
         message = f"`<resource-agent>` expected, not `<{root.tag}>`"
         raise MetadataError(agent, message, _line(root))
@@ -96,7 +96,7 @@ def metadata_root(xml: bytes | str, agent: AgentName) -> etree._Element:
     return root
 
 
-def _refuse_dangerous(data: bytes, agent: AgentName) -> None:
+def _reject_unsafe(data: bytes, agent: AgentName) -> None:
     if not data:
         raise MetadataError(agent, "the agent printed nothing", 1)
     if len(data) > SIZE_MAX:

@@ -31,7 +31,7 @@ UNIQUE = "globally_unique"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Verdict:
+class AgentResult:
     """What an execution meant. `reason` is for people; empty: none was given."""
 
     outcome: Outcome
@@ -111,7 +111,7 @@ def _milliseconds(seconds: float) -> str:
     return str(round(seconds * 1000))
 
 
-def interpret(returncode: int, stderr: str) -> Verdict:
+def interpret(returncode: int, stderr: str) -> AgentResult:
     """Say what an agent that ended by itself meant.
 
     `returncode` is as in asyncio: an exit status, or minus the signal that killed
@@ -119,13 +119,13 @@ def interpret(returncode: int, stderr: str) -> Verdict:
     """
     if returncode < 0:
         name = _SIGNALS.get(-returncode, f"signal {-returncode}")
-        return Verdict(
+        return AgentResult(
             outcome=Outcome.ERROR,
             code=ExitCode.GENERIC_ERROR,
             reason=f"interrupted by {name}",
         )
     reason = exit_reason(stderr) or _undefined(returncode)
-    return Verdict(outcome=Outcome.DONE, code=exit_code(returncode), reason=reason)
+    return AgentResult(outcome=Outcome.DONE, code=exit_code(returncode), reason=reason)
 
 
 def exit_reason(stderr: str) -> str:
@@ -150,16 +150,16 @@ def _undefined(status: int) -> str:
     return ""
 
 
-def timed_out(timeout: float) -> Verdict:
+def timed_out(timeout: float) -> AgentResult:
     """Say that an agent had to be killed after `timeout` seconds."""
-    return Verdict(
+    return AgentResult(
         outcome=Outcome.TIMEOUT,
         code=ExitCode.GENERIC_ERROR,
         reason=f"Resource agent did not complete within {timeout:g}s",
     )
 
 
-def not_started(number: int, path: str) -> Verdict:
+def not_started(number: int, path: str) -> AgentResult:
     """Say why exec failed; `number` is the errno."""
     code = ExitCode.GENERIC_ERROR
     if number in _NOT_INSTALLED:
@@ -169,7 +169,7 @@ def not_started(number: int, path: str) -> Verdict:
     name = errno.errorcode.get(number, str(number))
     hint = _EXEC_HINTS.get(number, "")
     reason = f"cannot execute {path}: {name}{hint}"
-    return Verdict(outcome=Outcome.ERROR, code=code, reason=reason)
+    return AgentResult(outcome=Outcome.ERROR, code=code, reason=reason)
 
 
 _NOT_INSTALLED = frozenset(

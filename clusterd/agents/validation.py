@@ -12,44 +12,46 @@ _TRUE_OR_FALSE = frozenset(
 
 
 @dataclass(frozen=True, slots=True)
-class Mistake:
+class ParameterProblem:
     """What is wrong with one parameter, as a sentence without a full stop."""
 
     parameter: str
     text: str
 
 
-def mistakes(metadata: AgentMetadata, params: Mapping[str, str]) -> list[Mistake]:
+def validate_parameters(
+    metadata: AgentMetadata, params: Mapping[str, str]
+) -> list[ParameterProblem]:
     """Return everything wrong with `params` at once; values of secrets are not told."""
     known = {each.name: each for each in metadata.parameters}
     found = [
-        Mistake(name, f'parameter "{name}" unknown{_near(name, known)}')
+        ParameterProblem(name, f'parameter "{name}" unknown{_suggestion(name, known)}')
         for name in params
-        if name not in known and not _is_ours(name)
+        if name not in known and not _is_cluster_parameter(name)
     ]
     for each in metadata.parameters:
         value = params.get(each.name)
         if value is None:
             if each.required:
-                found.append(Mistake(each.name, f'"{each.name}" is required'))
+                found.append(ParameterProblem(each.name, f'"{each.name}" is required'))
         else:
-            found += _about(each, value)
+            found += _check_value(each, value)
     return found
 
 
-def _about(parameter: Parameter, value: str) -> Iterator[Mistake]:
+def _check_value(parameter: Parameter, value: str) -> Iterator[ParameterProblem]:
     """Judge a value by its kind; kinds nobody defined accept everything."""
     shown = "that value" if parameter.private else f'"{value[:80]}"'
     if parameter.required and not value:
-        yield Mistake(
+        yield ParameterProblem(
             parameter.name, f'"{parameter.name}" is required, and it is empty'
         )
     elif parameter.kind == "integer" and not _is_integer(value):
         text = f'parameter "{parameter.name}" is an integer, not {shown}'
-        yield Mistake(parameter.name, text)
+        yield ParameterProblem(parameter.name, text)
     elif parameter.kind == "boolean" and value.lower() not in _TRUE_OR_FALSE:
         text = f'parameter "{parameter.name}" is true or false, not {shown}'
-        yield Mistake(parameter.name, text)
+        yield ParameterProblem(parameter.name, text)
 
 
 def _is_integer(value: str) -> bool:
@@ -60,7 +62,7 @@ def _is_integer(value: str) -> bool:
     return True
 
 
-def _is_ours(name: str) -> bool:
+def _is_cluster_parameter(name: str) -> bool:
     """Tell whether the cluster, not the agent, understands a parameter."""
     return name.startswith(("CRM_meta_", "pcmk_")) or name in (
         "OCF_CHECK_LEVEL",
@@ -69,6 +71,6 @@ def _is_ours(name: str) -> bool:
     )
 
 
-def _near(name: str, known: Iterable[str]) -> str:
+def _suggestion(name: str, known: Iterable[str]) -> str:
     close = get_close_matches(name, known, n=1)
     return f' (did you mean "{close[0]}"?)' if close else ""

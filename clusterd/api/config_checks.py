@@ -8,8 +8,8 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 
-from clusterd.config.containers import obstacle
 from clusterd.config.diagnostic import Code, Diagnostic, Severity, Span
+from clusterd.config.live_bundles import unsupported_reason
 from clusterd.config.loader import Loaded
 from clusterd.fencing.traits import AgentTraits
 from clusterd.fencing.views import refusals
@@ -143,7 +143,7 @@ def _unsupported_features(configuration: Configuration) -> Iterator[str]:
         if each.agent.is_remote_node or each.meta.remote_node:
             yield f"`{each.name}`: remote and guest nodes are not used yet"
     for top in configuration.resources:
-        if isinstance(top, Bundle) and (why := obstacle(top, configuration)):
+        if isinstance(top, Bundle) and (why := unsupported_reason(top, configuration)):
             yield f"`{top.name}` is not run yet: {why}"
         if isinstance(top, Clone) and top.maximum_per_node > 1 and not top.copies:
             yield f"`{top.name}`: of `max-per-node` copies one runs on a node for now"

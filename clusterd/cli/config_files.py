@@ -43,7 +43,7 @@ def text_of_file(options: FileOptions) -> tuple[str, str]:
     """Return the configuration a file stands for and what to call it."""
     # Load yaml.
     from clusterd.cli.rewriting import in_words  # noqa: PLC0415
-    from clusterd.config.editing.composing import composed  # noqa: PLC0415
+    from clusterd.config.editing.includes import expand_includes  # noqa: PLC0415
 
     data, path = data_of_file(options["file"], options["named"], REQUEST_BYTES)
     folder = Path() if path == "<stdin>" else Path(path).parent
@@ -55,7 +55,7 @@ def text_of_file(options: FileOptions) -> tuple[str, str]:
 
     text = data.decode("utf-8", "surrogateescape")
     with in_words():
-        whole = composed(text, read, pairs(options["variables"]))
+        whole = expand_includes(text, read, pairs(options["variables"]))
     return whole, path if whole == text else f"{path} (put together)"
 
 

@@ -4,9 +4,9 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from clusterd.config.cib.export_report import Fate, Remark
-from clusterd.config.cib.faults import CibError
-from clusterd.config.cib.importing import import_cib
+from clusterd.config.cib.convert import import_cib
+from clusterd.config.cib.convert_report import Disposition, ImportNote
+from clusterd.config.cib.errors import CibError
 from clusterd.config.diagnostic import render_all
 from clusterd.config.writer import write
 
@@ -20,16 +20,16 @@ class Answer:
 
     file: str
     text: str | None = None
-    report: tuple[Remark, ...] = ()
+    report: tuple[ImportNote, ...] = ()
     trouble: str = ""
 
     def told(self, *, everything: bool) -> Iterator[str]:
         """Yield the lines for people: what matters, or everything; then how much."""
         for each in self.report:
-            if everything or each.fate is not Fate.CARRIED:
+            if everything or each.disposition is not Disposition.CARRIED:
                 yield each.render(self.file)
-        counts = Counter(each.fate for each in self.report)
-        changed, left = counts[Fate.CHANGED], counts[Fate.LEFT]
+        counts = Counter(each.disposition for each in self.report)
+        changed, left = counts[Disposition.CHANGED], counts[Disposition.LEFT]
         yield f"{self.file}: imported; {changed} changed, {left} left behind"
 
 
@@ -43,5 +43,5 @@ def import_text(data: bytes, file: str) -> Answer:
         file=file,
         text=write(imported.configuration),
         report=imported.report,
-        trouble=render_all(imported.troubles),
+        trouble=render_all(imported.errors),
     )

@@ -7,8 +7,8 @@ from clusterd.api.protocol import Exit, Json
 from clusterd.cli.drafts import draft_of, in_use
 from clusterd.cli.rebasing import text_of
 from clusterd.cli.session import Session
+from clusterd.config.editing.document import Form, Node, Path, YamlDocument
 from clusterd.config.editing.merging import tree_of
-from clusterd.config.editing.sheet import Form, Node, Path, Sheet
 from clusterd.config.emitter import inline
 
 
@@ -25,13 +25,13 @@ def text_in_use(session: Session) -> str:
     return draft_of(name).text if name is not None else text_of(session)["text"]
 
 
-def data_of(sheet: Sheet, node: Node | None) -> Json:
+def data_of(sheet: YamlDocument, node: Node | None) -> Json:
     """Return a value as JSON: flags and whole numbers are such, all else is text."""
     if node is None or node.is_null:
         return None
     if node.form is Form.MAPPING:
         return {each.key: data_of(sheet, each.value) for each in node.entries}
-    if node.form is Form.LISTING:
+    if node.form is Form.SEQUENCE:
         return [data_of(sheet, each.value) for each in node.entries]
     is_plain = sheet.text[node.begin : node.end] == node.text
     if is_plain and node.text in ("true", "false"):
@@ -40,7 +40,7 @@ def data_of(sheet: Sheet, node: Node | None) -> Json:
     return int(node.text) if is_plain and is_number else node.text
 
 
-def said(sheet: Sheet, node: Node) -> str:
+def said(sheet: YamlDocument, node: Node) -> str:
     """Return a value on one line, without the brackets around it."""
     text = inline(tree_of(sheet, node))
     return text[1:-1] if text[:1] in ("{", "[") else text
@@ -48,7 +48,7 @@ def said(sheet: Sheet, node: Node) -> str:
 
 def list_section(session: Session, path: Path, noun: str) -> int:
     """Print what a section lists: a name and what is said of it."""
-    sheet = Sheet.of(text_in_use(session))
+    sheet = YamlDocument.of(text_in_use(session))
     node = sheet.find(path)
     entries = node.entries if node is not None else ()
     if session.is_data:

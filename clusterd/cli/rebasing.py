@@ -36,18 +36,18 @@ def rebased(
     Raises AnswerFault: both changed the same thing, or their base is not kept.
     """
     # Loads yaml, which only this case pays for.
+    from clusterd.config.editing.document import EditError  # noqa: PLC0415
     from clusterd.config.editing.merging import merge  # noqa: PLC0415
-    from clusterd.config.editing.sheet import CannotEdit  # noqa: PLC0415
 
     base = cast("int", args["if_version"])
     newest = text_of(session)
     try:
         old = text_of(session, base)["text"] if base else ""
         merged = merge(old, str(args["text"]), newest["text"])
-    except (ApiError, CannotEdit):
+    except (ApiError, EditError):
         raise refused from None
-    if merged.clashes:
-        raise ApiError(_clash(session, refused.fault, base, merged.clashes))
+    if merged.conflicts:
+        raise ApiError(_clash(session, refused.fault, base, merged.conflicts))
     kept = ", ".join(merged.kept) or "nothing that counts"
     session.say(
         f"v{newest['version']} ({newest['author']}) changed {kept} meanwhile: kept"

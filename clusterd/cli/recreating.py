@@ -3,15 +3,15 @@
 import shlex
 from collections.abc import Iterator
 
-from clusterd.config.editing.merging import tree_of
-from clusterd.config.editing.sheet import (
-    CannotEdit,
+from clusterd.config.editing.document import (
+    EditError,
     Entry,
     Form,
     Node,
     Path,
-    Sheet,
+    YamlDocument,
 )
+from clusterd.config.editing.merging import tree_of
 from clusterd.config.emitter import inline
 from clusterd.config.loader import load
 from clusterd.config.writer import write
@@ -29,7 +29,7 @@ def canonical_text(text: str) -> str:
     """Return the same configuration in the one form we write. Raises CannotEdit."""
     found = load(text, file="configuration", metadata=None).configuration
     if found is None:
-        raise CannotEdit("the configuration has faults: clusterctl config validate")
+        raise EditError("the configuration has faults: clusterctl config validate")
     return write(found)
 
 
@@ -38,11 +38,11 @@ def commands(text: str) -> Iterator[str]:
 
     What has no command of its own is written with `config set`. Raises CannotEdit.
     """
-    sheet = Sheet.of(text)
+    sheet = YamlDocument.of(text)
     writer = _Writer(sheet)
     for section in _ORDER:
         node = sheet.find((section,))
-        if node is not None and not node.is_nothing:
+        if node is not None and not node.is_empty:
             for words in writer.section(section, node):
                 yield shlex.join(["clusterctl", *words])
 
@@ -50,7 +50,7 @@ def commands(text: str) -> Iterator[str]:
 class _Writer:
     """Writes one section after the other."""
 
-    def __init__(self, sheet: Sheet) -> None:
+    def __init__(self, sheet: YamlDocument) -> None:
         self._sheet = sheet
 
     def section(self, name: str, node: Node) -> Iterator[list[str]]:

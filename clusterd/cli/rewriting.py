@@ -17,9 +17,9 @@ from clusterd.cli.options import changing_options, message_option
 from clusterd.cli.rebasing import text_of
 from clusterd.cli.render.config import ComparisonDocument
 from clusterd.cli.session import Session
-from clusterd.config.editing.naming import Exists, Unknown
-from clusterd.config.editing.settings import Edit, Put, edited
-from clusterd.config.editing.sheet import CannotEdit, Sheet
+from clusterd.config.editing.assignments import Edit, Put, apply_edits
+from clusterd.config.editing.document import EditError, YamlDocument
+from clusterd.config.editing.objects import ObjectExistsError, UnknownObjectError
 from clusterd.config.emitter import Block
 
 T = TypeVar("T")
@@ -68,7 +68,7 @@ def listing_nodes(session: Session, text: str) -> Iterator[Edit]:
     """Yield what lists all members: a file names only nodes that it lists."""
     answer = session.ask("names")
     names = answer.get("nodes") if isinstance(answer, dict) else []
-    sheet = Sheet.of(text)
+    sheet = YamlDocument.of(text)
     for each in names if isinstance(names, list) else ():
         if sheet.find(("nodes", str(each))) is None:
             yield Put(("nodes", str(each)), Block(()))
@@ -128,7 +128,7 @@ def edit_text(text: str, edit: Callable[[str], str | Iterable[Edit]]) -> str:
     """Return the text after an edit. Raises AnswerFault in words for the user."""
     with in_words():
         done = edit(text)
-        return done if isinstance(done, str) else edited(text, done)
+        return done if isinstance(done, str) else apply_edits(text, done)
 
 
 @contextmanager
@@ -136,19 +136,19 @@ def in_words() -> Iterator[None]:
     """Turn what editing refuses into AnswerFault."""
     try:
         yield
-    except Unknown as fault:
+    except UnknownObjectError as fault:
         raise ApiError(_unknown(fault)) from None
-    except Exists as fault:
+    except ObjectExistsError as fault:
         hint = f"to change it: clusterctl {fault.noun} update {fault.name}"
         raise ApiError(
             Fault(code="E-EXISTS", text=str(fault), hint=hint, exit=Exit.CONFLICT)
         ) from None
-    except CannotEdit as fault:
+    except EditError as fault:
         hint = "clusterctl config edit"
         raise ApiError(Fault(code="E-EDIT", text=str(fault), hint=hint)) from None
 
 
-def _unknown(fault: Unknown) -> Fault:
+def _unknown(fault: UnknownObjectError) -> Fault:
     near = closest_match(fault.name, fault.known)
     text = f"{fault}. Did you mean {near}?" if near else str(fault)
     listed = ", ".join(fault.known[:12])

@@ -3,18 +3,18 @@
 from collections.abc import Mapping
 
 from clusterd.config.emitter import Flow, Items, quoted
+from clusterd.config.mapping_reader import MappingReader
 from clusterd.config.resources import read_meta
 from clusterd.config.rules import read_rules
 from clusterd.config.schema_bundles import PORT, STORAGE
 from clusterd.config.schema_rules import COLLECTIVE_RULE
-from clusterd.config.table_reader import TableReader
 from clusterd.model.cib import PortMapping, StorageMapping
 from clusterd.model.names import ResourceName
 from clusterd.model.resource import Bundle, Primitive
 
 
 def read_bundle(
-    name: ResourceName, entry: TableReader, child: Primitive | None
+    name: ResourceName, entry: MappingReader, child: Primitive | None
 ) -> Bundle:
     """Read a bundle around `child`."""
     return Bundle(
@@ -36,10 +36,10 @@ def read_bundle(
     )
 
 
-def _ports(entry: TableReader) -> list[PortMapping]:
+def _ports(entry: MappingReader) -> list[PortMapping]:
     found = []
     for node, path in entry.items("ports"):
-        item = TableReader(node, PORT, path, entry.report)
+        item = MappingReader(node, PORT, path, entry.report)
         found.append(
             PortMapping(
                 port=item.text("port"),
@@ -50,10 +50,10 @@ def _ports(entry: TableReader) -> list[PortMapping]:
     return found
 
 
-def _storage(entry: TableReader) -> list[StorageMapping]:
+def _storage(entry: MappingReader) -> list[StorageMapping]:
     found = []
     for node, path in entry.items("storage"):
-        item = TableReader(node, STORAGE, path, entry.report)
+        item = MappingReader(node, STORAGE, path, entry.report)
         found.append(
             StorageMapping(
                 source_dir=item.text("source-dir"),

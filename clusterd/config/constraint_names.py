@@ -38,18 +38,18 @@ def _parts(
             return ["order", *before, *_step(constraint.then_action, then)]
         case RuledLocation(resource=resource, node=node, sets=sets):
             where = [node] if node else ["rule"]
-            return ["location", *_whose(resource, sets), *where]
+            return ["location", *_subject_names(resource, sets), *where]
         case SetColocation(sets=sets):
-            return ["colocation", *_whose(None, sets)]
+            return ["colocation", *_subject_names(None, sets)]
         case SetOrder(sets=sets):
-            return ["order", *_whose(None, sets)]
+            return ["order", *_subject_names(None, sets)]
         case Ticket(resource=resource, sets=sets):
             ticket = re.sub(r"[^A-Za-z0-9_.-]", "_", constraint.ticket)
             roles = [constraint.role.value] if constraint.role else []
-            return ["ticket", ticket, *_whose(resource, sets), *roles]
+            return ["ticket", ticket, *_subject_names(resource, sets), *roles]
 
 
-def _whose(resource: str | None, sets: tuple[ResourceSet, ...]) -> list[str]:
+def _subject_names(resource: str | None, sets: tuple[ResourceSet, ...]) -> list[str]:
     """Return the resource, or the first and the last one of sets."""
     if resource is not None:
         return [resource]

@@ -6,7 +6,8 @@ from typing import TypeVar
 
 from clusterd.config.constraint_names import derived_name
 from clusterd.config.diagnostic import Code
-from clusterd.config.known import Known
+from clusterd.config.mapping_reader import MappingReader
+from clusterd.config.resource_sets import read_sets
 from clusterd.config.rules import read_when
 from clusterd.config.schema_constraints import (
     COLOCATION,
@@ -15,8 +16,7 @@ from clusterd.config.schema_constraints import (
     ORDER,
     TICKET,
 )
-from clusterd.config.sets import read_sets
-from clusterd.config.table_reader import TableReader
+from clusterd.config.symbols import SymbolTable
 from clusterd.config.values import PREFERENCE
 from clusterd.model.constraint import (
     Colocation,
@@ -43,9 +43,9 @@ UNNAMED = ConstraintName("")
 class ConstraintReader:
     """Reads the entries one after the other; names are unique over all kinds."""
 
-    def __init__(self, root: TableReader, known: Known) -> None:
-        self._section = root.table("constraints", CONSTRAINTS)
-        self._known = known
+    def __init__(self, root: MappingReader, symbols: SymbolTable) -> None:
+        self._section = root.mapping("constraints", CONSTRAINTS)
+        self._symbols = symbols
         self._report = root.report
         self._taken: dict[str, int] = {}
 
@@ -60,48 +60,50 @@ class ConstraintReader:
 
     def _locations(self) -> Iterator[Location | RuledLocation]:
         for node, path in self._section.items("location"):
-            entry = TableReader(node, LOCATION, path, self._report)
+            entry = MappingReader(node, LOCATION, path, self._report)
             yield from self._location(entry)
 
-    def _location(self, entry: TableReader) -> Iterator[Location | RuledLocation]:
-        who = _who(entry)
-        resource = self._known.resource(entry, "resource")
+    def _location(self, entry: MappingReader) -> Iterator[Location | RuledLocation]:
+        who = _subject_key(entry)
+        resource = self._symbols.resource(entry, "resource")
         general = RuledLocation(
             name=UNNAMED,
             resource=resource,
             pattern=entry.text("pattern"),
-            sets=read_sets(entry, self._known),
+            sets=read_sets(entry, self._symbols),
             when=read_when(entry),
             score=entry.maybe_score("score"),
             score_attribute=entry.text("score-attribute"),
             role=entry.maybe_word("role", Role),
             discovery=entry.maybe_word("discovery", Discovery),
         )
-        word = _only_one(entry, ("prefers", "avoids", "requires", "node", "when"))
+        word = _exactly_one_key(
+            entry, ("prefers", "avoids", "requires", "node", "when")
+        )
         if word == "when":
             if who != "resource" or resource is not None:
                 yield self._named(entry, general)
             return
-        target = None if word is None else self._known.node(entry, word)
+        target = None if word is None else self._symbols.node(entry, word)
         score = _location_score(entry, word)
         if who is None or word is None or target is None:
             return
         if who == "resource" and resource is None:
             return
         if word != "requires":
-            yield self._named(entry, self._placed(general, target, score))
+            yield self._named(entry, self._node_location(general, target, score))
             return
-        for node in self._known.nodes:
+        for node in self._symbols.nodes:
             points = INFINITY if node == target else -INFINITY
-            made = self._placed(general, node, points)
+            made = self._node_location(general, node, points)
             yield self._named(entry, made, suffix=f"-{node}")
 
-    def _placed(
+    def _node_location(
         self, general: RuledLocation, node: NodeName, score: int
     ) -> Location | RuledLocation:
         """Return a location of one node: the plain kind if it is of one resource."""
         resource = general.resource
-        if resource is None or resource not in self._known.sections:
+        if resource is None or resource not in self._symbols.sections:
             return replace(general, node=node, score=score)
         return Location(
             name=UNNAMED,
@@ -114,7 +116,7 @@ class ConstraintReader:
 
     def _colocations(self) -> Iterator[Colocation | SetColocation]:
         for node, path in self._section.items("colocation"):
-            entry = TableReader(node, COLOCATION, path, self._report)
+            entry = MappingReader(node, COLOCATION, path, self._report)
             made = (
                 self._set_colocation(entry)
                 if entry.has("sets")
@@ -123,21 +125,23 @@ class ConstraintReader:
             if made is not None:
                 yield self._named(entry, made)
 
-    def _set_colocation(self, entry: TableReader) -> SetColocation:
-        _alone(entry, ("resource", "with", "apart-from", "role", "with-role"))
+    def _set_colocation(self, entry: MappingReader) -> SetColocation:
+        _reject_with_sets(
+            entry, ("resource", "with", "apart-from", "role", "with-role")
+        )
         return SetColocation(
             name=UNNAMED,
-            sets=read_sets(entry, self._known),
+            sets=read_sets(entry, self._symbols),
             score=entry.score("score"),
             node_attribute=entry.text("node-attribute"),
             influence=entry.maybe_flag("influence"),
         )
 
-    def _colocation(self, entry: TableReader) -> Colocation | None:
-        _demand(entry, "resource")
-        resource = self._known.resource(entry, "resource")
-        word = _only_one(entry, ("with", "apart-from"))
-        other = None if word is None else self._known.resource(entry, word)
+    def _colocation(self, entry: MappingReader) -> Colocation | None:
+        _require(entry, "resource")
+        resource = self._symbols.resource(entry, "resource")
+        word = _exactly_one_key(entry, ("with", "apart-from"))
+        other = None if word is None else self._symbols.resource(entry, word)
         score = entry.score("score")
         if word == "apart-from":
             score = -_positive(entry, word, score)
@@ -145,7 +149,11 @@ class ConstraintReader:
         with_role = entry.maybe_word("with-role", Role)
         node_attribute = entry.text("node-attribute")
         influence = entry.maybe_flag("influence")
-        if resource is None or other is None or self._is_self(entry, resource, other):
+        if (
+            resource is None
+            or other is None
+            or self._reject_self_reference(entry, resource, other)
+        ):
             return None
         return Colocation(
             name=UNNAMED,
@@ -160,31 +168,37 @@ class ConstraintReader:
 
     def _orders(self) -> Iterator[Order | SetOrder]:
         for node, path in self._section.items("order"):
-            entry = TableReader(node, ORDER, path, self._report)
+            entry = MappingReader(node, ORDER, path, self._report)
             made = self._set_order(entry) if entry.has("sets") else self._order(entry)
             if made is not None:
                 yield self._named(entry, made)
 
-    def _set_order(self, entry: TableReader) -> SetOrder:
-        _alone(entry, ("first", "then", "first-action", "then-action", "require-all"))
+    def _set_order(self, entry: MappingReader) -> SetOrder:
+        _reject_with_sets(
+            entry, ("first", "then", "first-action", "then-action", "require-all")
+        )
         return SetOrder(
             name=UNNAMED,
-            sets=read_sets(entry, self._known),
+            sets=read_sets(entry, self._symbols),
             kind=entry.word("kind", OrderKind),
             symmetrical=entry.flag("symmetrical"),
         )
 
-    def _order(self, entry: TableReader) -> Order | None:
+    def _order(self, entry: MappingReader) -> Order | None:
         for key in ("first", "then"):
-            _demand(entry, key)
-        first = self._known.resource(entry, "first")
-        then = self._known.resource(entry, "then")
+            _require(entry, key)
+        first = self._symbols.resource(entry, "first")
+        then = self._symbols.resource(entry, "then")
         first_action = entry.plain_word("first-action") or "start"
         then_action = entry.plain_word("then-action") or first_action
         kind = entry.word("kind", OrderKind)
         symmetrical = entry.flag("symmetrical")
         require_all = entry.flag("require-all")
-        if first is None or then is None or self._is_self(entry, first, then):
+        if (
+            first is None
+            or then is None
+            or self._reject_self_reference(entry, first, then)
+        ):
             return None
         return Order(
             name=UNNAMED,
@@ -199,22 +213,22 @@ class ConstraintReader:
 
     def _tickets(self) -> Iterator[Ticket]:
         for node, path in self._section.items("ticket"):
-            entry = TableReader(node, TICKET, path, self._report)
-            _only_one(entry, ("resource", "sets"))
+            entry = MappingReader(node, TICKET, path, self._report)
+            _exactly_one_key(entry, ("resource", "sets"))
             made = Ticket(
                 name=UNNAMED,
                 ticket=entry.text("ticket") or "",
-                resource=self._known.resource(entry, "resource"),
-                sets=read_sets(entry, self._known),
+                resource=self._symbols.resource(entry, "resource"),
+                sets=read_sets(entry, self._symbols),
                 role=entry.maybe_word("role", Role),
                 loss_policy=entry.maybe_word("loss-policy", LossPolicy),
             )
             yield self._named(entry, made)
 
-    def _is_self(
-        self, entry: TableReader, left: ResourceName, right: ResourceName
+    def _reject_self_reference(
+        self, entry: MappingReader, left: ResourceName, right: ResourceName
     ) -> bool:
-        if left != right or self._known.is_tolerant:
+        if left != right or self._symbols.is_tolerant:
             return False
         self._report.error(
             Code.SELF_REFERENCE,
@@ -224,19 +238,21 @@ class ConstraintReader:
         )
         return True
 
-    def _named(self, entry: TableReader, constraint: T, suffix: str = "") -> T:
+    def _named(self, entry: MappingReader, constraint: T, suffix: str = "") -> T:
         """Give `constraint` the user's name, or the one made from its parts."""
         given = entry.name("name")
         name = derived_name(constraint) if given is None else given + suffix
         if name in self._taken:
-            self._say_taken(entry, name, is_given=given is not None)
+            self._report_duplicate_name(entry, name, is_given=given is not None)
             # Refused, but further checks still have to tell the two apart.
             name = f"{name}#{entry.span.line}.{entry.span.column}"
         self._taken[name] = entry.span.line
-        self._report.place(("constraint", name), entry.span)
+        self._report.record_span(("constraint", name), entry.span)
         return replace(constraint, name=ConstraintName(name))
 
-    def _say_taken(self, entry: TableReader, name: str, *, is_given: bool) -> None:
+    def _report_duplicate_name(
+        self, entry: MappingReader, name: str, *, is_given: bool
+    ) -> None:
         line = self._taken[name]
         if is_given:
             self._report.error(
@@ -254,22 +270,22 @@ class ConstraintReader:
             )
 
 
-def _who(entry: TableReader) -> str | None:
+def _subject_key(entry: MappingReader) -> str | None:
     """Return the key that says whose place it is."""
     keys = ("resource", "pattern", "sets")
     if not any(entry.has(key) for key in keys):
-        _demand(entry, "resource")
+        _require(entry, "resource")
         return None
-    return _only_one(entry, keys)
+    return _exactly_one_key(entry, keys)
 
 
-def _demand(entry: TableReader, key: str) -> None:
+def _require(entry: MappingReader, key: str) -> None:
     """Report an absent key that could only be absent beside `sets`."""
     if not entry.has(key):
-        entry.demand(key)
+        entry.report_missing(key)
 
 
-def _alone(entry: TableReader, keys: tuple[str, ...]) -> None:
+def _reject_with_sets(entry: MappingReader, keys: tuple[str, ...]) -> None:
     """Report what cannot stand beside `sets`."""
     for key in keys:
         if entry.has(key):
@@ -281,7 +297,7 @@ def _alone(entry: TableReader, keys: tuple[str, ...]) -> None:
             )
 
 
-def _only_one(entry: TableReader, keys: tuple[str, ...]) -> str | None:
+def _exactly_one_key(entry: MappingReader, keys: tuple[str, ...]) -> str | None:
     """Return the one key of `keys` that was written; report none and several."""
     written = [key for key in keys if entry.has(key)]
     if len(written) == 1:
@@ -299,7 +315,7 @@ def _only_one(entry: TableReader, keys: tuple[str, ...]) -> str | None:
     return None
 
 
-def _location_score(entry: TableReader, word: str | None) -> int:
+def _location_score(entry: MappingReader, word: str | None) -> int:
     given = entry.maybe_score("score")
     score = PREFERENCE if given is None else given
     if word == "requires" and given is not None:
@@ -314,7 +330,7 @@ def _location_score(entry: TableReader, word: str | None) -> int:
     return -score if word == "avoids" else score
 
 
-def _positive(entry: TableReader, word: str, score: int) -> int:
+def _positive(entry: MappingReader, word: str, score: int) -> int:
     """Refuse a negative score beside a word that has the sign already."""
     if score >= 0:
         return score

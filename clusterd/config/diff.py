@@ -7,7 +7,7 @@ from enum import Enum
 from clusterd.config.bundles import ports_tree, storage_tree
 from clusterd.config.emitter import Items, inline
 from clusterd.config.field import Shape
-from clusterd.config.rendering import (
+from clusterd.config.field_text import (
     Pairs,
     constraint_text,
     constraint_trees,
@@ -73,7 +73,7 @@ class Change:
 
 
 @dataclass(frozen=True, slots=True)
-class _Thing:
+class _Object:
     """One object as `diff` sees it: identity, a word for people, flat fields."""
 
     subject: str
@@ -91,8 +91,8 @@ def diff(old: Configuration, new: Configuration) -> tuple[Change, ...]:
     # Most of a large configuration is as it was: only the rest is put into words.
     known = {each.name: each for each in old.resources}
     same = {each.name for each in new.resources if known.get(each.name) == each}
-    before = {(each.subject, each.name): each for each in _things(old, same)}
-    after = {(each.subject, each.name): each for each in _things(new, same)}
+    before = {(each.subject, each.name): each for each in _objects(old, same)}
+    after = {(each.subject, each.name): each for each in _objects(new, same)}
     keys = sorted(dict.fromkeys([*after, *before]), key=lambda key: _RANK[key[0]])
     changes: list[Change] = []
     for key in keys:
@@ -111,7 +111,7 @@ _RANK = {
 }
 
 
-def _compare(old: _Thing | None, new: _Thing | None) -> Iterator[Change]:
+def _compare(old: _Object | None, new: _Object | None) -> Iterator[Change]:
     if old is None:
         assert new is not None
         yield Change(
@@ -131,7 +131,7 @@ def _compare(old: _Thing | None, new: _Thing | None) -> Iterator[Change]:
         yield from _changed_fields(old, new)
 
 
-def _changed_fields(old: _Thing, new: _Thing) -> Iterator[Change]:
+def _changed_fields(old: _Object, new: _Object) -> Iterator[Change]:
     for field in dict.fromkeys([*new.fields, *old.fields]):
         before, after = old.fields.get(field), new.fields.get(field)
         if before != after:
@@ -168,49 +168,49 @@ def _reordered(old: Configuration, new: Configuration) -> Iterator[Change]:
             )
 
 
-def _names(things: Sequence[NodeSettings | Resource | Constraint]) -> list[str]:
-    return [str(each.name) for each in things]
+def _names(objects: Sequence[NodeSettings | Resource | Constraint]) -> list[str]:
+    return [str(each.name) for each in objects]
 
 
-def _things(
+def _objects(
     configuration: Configuration, but: Collection[ResourceName]
-) -> Iterator[_Thing]:
+) -> Iterator[_Object]:
     cluster = {"name": configuration.cluster_name}
     cluster |= _prefixed(
         "properties", fields_text(PROPERTIES, configuration.properties)
     )
     cluster |= _prefixed("properties.extra", _pairs(configuration.properties.extra))
     cluster |= _rules(configuration.properties.rules, options=True)
-    yield _Thing("cluster", "", "", cluster)
+    yield _Object("cluster", "", "", cluster)
     defaults = dict(fields_text(DEFAULTS, configuration.resource_defaults))
     defaults |= _prefixed("extra", _pairs(configuration.resource_defaults.extra))
     defaults |= _rules(configuration.resource_default_rules)
-    yield _Thing("defaults", "", "", defaults)
+    yield _Object("defaults", "", "", defaults)
     operations = _prefixed("meta", _pairs(configuration.operation_defaults.meta))
     operations |= _rules(configuration.operation_defaults.rules)
-    yield _Thing("operation defaults", "", "", operations)
+    yield _Object("operation defaults", "", "", operations)
     for node in configuration.nodes:
         fields = dict(fields_text(NODE, node))
         fields |= _prefixed("attributes", _pairs(node.attributes))
         fields |= _prefixed("utilization", _pairs(node.utilization))
         fields |= _rules(node.rules)
-        yield _Thing("node", node.name, "", fields)
+        yield _Object("node", node.name, "", fields)
     for resource in configuration.resources:
         if resource.name not in but:
-            yield from _resource_things(resource)
+            yield from _resource_objects(resource)
     for each in configuration.constraints:
         trees = [(key, inline(tree)) for key, tree in constraint_trees(each)]
         pairs = [*constraint_text(each), *trees]
         summary = " ".join(f"{key} {value}" for key, value in pairs)
         kind = {"kind of constraint": type(each).__name__.lower()}
-        yield _Thing("constraint", each.name, summary, kind | dict(pairs))
+        yield _Object("constraint", each.name, summary, kind | dict(pairs))
     for tag in configuration.tags:
         members = ", ".join(tag.members)
-        yield _Thing("tag", tag.name, f"of {members}", {"members": members})
+        yield _Object("tag", tag.name, f"of {members}", {"members": members})
     for level in configuration.fencing_levels:
         devices = ", ".join(level.devices)
         name = f"{level.level} of {_target(level)}"
-        yield _Thing("fencing level", name, devices, {"devices": devices})
+        yield _Object("fencing level", name, devices, {"devices": devices})
 
 
 def _target(level: FencingLevel) -> str:
@@ -219,33 +219,33 @@ def _target(level: FencingLevel) -> str:
     return level.node or f"pattern {level.pattern}"
 
 
-def _resource_things(resource: Resource) -> Iterator[_Thing]:
+def _resource_objects(resource: Resource) -> Iterator[_Object]:
     match resource:
         case Primitive():
-            yield _Thing(
+            yield _Object(
                 "resource", resource.name, str(resource.agent), _primitive(resource)
             )
         case Group(members=members):
             names = ", ".join(each.name for each in members)
             fields = {"members": names} | dict(fields_text(GROUP, resource))
             fields |= _collective(resource)
-            yield _Thing("group", resource.name, f"of {names}", fields)
+            yield _Object("group", resource.name, f"of {names}", fields)
             for each in members:
-                yield from _resource_things(each)
+                yield from _resource_objects(each)
         case Clone(child=child, copies=copies):
             fields = {"resource": str(child.name)} | dict(fields_text(CLONE, resource))
-            yield _Thing(
+            yield _Object(
                 "clone",
                 resource.name,
                 f"of {child.name}",
                 fields | _collective(resource),
             )
             for part in copies or (child,):
-                yield from _resource_things(part)
+                yield from _resource_objects(part)
         case Bundle(child=child):
-            yield _Thing("bundle", resource.name, resource.image, _bundle(resource))
+            yield _Object("bundle", resource.name, resource.image, _bundle(resource))
             if child is not None:
-                yield from _resource_things(child)
+                yield from _resource_objects(child)
 
 
 def _collective(resource: Group | Clone | Bundle) -> dict[str, str]:

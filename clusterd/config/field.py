@@ -38,11 +38,11 @@ class Field:
 
     key: str
     kind: Kind
-    sentence: str
+    description: str
     default: str | None = None
     unset: str = ""
     required: bool = False
-    words: tuple[str, ...] = ()
+    choices: tuple[str, ...] = ()
     minimum: float | None = None
     maximum: float | None = None
     shape: str = ""
@@ -63,7 +63,7 @@ class Shape:
 
     name: str
     title: str
-    sentence: str
+    description: str
     fields: tuple[Field, ...]
 
     def field(self, key: str) -> Field:
@@ -79,6 +79,6 @@ class Shape:
         return tuple(each.key for each in self.fields)
 
 
-def words_of(enum: type[Enum]) -> tuple[str, ...]:
+def choices_of(enum: type[Enum]) -> tuple[str, ...]:
     """Return the values of a closed set, as users write them."""
     return tuple(str(each.value) for each in enum)

@@ -9,11 +9,11 @@ import re
 from collections.abc import Callable
 from typing import TypeAlias
 
-from clusterd.config.advice import CLUSTER_OPERATIONS
+from clusterd.config.agent_defaults import CLUSTER_OPERATIONS
 from clusterd.config.field import Field, Kind, Shape
+from clusterd.config.mapping_reader import BUILT_IN
 from clusterd.config.rules import ONE_OF
 from clusterd.config.schema import ROOT, SHAPES
-from clusterd.config.table_reader import BUILT_IN
 from clusterd.config.values import (
     AGENT_PATTERN,
     DURATION_PATTERN,
@@ -52,7 +52,7 @@ def json_schema_text() -> str:
 
 def _shape(shape: Shape) -> dict[str, Json]:
     schema: dict[str, Json] = {
-        "description": shape.sentence,
+        "description": shape.description,
         "type": ["object", "null"],
         "additionalProperties": False,
         "properties": {each.key: _field(each) for each in shape.fields},
@@ -78,15 +78,17 @@ def _field(field: Field) -> Json:
     typed = _type(field)
     if field.can_unset:
         typed = {"anyOf": [typed, {"const": BUILT_IN}]}
-    schema: dict[str, Json] = {"description": _sentence(field), **typed}
+    schema: dict[str, Json] = {"description": _description(field), **typed}
     if field.default is not None:
         schema["default"] = _default(field, field.default)
     return schema
 
 
-def _sentence(field: Field) -> str:
+def _description(field: Field) -> str:
     return (
-        f"{field.sentence} Default: {field.unset}." if field.unset else field.sentence
+        f"{field.description} Default: {field.unset}."
+        if field.unset
+        else field.description
     )
 
 
@@ -139,7 +141,7 @@ def _ref(name: str) -> dict[str, Json]:
 _BUILDERS: dict[Kind, Callable[[Field], dict[str, Json]]] = {
     Kind.INTEGER: _integer,
     Kind.OPERATIONS: _operations,
-    Kind.WORD: lambda field: {"enum": list(field.words)},
+    Kind.WORD: lambda field: {"enum": list(field.choices)},
     Kind.TABLE: lambda field: _ref(field.shape),
     Kind.TABLES: lambda field: _mapping(NAME_PATTERN, _ref(field.shape)),
     Kind.LIST: lambda field: {"type": ["array", "null"], "items": _ref(field.shape)},

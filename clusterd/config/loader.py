@@ -4,35 +4,125 @@ from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from types import MappingProxyType
 
-from clusterd.config.assembly import Assembly
-from clusterd.config.checks import Lack, check_agents
+from clusterd.config.agent_checks import AgentInventory, check_agents
+from clusterd.config.collectives import CollectiveReader
+from clusterd.config.constraint_checks import check_constraints
 from clusterd.config.constraints import ConstraintReader
-from clusterd.config.diagnostic import Diagnostic, Span
-from clusterd.config.integrity import check_constraints
-from clusterd.config.known import SECTIONS, Known
+from clusterd.config.diagnostic import Code, Diagnostic, Span
+from clusterd.config.mapping_reader import MappingReader
 from clusterd.config.report import Report, split_lines
 from clusterd.config.resources import read_defaults, read_primitive
 from clusterd.config.rules import read_rules
 from clusterd.config.schema import CLUSTER, NODE, ROOT
+from clusterd.config.schema_constraints import FENCING_LEVEL
+from clusterd.config.schema_properties import PROPERTIES
 from clusterd.config.schema_resources import OPERATION_DEFAULTS
-from clusterd.config.schema_rules import NODE_RULE, OPERATION_RULE
-from clusterd.config.sections import read_fencing_levels, read_properties, read_tags
-from clusterd.config.source import decode, read
-from clusterd.config.table_reader import TableReader
+from clusterd.config.schema_rules import NODE_RULE, OPERATION_RULE, PROPERTY_RULE
+from clusterd.config.symbols import SECTIONS, SymbolTable
+from clusterd.config.yaml_tree import decode, read
 from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.configuration import (
     Configuration,
+    FencingLevel,
+    HealthStrategy,
     NodeKind,
     NodeSettings,
+    NoQuorumPolicy,
     OperationDefaults,
+    PlacementStrategy,
+    Properties,
+    Tag,
 )
 from clusterd.model.names import ConstraintName, NodeName, ResourceName
 from clusterd.model.resource import Primitive
 
+
+def read_properties(cluster: MappingReader) -> Properties:
+    """Read the options of the cluster."""
+    table = cluster.mapping("properties", PROPERTIES)
+    return Properties(
+        no_quorum_policy=table.word("no-quorum-policy", NoQuorumPolicy),
+        symmetric=table.flag("symmetric"),
+        maintenance=table.flag("maintenance"),
+        start_failure_is_fatal=table.flag("start-failure-is-fatal"),
+        stop_all=table.flag("stop-all"),
+        batch_limit=table.integer("batch-limit"),
+        node_action_limit=table.integer("node-action-limit"),
+        recheck_interval=table.duration("recheck-interval"),
+        fencing=table.maybe_flag("fencing"),
+        fencing_action=table.plain_word("fencing-action"),
+        fencing_timeout=table.maybe_duration("fencing-timeout"),
+        watchdog=table.maybe_flag("watchdog"),
+        concurrent_fencing=table.maybe_flag("concurrent-fencing"),
+        startup_fencing=table.maybe_flag("startup-fencing"),
+        fence_remote_without_quorum=table.maybe_flag("fence-remote-without-quorum"),
+        priority_fencing_delay=table.maybe_duration("priority-fencing-delay"),
+        node_pending_timeout=table.maybe_duration("node-pending-timeout"),
+        placement_strategy=table.maybe_word("placement-strategy", PlacementStrategy),
+        health_strategy=table.maybe_word("health-strategy", HealthStrategy),
+        health_red=table.maybe_score("health-red"),
+        health_yellow=table.maybe_score("health-yellow"),
+        health_green=table.maybe_score("health-green"),
+        health_base=table.maybe_score("health-base"),
+        shutdown_lock=table.maybe_flag("shutdown-lock"),
+        shutdown_lock_limit=table.maybe_duration("shutdown-lock-limit"),
+        stop_removed=table.maybe_flag("stop-removed"),
+        cancel_removed=table.maybe_flag("cancel-removed"),
+        startup_probes=table.maybe_flag("startup-probes"),
+        advice=table.flag("advice"),
+        tolerant=table.flag("tolerant"),
+        extra=table.texts("extra"),
+        rules=read_rules(table, PROPERTY_RULE),
+    )
+
+
+def read_tags(root: MappingReader) -> tuple[Tag, ...]:
+    """Read the section `tags`; a member may be anything that has a name."""
+    return tuple(
+        Tag(name=name, members=members) for name, members in root.name_lists("tags")
+    )
+
+
+def read_fencing_levels(
+    root: MappingReader, symbols: SymbolTable
+) -> tuple[FencingLevel, ...]:
+    """Read the section `fencing-levels`."""
+    found = []
+    for node, path in root.items("fencing-levels"):
+        entry = MappingReader(node, FENCING_LEVEL, path, root.report)
+        _check_target(entry)
+        found.append(
+            FencingLevel(
+                level=entry.maybe_integer("level") or 1,
+                devices=symbols.members(entry, "devices"),
+                node=symbols.node(entry, "node"),
+                pattern=entry.text("pattern"),
+                attribute=entry.text("attribute"),
+                value=entry.text("value"),
+            )
+        )
+    return tuple(found)
+
+
+def _check_target(entry: MappingReader) -> None:
+    """Demand one way to say which nodes; `value` goes with `attribute`."""
+    written = [key for key in ("node", "pattern", "attribute") if entry.has(key)]
+    if len(written) != 1:
+        entry.report.error(
+            Code.MISSING_KEY if not written else Code.BAD_VALUE,
+            "exactly one of `node`, `pattern`, `attribute` says which nodes",
+            entry.span,
+        )
+    if entry.has("value") != entry.has("attribute"):
+        entry.report.error(
+            Code.MISSING_KEY, "`attribute` and `value` go together", entry.span
+        )
+
+
 REMOTE_AGENT = "ocf:pacemaker:remote"
 """Its resources are nodes."""
 
-NOTHING: Mapping[str, str] = MappingProxyType({})
+_EMPTY: Mapping[str, str] = MappingProxyType({})
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -56,7 +146,7 @@ def load(
     file: str,
     metadata: Mapping[str, AgentMetadata] | None,
     installed: Collection[str] = (),
-    unusable: Mapping[str, str] = NOTHING,
+    unusable: Mapping[str, str] = _EMPTY,
 ) -> Loaded:
     """Read a configuration. Never raises for what the text may hold.
 
@@ -65,7 +155,7 @@ def load(
     agents that exist, for suggestions. `unusable` says why there is no metadata
     of an agent that is there, by the same name.
     """
-    data = _as_read(text)
+    data = _original_bytes(text)
     if isinstance(data, str):
         text = data
     else:
@@ -77,23 +167,25 @@ def load(
     node = read(text, report)
     if node is None:
         return Loaded(configuration=None, diagnostics=report.diagnostics())
-    root = TableReader(node, ROOT, (), report)
+    root = MappingReader(node, ROOT, (), report)
     configuration, agents = _configuration(root, metadata or {})
     check_constraints(configuration, report)
     if metadata is not None:
-        check_agents(configuration, metadata, Lack(installed, unusable), report)
+        check_agents(
+            configuration, metadata, AgentInventory(installed, unusable), report
+        )
     return Loaded(
         configuration=None if report.has_errors else configuration,
         diagnostics=report.diagnostics(),
         agents=agents,
         places={
-            each.name: report.at("constraint", each.name)
+            each.name: report.span_of("constraint", each.name)
             for each in configuration.constraints
         },
     )
 
 
-def _as_read(text: str | bytes) -> str | bytes:
+def _original_bytes(text: str | bytes) -> str | bytes:
     """Return the bytes of a file that was read as text: for faults of its encoding.
 
     Bytes that were no UTF-8 stand in it as lone surrogates (`surrogateescape`).
@@ -107,24 +199,24 @@ def _as_read(text: str | bytes) -> str | bytes:
 
 
 def _configuration(
-    root: TableReader, metadata: Mapping[str, AgentMetadata]
+    root: MappingReader, metadata: Mapping[str, AgentMetadata]
 ) -> tuple[Configuration, tuple[AgentName, ...]]:
     """Read all that can be understood, and the agents it names."""
-    cluster = root.table("cluster", CLUSTER)
+    cluster = root.mapping("cluster", CLUSTER)
     name = cluster.name("name")
     properties = read_properties(cluster)
     nodes = _nodes(root)
     tags = read_tags(root)
-    known = Known(
+    symbols = SymbolTable(
         nodes=[each.name for each in nodes],
         tags={each.name for each in tags},
         is_tolerant=properties.tolerant,
     )
     for section in SECTIONS:
         for key, _, _ in root.children(section):
-            known.add_resource(ResourceName(key.text), section, root.report)
+            symbols.add_resource(ResourceName(key.text), section, root.report)
     primitives = _primitives(root, metadata if properties.advice else None)
-    known.guests.update(_guests(primitives))
+    symbols.guests.update(_remote_nodes(primitives))
     defaults, default_rules = read_defaults(root)
     configuration = Configuration(
         cluster_name=name or "cluster",
@@ -133,17 +225,17 @@ def _configuration(
         resource_defaults=defaults,
         resource_default_rules=default_rules,
         operation_defaults=_operation_defaults(root),
-        resources=Assembly(root, known, primitives).read(),
-        constraints=ConstraintReader(root, known).read(),
+        resources=CollectiveReader(root, symbols, primitives).read(),
+        constraints=ConstraintReader(root, symbols).read(),
         tags=tags,
-        fencing_levels=read_fencing_levels(root, known),
+        fencing_levels=read_fencing_levels(root, symbols),
     )
     # A type with a slash is a path somebody chose: nothing to be run for its metadata.
     agents = {each.agent for each in primitives.values() if "/" not in each.agent.type}
     return configuration, tuple(sorted(agents))
 
 
-def _guests(primitives: Mapping[ResourceName, Primitive]) -> Iterator[str]:
+def _remote_nodes(primitives: Mapping[ResourceName, Primitive]) -> Iterator[str]:
     """Yield the nodes that are resources, or live in one."""
     for name, each in primitives.items():
         if each.meta.remote_node is not None:
@@ -152,17 +244,17 @@ def _guests(primitives: Mapping[ResourceName, Primitive]) -> Iterator[str]:
             yield name
 
 
-def _operation_defaults(root: TableReader) -> OperationDefaults:
-    table = root.table("operation-defaults", OPERATION_DEFAULTS)
+def _operation_defaults(root: MappingReader) -> OperationDefaults:
+    table = root.mapping("operation-defaults", OPERATION_DEFAULTS)
     return OperationDefaults(
         meta=table.texts("meta"), rules=read_rules(table, OPERATION_RULE)
     )
 
 
-def _nodes(root: TableReader) -> tuple[NodeSettings, ...]:
+def _nodes(root: MappingReader) -> tuple[NodeSettings, ...]:
     found = []
     for name, node, path in root.children("nodes"):
-        entry = TableReader(node, NODE, path, root.report)
+        entry = MappingReader(node, NODE, path, root.report)
         found.append(
             NodeSettings(
                 name=NodeName(name.text),
@@ -180,7 +272,7 @@ def _nodes(root: TableReader) -> tuple[NodeSettings, ...]:
 
 
 def _primitives(
-    root: TableReader, metadata: Mapping[str, AgentMetadata] | None
+    root: MappingReader, metadata: Mapping[str, AgentMetadata] | None
 ) -> dict[ResourceName, Primitive]:
     found = {}
     for name, node, path in root.children("resources"):

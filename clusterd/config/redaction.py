@@ -6,7 +6,7 @@ from typing import Any, TypeAlias, cast
 
 import yaml
 
-from clusterd.config.advice import CHECK_LEVEL
+from clusterd.config.agent_defaults import CHECK_LEVEL
 from clusterd.model.configuration import Configuration
 from clusterd.model.resource import Bundle, Clone, Group, OperationSpec, Primitive
 from clusterd.model.secrets import HIDDEN

@@ -57,9 +57,9 @@ def reference_page() -> str:
 
 def _section(shape: Shape) -> Iterator[str]:
     title = shape.title if shape.name == "root" else f"`{shape.title}`"
-    yield f"## {title}\n\n{shape.sentence}\n"
+    yield f"## {title}\n\n{shape.description}\n"
     rows = [
-        (f"`{each.key}`", _type(each), _default(each), each.sentence)
+        (f"`{each.key}`", _type(each), _default(each), each.description)
         for each in shape.fields
     ]
     yield from _rows(("Key", "Type", "Default", "Meaning"), rows)
@@ -68,7 +68,7 @@ def _section(shape: Shape) -> Iterator[str]:
 
 def _type(field: Field) -> str:
     if field.kind is Kind.WORD:
-        return ", ".join(f"`{each}`" for each in field.words)
+        return ", ".join(f"`{each}`" for each in field.choices)
     if field.shape:
         return f"{field.kind.value}, see `{SHAPES[field.shape].title}`"
     return str(field.kind.value)

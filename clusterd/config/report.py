@@ -70,19 +70,19 @@ class Report:
         """Add a remark that refuses nothing."""
         self._add(Severity.WARNING, code, message, at, hint)
 
-    def unknown(
+    def unknown_name(
         self, code: Code, message: str, at: Span, *, name: str, known: Collection[str]
     ) -> None:
         """Add an error about a name nobody knows, with the nearest known ones."""
         hint = None if self.is_full else suggestion(name, known)
         self.error(code, message, at, hint)
 
-    def place(self, path: Path, span: Span, key: Span | None = None) -> None:
+    def record_span(self, path: Path, span: Span, key: Span | None = None) -> None:
         """Remember that the value at `path` stands at `span`, its key at `key`."""
         self._places[path] = span
         self._keys[path] = key or span
 
-    def at(self, *path: str) -> Span:
+    def span_of(self, *path: str) -> Span:
         """Return where `path` stands, or its nearest written ancestor."""
         while path:
             if path in self._places:
@@ -94,9 +94,9 @@ class Report:
         """Tell whether the user wrote something at `path`, right or wrong."""
         return path in self._places
 
-    def key_at(self, *path: str) -> Span:
+    def key_span_of(self, *path: str) -> Span:
         """Return where the key of `path` stands, or its nearest written ancestor."""
-        return self._keys.get(path) or self.at(*path)
+        return self._keys.get(path) or self.span_of(*path)
 
     def diagnostics(self) -> tuple[Diagnostic, ...]:
         """Return everything found, sorted by place, with a last word if cut."""
@@ -104,7 +104,7 @@ class Report:
         if self._dropped:
             more = f"{self._dropped} more faults are not shown"
             ordered.append(
-                self._made(Severity.ERROR, Code.TOO_MANY, more, ordered[-1].span)
+                self._diagnostic(Severity.ERROR, Code.TOO_MANY, more, ordered[-1].span)
             )
         return tuple(ordered)
 
@@ -114,12 +114,12 @@ class Report:
         if self.is_full:
             self._dropped += 1
             return
-        made = self._made(severity, code, message, at, hint)
+        made = self._diagnostic(severity, code, message, at, hint)
         # A value reached by two aliases is wrong once.
         if made not in self._found:
             self._found.append(made)
 
-    def _made(
+    def _diagnostic(
         self,
         severity: Severity,
         code: Code,
@@ -147,10 +147,10 @@ def suggestion(name: str, known: Collection[str]) -> str | None:
     near = get_close_matches(name.lower().replace("_", "-"), folded, n=1, cutoff=0.6)
     if near:
         return f"did you mean `{folded[near[0]]}`?"
-    return listing(known)
+    return list_choices(known)
 
 
-def listing(known: Collection[str]) -> str | None:
+def list_choices(known: Collection[str]) -> str | None:
     """Return all known names if they are few."""
     if not known or len(known) > LISTED_MAX:
         return None

@@ -3,22 +3,22 @@
 import re
 from collections.abc import Collection, Iterator, Mapping
 
-from clusterd.config.advice import (
+from clusterd.config.agent_defaults import (
     CHECK_LEVEL,
     CLUSTER_OPERATIONS,
     WrittenOperation,
+    apply_agent_defaults,
     as_written,
-    completed,
 )
 from clusterd.config.diagnostic import Code
 from clusterd.config.field import Shape
+from clusterd.config.mapping_reader import MappingReader
 from clusterd.config.report import Path, Report, suggestion
 from clusterd.config.rules import read_rules
 from clusterd.config.schema_resources import DEFAULTS, META, OPERATION, RESOURCE
 from clusterd.config.schema_rules import DEFAULT_RULE, OPERATION_RULE, RESOURCE_RULE
-from clusterd.config.source import Listing, Node, Scalar
-from clusterd.config.table_reader import TableReader
 from clusterd.config.values import AGENT_PATTERN, duration_text
+from clusterd.config.yaml_tree import Node, Scalar, SequenceNode
 from clusterd.model.agent import RELOAD, AgentMetadata, AgentName, Standard
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import (
@@ -38,18 +38,18 @@ INTERVAL_MIN = 0.1
 """Seconds. A tighter loop of processes is an attack on the node."""
 
 
-def read_meta(parent: TableReader, key: str = "meta", shape: Shape = META) -> Meta:
+def read_meta(parent: MappingReader, key: str = "meta", shape: Shape = META) -> Meta:
     """Read meta attributes; with another shape also their defaults."""
-    return _meta(parent.table(key, shape))
+    return _meta(parent.mapping(key, shape))
 
 
-def read_defaults(root: TableReader) -> tuple[Meta, tuple[Ruled, ...]]:
+def read_defaults(root: MappingReader) -> tuple[Meta, tuple[Ruled, ...]]:
     """Read the section `defaults`."""
-    table = root.table("defaults", DEFAULTS)
+    table = root.mapping("defaults", DEFAULTS)
     return _meta(table), read_rules(table, DEFAULT_RULE)
 
 
-def _meta(table: TableReader) -> Meta:
+def _meta(table: MappingReader) -> Meta:
     remote = table.reference("remote-node")
     meta = Meta(
         target_role=table.maybe_word("target-role", Role),
@@ -90,11 +90,13 @@ def read_primitive(
 
     `metadata` None: nothing is filled in that the text does not say.
     """
-    entry = TableReader(node, RESOURCE, path, report)
+    entry = MappingReader(node, RESOURCE, path, report)
     agent = _agent(entry)
-    described = metadata.get(str(agent)) if agent and metadata is not None else None
+    agent_metadata = (
+        metadata.get(str(agent)) if agent and metadata is not None else None
+    )
     params = entry.texts("params")
-    written = _operations(entry, described)
+    written = _operations(entry, agent_metadata)
     meta = read_meta(entry)
     utilization = entry.texts("utilization")
     rules = read_rules(entry, RESOURCE_RULE)
@@ -103,7 +105,7 @@ def read_primitive(
     if metadata is None:
         operations = tuple(as_written(each) for each in written)
     else:
-        operations = completed(written, described)
+        operations = apply_agent_defaults(written, agent_metadata)
     _check_intervals(operations[: len(written)], entry)
     return Primitive(
         name=name,
@@ -113,28 +115,28 @@ def read_primitive(
         meta=meta,
         utilization=utilization,
         rules=rules,
-        reloadable=_reloadable(described),
-        unique=_unique(described),
-        private=described.secret_parameters if described else (),
-        declared_release=described.release if described else "",
+        reloadable=_reloadable(agent_metadata),
+        unique=_unique(agent_metadata),
+        private=agent_metadata.secret_parameters if agent_metadata else (),
+        declared_release=agent_metadata.release if agent_metadata else "",
     )
 
 
-def _reloadable(described: AgentMetadata | None) -> tuple[str, ...]:
+def _reloadable(agent_metadata: AgentMetadata | None) -> tuple[str, ...]:
     """Return the parameters an agent takes over while the resource runs."""
-    if described is None or not described.supports(RELOAD):
+    if agent_metadata is None or not agent_metadata.supports(RELOAD):
         return ()
-    return tuple(each.name for each in described.parameters if each.reloadable)
+    return tuple(each.name for each in agent_metadata.parameters if each.reloadable)
 
 
-def _unique(described: AgentMetadata | None) -> tuple[tuple[str, ...], ...]:
+def _unique(agent_metadata: AgentMetadata | None) -> tuple[tuple[str, ...], ...]:
     """Return the parameters whose values only one resource should have."""
-    if described is None:
+    if agent_metadata is None:
         return ()
-    return tuple(tuple(names) for names in described.unique_groups().values())
+    return tuple(tuple(names) for names in agent_metadata.unique_groups().values())
 
 
-def _agent(entry: TableReader) -> AgentName | None:
+def _agent(entry: MappingReader) -> AgentName | None:
     text = entry.text("agent")
     if text is None:
         return None
@@ -165,7 +167,7 @@ def _agent(entry: TableReader) -> AgentName | None:
 
 
 def _operations(
-    entry: TableReader, metadata: AgentMetadata | None
+    entry: MappingReader, metadata: AgentMetadata | None
 ) -> list[WrittenOperation]:
     allowed = set(CLUSTER_OPERATIONS)
     if metadata:
@@ -182,7 +184,7 @@ def _operations(
 
 def _is_operation(name: Scalar, allowed: Collection[str], report: Report) -> bool:
     if name.text not in allowed:
-        report.unknown(
+        report.unknown_name(
             Code.UNKNOWN_OPERATION,
             f"no operation is called `{name.text}`",
             name.span,
@@ -195,17 +197,17 @@ def _is_operation(name: Scalar, allowed: Collection[str], report: Report) -> boo
 
 def _each(node: Node, path: Path, report: Report) -> Iterator[tuple[Node, Path]]:
     """Yield one entry, or each of a list of them."""
-    if not isinstance(node, Listing):
+    if not isinstance(node, SequenceNode):
         yield node, path
         return
     for number, item in enumerate(node.items):
         where = (*path, str(number))
-        report.place(where, item.span)
+        report.record_span(where, item.span)
         yield item, where
 
 
 def _operation(name: str, node: Node, path: Path, report: Report) -> WrittenOperation:
-    entry = TableReader(node, OPERATION, path, report)
+    entry = MappingReader(node, OPERATION, path, report)
     params = entry.texts("params")
     depth = entry.maybe_integer("depth")
     if depth is not None:
@@ -232,7 +234,7 @@ def _operation(name: str, node: Node, path: Path, report: Report) -> WrittenOper
     )
 
 
-def _set_depth(entry: TableReader, params: dict[str, str], depth: int) -> None:
+def _set_depth(entry: MappingReader, params: dict[str, str], depth: int) -> None:
     if CHECK_LEVEL in params:
         entry.report.error(
             Code.DUPLICATE_KEY,
@@ -243,7 +245,7 @@ def _set_depth(entry: TableReader, params: dict[str, str], depth: int) -> None:
     params[CHECK_LEVEL] = str(depth)
 
 
-def _check_interval(name: str, interval: float, entry: TableReader) -> None:
+def _check_interval(name: str, interval: float, entry: MappingReader) -> None:
     at = entry.value_span("interval")
     if name != "monitor":
         entry.report.error(
@@ -260,7 +262,9 @@ def _check_interval(name: str, interval: float, entry: TableReader) -> None:
         )
 
 
-def _check_intervals(operations: tuple[OperationSpec, ...], entry: TableReader) -> None:
+def _check_intervals(
+    operations: tuple[OperationSpec, ...], entry: MappingReader
+) -> None:
     """Two runs of one name and interval in one role could not be told apart."""
     seen: set[tuple[str, int, Role | None]] = set()
     counted: dict[str, int] = {}
@@ -274,7 +278,7 @@ def _check_intervals(operations: tuple[OperationSpec, ...], entry: TableReader) 
                 f"`{each.name}` every {duration_text(each.interval)} is given twice"
                 if each.interval
                 else f"`{each.name}` is given twice",
-                entry.report.at(*entry.path, "operations", each.name, str(number)),
+                entry.report.span_of(*entry.path, "operations", each.name, str(number)),
                 "give the second one another interval (11s beside 10s will do)"
                 if each.name == "monitor"
                 else "keep one entry",

@@ -5,6 +5,7 @@ from collections.abc import Iterable, Mapping
 from clusterd.config.diagnostic import Code
 from clusterd.config.emitter import Block, Flow, Items, Tree, quoted
 from clusterd.config.field import Shape
+from clusterd.config.mapping_reader import MappingReader
 from clusterd.config.report import Path, Report
 from clusterd.config.schema_rules import (
     AGENT_TEST,
@@ -16,8 +17,7 @@ from clusterd.config.schema_rules import (
     TESTS,
     TYPES,
 )
-from clusterd.config.source import Node
-from clusterd.config.table_reader import TableReader
+from clusterd.config.yaml_tree import Node
 from clusterd.model.cib import (
     Condition,
     DateExpression,
@@ -37,15 +37,15 @@ _OF_ATTRIBUTES = ("test", "value", "type", "value-source")
 NESTING_MAX = 50
 
 
-def read_rules(table: TableReader, shape: Shape) -> tuple[Ruled, ...]:
+def read_rules(table: MappingReader, shape: Shape) -> tuple[Ruled, ...]:
     """Read the list `rules` of a mapping, each entry of the given shape."""
     return tuple(
-        _ruled(TableReader(node, shape, path, table.report))
+        _ruled(MappingReader(node, shape, path, table.report))
         for node, path in table.items("rules")
     )
 
 
-def _ruled(entry: TableReader) -> Ruled:
+def _ruled(entry: MappingReader) -> Ruled:
     def texts(key: str) -> Mapping[str, str]:
         return entry.texts(key) if key in entry.shape.allowed else {}
 
@@ -58,7 +58,7 @@ def _ruled(entry: TableReader) -> Ruled:
     )
 
 
-def read_when(entry: TableReader) -> Condition | None:
+def read_when(entry: MappingReader) -> Condition | None:
     """Read the condition under `when`; None if there is none."""
     found = entry.node("when")
     if found is None:
@@ -69,12 +69,12 @@ def read_when(entry: TableReader) -> Condition | None:
 
 def read_condition(node: Node, path: Path, report: Report, depth: int = 1) -> Condition:
     """Read one condition; what cannot be understood is reported."""
-    entry = TableReader(node, CONDITION, path, report)
-    key = _the_one(entry)
+    entry = MappingReader(node, CONDITION, path, report)
+    key = _condition_key(entry)
     if key is None or depth > NESTING_MAX:
         return Malformed(text="unreadable")
     if key != "attribute":
-        _refuse_extras(entry, key)
+        _reject_attribute_keys(entry, key)
     if key in ("all", "any"):
         conditions = tuple(
             read_condition(item, where, report, depth + 1)
@@ -85,7 +85,7 @@ def read_condition(node: Node, path: Path, report: Report, depth: int = 1) -> Co
     return _test(entry, key)
 
 
-def _test(entry: TableReader, key: str) -> Condition:
+def _test(entry: MappingReader, key: str) -> Condition:
     """Read a condition that holds no others."""
     match key:
         case "attribute":
@@ -97,16 +97,16 @@ def _test(entry: TableReader, key: str) -> Condition:
                 value_source=entry.plain_word("value-source"),
             )
         case "date":
-            return _date(entry.table("date", DATE))
+            return _date(entry.mapping("date", DATE))
         case "agent":
-            agent = entry.table("agent", AGENT_TEST)
+            agent = entry.mapping("agent", AGENT_TEST)
             return ResourceExpression(
                 standard=agent.text("standard"),
                 provider=agent.text("provider"),
                 type=agent.text("type"),
             )
         case "operation":
-            operation = entry.table("operation", OPERATION_TEST)
+            operation = entry.mapping("operation", OPERATION_TEST)
             return OperationExpression(
                 name=operation.text("name"), interval=operation.text("interval")
             )
@@ -114,7 +114,7 @@ def _test(entry: TableReader, key: str) -> Condition:
             return Malformed(text=entry.text("never") or "")
 
 
-def _date(date: TableReader) -> DateExpression:
+def _date(date: MappingReader) -> DateExpression:
     return DateExpression(
         operation=date.plain_word("test"),
         start=date.text("start"),
@@ -124,7 +124,7 @@ def _date(date: TableReader) -> DateExpression:
     )
 
 
-def _the_one(entry: TableReader) -> str | None:
+def _condition_key(entry: MappingReader) -> str | None:
     """Return the key that says what kind of condition it is."""
     written = [key for key in ONE_OF if entry.has(key)]
     if len(written) == 1:
@@ -142,7 +142,7 @@ def _the_one(entry: TableReader) -> str | None:
     return None
 
 
-def _refuse_extras(entry: TableReader, key: str) -> None:
+def _reject_attribute_keys(entry: MappingReader, key: str) -> None:
     for each in _OF_ATTRIBUTES:
         if entry.has(each):
             entry.report.error(
@@ -153,7 +153,7 @@ def _refuse_extras(entry: TableReader, key: str) -> None:
             )
 
 
-def is_condition(condition: Condition) -> bool:
+def is_writable_condition(condition: Condition) -> bool:
     """Tell whether a condition, without those in it, can be written.
 
     Words are as the schema knows them; a test of no attribute is none.

@@ -4,7 +4,7 @@ The loader, the writer, the JSON Schema and the reference page read it; a field
 that is not here does not exist. Resources and constraints have their own files.
 """
 
-from clusterd.config.field import Field, Kind, Shape, words_of
+from clusterd.config.field import Field, Kind, Shape, choices_of
 from clusterd.config.schema_bundles import BUNDLE, PORT, STORAGE
 from clusterd.config.schema_constraints import (
     COLOCATION,
@@ -31,7 +31,7 @@ from clusterd.model.configuration import NodeKind
 ROOT = Shape(
     name="root",
     title="The file",
-    sentence="One file holds everything wanted; every section may be absent.",
+    description="One file holds everything wanted; every section may be absent.",
     fields=(
         Field(
             "cluster",
@@ -104,7 +104,7 @@ ROOT = Shape(
 CLUSTER = Shape(
     name="cluster",
     title="cluster",
-    sentence="The name and the options of the whole cluster.",
+    description="The name and the options of the whole cluster.",
     fields=(
         Field(
             "name",
@@ -124,7 +124,7 @@ CLUSTER = Shape(
 NODE = Shape(
     name="node",
     title="nodes.NAME",
-    sentence="One node; the value may be empty.",
+    description="One node; the value may be empty.",
     fields=(
         Field("attributes", Kind.TEXTS, "Labels of the node: rack, role, disk."),
         Field("standby", Kind.FLAG, "The node hosts no resources.", default="false"),
@@ -138,7 +138,7 @@ NODE = Shape(
             "kind",
             Kind.WORD,
             "`remote`: it runs no cluster software of its own.",
-            words=words_of(NodeKind),
+            choices=choices_of(NodeKind),
             default="member",
         ),
         Field(

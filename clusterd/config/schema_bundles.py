@@ -8,9 +8,9 @@ ENGINES = ("docker", "podman")
 BUNDLE = Shape(
     name="bundle",
     title="bundles.NAME",
-    sentence="A container image in several copies, each with a copy of `resource`.",
+    description="A container image in several copies, each with a copy of `resource`.",
     fields=(
-        Field("engine", Kind.WORD, "What runs it.", words=ENGINES, default="podman"),
+        Field("engine", Kind.WORD, "What runs it.", choices=ENGINES, default="podman"),
         Field("image", Kind.TEXT, "The image.", required=True),
         Field("resource", Kind.RESOURCE, "What runs inside.", unset="nothing"),
         Field(
@@ -68,7 +68,7 @@ BUNDLE = Shape(
 PORT = Shape(
     name="port",
     title="bundles.NAME.ports[]",
-    sentence="One port, or a range of them.",
+    description="One port, or a range of them.",
     fields=(
         Field("port", Kind.TEXT, "The port outside.", unset="none"),
         Field("internal-port", Kind.TEXT, "The port inside.", unset="the same"),
@@ -79,7 +79,7 @@ PORT = Shape(
 STORAGE = Shape(
     name="storage",
     title="bundles.NAME.storage[]",
-    sentence="One folder; `source-dir` or `source-dir-root`.",
+    description="One folder; `source-dir` or `source-dir-root`.",
     fields=(
         Field("source-dir", Kind.TEXT, "The folder of the host.", unset="none"),
         Field(

@@ -1,6 +1,6 @@
 """The fields of constraints."""
 
-from clusterd.config.field import Field, Kind, Shape, words_of
+from clusterd.config.field import Field, Kind, Shape, choices_of
 from clusterd.model.constraint import Discovery, LossPolicy, OrderKind
 from clusterd.model.resource import Role
 
@@ -11,7 +11,7 @@ _NAME = Field(
 CONSTRAINTS = Shape(
     name="constraints",
     title="constraints",
-    sentence="Wishes and bans, each kind in a list.",
+    description="Wishes and bans, each kind in a list.",
     fields=(
         Field(
             "location",
@@ -38,7 +38,7 @@ CONSTRAINTS = Shape(
 LOCATION = Shape(
     name="location",
     title="constraints.location[]",
-    sentence="One of `resource`, `pattern`, `sets`, and one of `prefers`, `avoids`,"
+    description="One of `resource`, `pattern`, `sets`, and one of `prefers`, `avoids`,"
     " `requires`, `node`, `when`.",
     fields=(
         _NAME,
@@ -85,7 +85,7 @@ LOCATION = Shape(
             "role",
             Kind.WORD,
             "Only copies in this role.",
-            words=words_of(Role),
+            choices=choices_of(Role),
             unset="any",
         ),
         Field(
@@ -93,7 +93,7 @@ LOCATION = Shape(
             Kind.WORD,
             "Whether it is looked there if the resource runs unasked; `exclusive`:"
             " there and nowhere else.",
-            words=words_of(Discovery),
+            choices=choices_of(Discovery),
             unset="always",
         ),
     ),
@@ -102,7 +102,7 @@ LOCATION = Shape(
 COLOCATION = Shape(
     name="colocation",
     title="constraints.colocation[]",
-    sentence="A resource and one of `with`, `apart-from`; or `sets`.",
+    description="A resource and one of `with`, `apart-from`; or `sets`.",
     fields=(
         _NAME,
         Field("resource", Kind.RESOURCE, "Who follows.", unset="none"),
@@ -118,14 +118,14 @@ COLOCATION = Shape(
             "role",
             Kind.WORD,
             "Only copies of `resource` in this role.",
-            words=words_of(Role),
+            choices=choices_of(Role),
             unset="any",
         ),
         Field(
             "with-role",
             Kind.WORD,
             "Only copies of the other one in this role.",
-            words=words_of(Role),
+            choices=choices_of(Role),
             unset="any",
         ),
         Field(
@@ -154,7 +154,7 @@ ORDER_ACTIONS = ("start", "stop", "promote", "demote")
 ORDER = Shape(
     name="order",
     title="constraints.order[]",
-    sentence="`first`, then `then`, or `sets`; stopping goes the other way round.",
+    description="`first`, then `then`, or `sets`; stopping goes the other way round.",
     fields=(
         _NAME,
         Field("first", Kind.RESOURCE, "Who is waited for.", unset="none"),
@@ -163,14 +163,14 @@ ORDER = Shape(
             "first-action",
             Kind.WORD,
             "The action that must be done before.",
-            words=ORDER_ACTIONS,
+            choices=ORDER_ACTIONS,
             default="start",
         ),
         Field(
             "then-action",
             Kind.WORD,
             "The action that waits.",
-            words=ORDER_ACTIONS,
+            choices=ORDER_ACTIONS,
             unset="the same as `first-action`",
         ),
         Field(
@@ -178,7 +178,7 @@ ORDER = Shape(
             Kind.WORD,
             "`optional`: only if both happen anyway; `serialize`: never at the same "
             "time.",
-            words=words_of(OrderKind),
+            choices=choices_of(OrderKind),
             default="mandatory",
         ),
         Field(
@@ -200,7 +200,7 @@ ORDER = Shape(
 TICKET = Shape(
     name="ticket",
     title="constraints.ticket[]",
-    sentence="A ticket, and the `resource` or the `sets` that need it.",
+    description="A ticket, and the `resource` or the `sets` that need it.",
     fields=(
         _NAME,
         Field("ticket", Kind.TEXT, "The ticket.", required=True),
@@ -210,14 +210,14 @@ TICKET = Shape(
             "role",
             Kind.WORD,
             "Needed only for this role.",
-            words=words_of(Role),
+            choices=choices_of(Role),
             unset="any",
         ),
         Field(
             "loss-policy",
             Kind.WORD,
             "What happens when the ticket is lost.",
-            words=words_of(LossPolicy),
+            choices=choices_of(LossPolicy),
             unset="stop",
         ),
     ),
@@ -226,7 +226,7 @@ TICKET = Shape(
 SET = Shape(
     name="set",
     title="sets[]",
-    sentence="Several resources in one constraint.",
+    description="Several resources in one constraint.",
     fields=(
         Field("members", Kind.NAMES, "Resources or tags.", required=True),
         Field("name", Kind.NAME, "The name in plans.", unset="made from its place"),
@@ -247,14 +247,14 @@ SET = Shape(
             "action",
             Kind.WORD,
             "In an order: what is done with them.",
-            words=ORDER_ACTIONS,
+            choices=ORDER_ACTIONS,
             unset="start",
         ),
         Field(
             "role",
             Kind.WORD,
             "Only copies in this role.",
-            words=words_of(Role),
+            choices=choices_of(Role),
             unset="any",
         ),
         Field(
@@ -267,7 +267,7 @@ SET = Shape(
             "kind",
             Kind.WORD,
             "How binding the order inside this set is.",
-            words=words_of(OrderKind),
+            choices=choices_of(OrderKind),
             unset="that of the constraint",
         ),
         Field(
@@ -283,7 +283,7 @@ SET = Shape(
 FENCING_LEVEL = Shape(
     name="fencing-level",
     title="fencing-levels[]",
-    sentence="Devices that together fence the nodes that one of `node`, `pattern`,"
+    description="Devices that together fence the nodes that one of `node`, `pattern`,"
     " `attribute` names.",
     fields=(
         Field(

@@ -1,6 +1,6 @@
 """The options of the whole cluster."""
 
-from clusterd.config.field import Field, Kind, Shape, words_of
+from clusterd.config.field import Field, Kind, Shape, choices_of
 from clusterd.config.schema_rules import PROPERTY_RULE, rules_field
 from clusterd.model.configuration import (
     HealthStrategy,
@@ -19,7 +19,7 @@ _COMMON = (
         "let it run on, `fence` has the node reset by its watchdog, or fenced. "
         "Elsewhere it starts when that is proven; with `ignore` at once. A change "
         "restarts what it concerns.",
-        words=words_of(NoQuorumPolicy),
+        choices=choices_of(NoQuorumPolicy),
         default="stop",
     ),
     Field(
@@ -78,7 +78,7 @@ _FENCING = (
         "fencing-action",
         Kind.WORD,
         "What fencing does with a node.",
-        words=FENCING_ACTIONS,
+        choices=FENCING_ACTIONS,
         unset="reboot",
     ),
     Field(
@@ -125,14 +125,14 @@ _PLACES = (
         "placement-strategy",
         Kind.WORD,
         "How the capacity of nodes counts.",
-        words=words_of(PlacementStrategy),
+        choices=choices_of(PlacementStrategy),
         unset="default",
     ),
     Field(
         "health-strategy",
         Kind.WORD,
         "What the node attributes `#health-*` lead to.",
-        words=words_of(HealthStrategy),
+        choices=choices_of(HealthStrategy),
         unset="none",
     ),
     Field("health-red", Kind.SCORE, "The score of `red`.", unset="-inf"),
@@ -175,7 +175,7 @@ _PLACES = (
 PROPERTIES = Shape(
     name="properties",
     title="cluster.properties",
-    sentence="Options of the whole cluster.",
+    description="Options of the whole cluster.",
     fields=(
         *_COMMON,
         *_FENCING,

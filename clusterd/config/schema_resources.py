@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from clusterd.config.field import Field, Kind, Shape, words_of
+from clusterd.config.field import Field, Kind, Shape, choices_of
 from clusterd.config.schema_rules import (
     COLLECTIVE_RULE,
     DEFAULT_RULE,
@@ -22,14 +22,14 @@ from clusterd.model.resource import (
 META = Shape(
     name="meta",
     title="meta",
-    sentence="How the cluster treats a resource, group or clone. What is not set"
+    description="How the cluster treats a resource, group or clone. What is not set"
     " here comes from the group or clone around it, then from `defaults`.",
     fields=(
         Field(
             "target-role",
             Kind.WORD,
             "The state to reach at most.",
-            words=words_of(Role),
+            choices=choices_of(Role),
             unset="started",
         ),
         Field(
@@ -87,7 +87,7 @@ META = Shape(
             "What a node cut off from the majority does with it: `stop` keeps at "
             "most one copy, `keep` at least one; `freeze` lets it run on, and it "
             "starts elsewhere only when the node is known to be off.",
-            words=words_of(OnDoubt),
+            choices=choices_of(OnDoubt),
             unset="by `no-quorum-policy`: stop",
         ),
         Field(
@@ -96,7 +96,7 @@ META = Shape(
             "Release class: what ends it on a node that lost its lease. `kernel`: the "
             "address lifetime. `process`: the guard kills it at once. `stop`: its "
             "agent, within the stop timeout. `fence`: only fencing or a watchdog.",
-            words=words_of(Release),
+            choices=choices_of(Release),
             unset="the more cautious of what its agent declares and what the node "
             "finds after the start",
         ),
@@ -110,14 +110,14 @@ META = Shape(
             "requires",
             Kind.WORD,
             "What must be given before it starts.",
-            words=words_of(Requires),
+            choices=choices_of(Requires),
             unset="fencing, without fencing quorum",
         ),
         Field(
             "multiple-active",
             Kind.WORD,
             "What happens when it is found on several nodes.",
-            words=words_of(MultipleActive),
+            choices=choices_of(MultipleActive),
             unset="stop_start",
         ),
         Field(
@@ -136,18 +136,22 @@ META = Shape(
     ),
 )
 
-_SAFER = {"stickiness": "1", "migration-threshold": "3", "failure-timeout": "10m"}
+_OWN_DEFAULTS = {
+    "stickiness": "1",
+    "migration-threshold": "3",
+    "failure-timeout": "10m",
+}
 """Where our defaults differ from Pacemaker's; see docs/decisions."""
 
 DEFAULTS = Shape(
     name="defaults",
     title="defaults",
-    sentence="Meta attributes for every resource that does not set its own. The"
+    description="Meta attributes for every resource that does not set its own. The"
     " word `default` asks for the scheduler's built-in value.",
     fields=(
         *(
-            replace(each, default=_SAFER[each.key], unset="")
-            if each.key in _SAFER
+            replace(each, default=_OWN_DEFAULTS[each.key], unset="")
+            if each.key in _OWN_DEFAULTS
             else each
             for each in META.fields
         ),
@@ -158,7 +162,7 @@ DEFAULTS = Shape(
 RESOURCE = Shape(
     name="resource",
     title="resources.NAME",
-    sentence="One service or address, handled by one agent.",
+    description="One service or address, handled by one agent.",
     fields=(
         Field(
             "agent",
@@ -191,7 +195,7 @@ RESOURCE = Shape(
 OPERATION = Shape(
     name="operation",
     title="resources.NAME.operations.OPERATION",
-    sentence="`start`, `stop`, `monitor` ...; a list for several monitors.",
+    description="`start`, `stop`, `monitor` ...; a list for several monitors.",
     fields=(
         Field(
             "interval",
@@ -213,14 +217,14 @@ OPERATION = Shape(
             "on-fail",
             Kind.WORD,
             "What its failure leads to.",
-            words=words_of(OnFail),
+            choices=choices_of(OnFail),
             unset="restart; `stop`: block, or fence where fencing exists",
         ),
         Field(
             "role",
             Kind.WORD,
             "Run it only where the resource is in this role.",
-            words=words_of(Role),
+            choices=choices_of(Role),
             unset="any",
         ),
         Field(
@@ -257,7 +261,7 @@ OPERATION = Shape(
 OPERATION_DEFAULTS = Shape(
     name="operation-defaults",
     title="operation-defaults",
-    sentence="Options of every operation that does not set its own.",
+    description="Options of every operation that does not set its own.",
     fields=(
         Field(
             "meta",
@@ -271,7 +275,7 @@ OPERATION_DEFAULTS = Shape(
 GROUP = Shape(
     name="group",
     title="groups.NAME",
-    sentence="Resources that live on one node, start in this order and stop in"
+    description="Resources that live on one node, start in this order and stop in"
     " reverse.",
     fields=(
         Field(
@@ -291,7 +295,7 @@ GROUP = Shape(
 CLONE = Shape(
     name="clone",
     title="clones.NAME",
-    sentence="Interchangeable copies of a resource or group, normally one per node.",
+    description="Interchangeable copies of a resource or group, normally one per node.",
     fields=(
         Field(
             "resource", Kind.RESOURCE, "The resource or group to copy.", required=True

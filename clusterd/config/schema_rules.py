@@ -10,7 +10,7 @@ DATE_TESTS = ("in_range", "gt", "lt", "date_spec")
 CONDITION = Shape(
     name="condition",
     title="when",
-    sentence="A condition: one of `all`, `any`, `attribute`, `date`, `agent`,"
+    description="A condition: one of `all`, `any`, `attribute`, `date`, `agent`,"
     " `operation`, `never`.",
     fields=(
         Field("all", Kind.LIST, "All of these hold.", shape="condition"),
@@ -24,7 +24,7 @@ CONDITION = Shape(
             "test",
             Kind.WORD,
             "How the attribute is compared with `value`.",
-            words=TESTS,
+            choices=TESTS,
             default="eq",
         ),
         Field("value", Kind.TEXT, "What it is compared with.", unset="nothing"),
@@ -32,14 +32,14 @@ CONDITION = Shape(
             "type",
             Kind.WORD,
             "What both are compared as.",
-            words=TYPES,
+            choices=TYPES,
             unset="`string`; with `lt`, `gt` ... `number` where both are numbers",
         ),
         Field(
             "value-source",
             Kind.WORD,
             "`param`, `meta`: `value` names a parameter or meta attribute.",
-            words=SOURCES,
+            choices=SOURCES,
             unset="literal",
         ),
         Field("date", Kind.TABLE, "A time.", shape="date"),
@@ -57,13 +57,13 @@ CONDITION = Shape(
 DATE = Shape(
     name="date",
     title="when.date",
-    sentence="A test of the time, in ISO 8601.",
+    description="A test of the time, in ISO 8601.",
     fields=(
         Field(
             "test",
             Kind.WORD,
             "Between `start` and `end`, after `start`, before `end`, as `spec` says.",
-            words=DATE_TESTS,
+            choices=DATE_TESTS,
             default="in_range",
         ),
         Field("start", Kind.TEXT, "The earliest time.", unset="none"),
@@ -76,7 +76,7 @@ DATE = Shape(
 AGENT_TEST = Shape(
     name="agent-test",
     title="when.agent",
-    sentence="Which agents; what is absent does not matter.",
+    description="Which agents; what is absent does not matter.",
     fields=(
         Field("standard", Kind.TEXT, "`ocf`, `systemd`, `stonith` ...", unset="any"),
         Field("provider", Kind.TEXT, "Such as `heartbeat`.", unset="any"),
@@ -87,7 +87,7 @@ AGENT_TEST = Shape(
 OPERATION_TEST = Shape(
     name="operation-test",
     title="when.operation",
-    sentence="Which operations.",
+    description="Which operations.",
     fields=(
         Field("name", Kind.TEXT, "Such as `monitor`.", unset="none"),
         Field("interval", Kind.TEXT, "Such as `10s`.", unset="any"),
@@ -111,7 +111,7 @@ def _ruled(name: str, place: str, *keys: str) -> Shape:
     return Shape(
         name=name,
         title=f"{place}.rules[]",
-        sentence="Values that count only sometimes. Of entries with the same name the"
+        description="Values that count only sometimes. Of entries with the same name the"
         " first one that holds counts; what is set without a rule comes last.",
         fields=(
             _WHEN,

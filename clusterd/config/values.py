@@ -55,7 +55,7 @@ _FLAGS = {
 }
 
 
-class BadValue(ValueError):
+class InvalidValueError(ValueError):
     """A scalar that its field cannot hold; `hint` is the way out."""
 
     def __init__(self, message: str, hint: str | None = None) -> None:
@@ -67,7 +67,7 @@ class BadValue(ValueError):
 def read_flag(text: str) -> bool:
     """Read `true`, `false` and the other YAML words for them."""
     if text.lower() not in _FLAGS:
-        raise BadValue(f"`{_short(text)}` is neither true nor false")
+        raise InvalidValueError(f"`{_short(text)}` is neither true nor false")
     return _FLAGS[text.lower()]
 
 
@@ -79,7 +79,7 @@ def flag_text(value: bool) -> str:  # noqa: FBT001  # the value to write is a fl
 def read_integer(text: str) -> int:
     """Read a whole number."""
     if not re.fullmatch(r"[+-]?[0-9]{1,18}", text):
-        raise BadValue(f"`{_short(text)}` is not a whole number")
+        raise InvalidValueError(f"`{_short(text)}` is not a whole number")
     return int(text)
 
 
@@ -88,17 +88,17 @@ def read_duration(text: str) -> float:
     if text == "0":
         return 0.0
     if re.fullmatch(r"[0-9]+(\.[0-9]+)?", text):
-        raise BadValue(
+        raise InvalidValueError(
             f"`{_short(text)}` has no unit", f"write `{_short(text)}s` for seconds"
         )
     if not re.fullmatch(DURATION_PATTERN, text):
-        raise BadValue(
+        raise InvalidValueError(
             f"`{_short(text)}` is not a duration",
             "durations look like `10s`, `200ms`, `5m`, `1h`",
         )
     seconds = sum(_part_seconds(*part) for part in _PART.findall(text))
     if seconds > DURATION_MAX:
-        raise BadValue(f"`{_short(text)}` is longer than a year")
+        raise InvalidValueError(f"`{_short(text)}` is longer than a year")
     return seconds
 
 
@@ -127,19 +127,19 @@ def read_score(text: str) -> int:
     if word in SCORE_WORDS:
         return SCORE_WORDS[word]
     if not re.fullmatch(r"[+-]?[0-9]{1,18}", text):
-        raise BadValue(
+        raise InvalidValueError(
             f"`{_short(text)}` is not a score",
             "a whole number, `mandatory`, `strongly`, `inf` or `-inf`",
         )
     if abs(int(text)) > INFINITY:
-        raise BadValue(
+        raise InvalidValueError(
             f"`{_short(text)}` is beyond the largest score, {INFINITY}",
             "`inf` is the word for always",
         )
     return int(text)
 
 
-def score_value(score: int) -> str:
+def score_text(score: int) -> str:
     """Return a score as written in YAML: `100`, `mandatory`, `-inf`."""
     if score >= INFINITY:
         return "mandatory"
@@ -151,7 +151,7 @@ def score_value(score: int) -> str:
 def read_name(text: str) -> str:
     """Read the name of a node, resource or constraint."""
     if not re.fullmatch(NAME_PATTERN[1:-1], text):
-        raise BadValue(
+        raise InvalidValueError(
             f"`{_short(text)}` is no name",
             "letters, digits, `-`, `_` and `.`; not beginning with `-` or `.`",
         )
@@ -161,7 +161,7 @@ def read_name(text: str) -> str:
 def read_key(text: str) -> str:
     """Read the name of a parameter or node attribute."""
     if not re.fullmatch(KEY_PATTERN[1:-1], text):
-        raise BadValue(
+        raise InvalidValueError(
             f"`{_short(text)}` is no name of a parameter or attribute",
             "letters, digits and `_.:/#-`; not beginning with one of `.:/-`",
         )

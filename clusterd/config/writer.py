@@ -6,7 +6,7 @@ from clusterd.config.bundles import ports_tree, storage_tree
 from clusterd.config.constraint_names import derived_name
 from clusterd.config.emitter import Block, Flow, Items, Tree, emit, quoted
 from clusterd.config.field import Shape
-from clusterd.config.rendering import (
+from clusterd.config.field_text import (
     Pairs,
     constraint_text,
     constraint_trees,

@@ -93,7 +93,7 @@ class MetadataCache:
         except MetadataError as fault:
             return f"what {file} answers to `meta-data` makes no sense: {fault.message}"
         if name.is_fence:
-            metadata = fence.understood(metadata)
+            metadata = fence.adapt_metadata(metadata)
         self._cache[name] = (changed_at, metadata)
         return metadata
 
@@ -104,8 +104,8 @@ class MetadataCache:
             action="meta-data",
             instance=InstanceName(f"meta-data-{name.type}"),
             # Some agents look for their library.
-            environment=fence.SURROUNDINGS if name.is_fence else {"OCF_ROOT": OCF_ROOT},
-            stdin=fence.METADATA if name.is_fence else "",
+            environment=fence.ENVIRONMENT if name.is_fence else {"OCF_ROOT": OCF_ROOT},
+            stdin=fence.METADATA_REQUEST if name.is_fence else "",
             timeout=METADATA_TIMEOUT,
         )
         return await self._agent_calls.run(order)

@@ -12,7 +12,7 @@ from clusterd.api.backend import (
     JoinOptions,
     UserCredentials,
 )
-from clusterd.config.containers import runnable
+from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import Loaded, load
 from clusterd.daemon import peer_commands
 from clusterd.daemon.balancers import Wanted, query_balancers
@@ -143,7 +143,7 @@ class DaemonBackend:
         warnings = await enabled_unit_warnings(loaded.configuration, text, file)
         return replace(
             loaded,
-            configuration=runnable(loaded.configuration),
+            configuration=expand_bundles(loaded.configuration),
             diagnostics=(*loaded.diagnostics, *warnings),
         )
 

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 from clusterd import __version__
-from clusterd.agents.calling import call
+from clusterd.agents.invocation import agent_input
 from clusterd.daemon.agent_calls import AgentCalls
 from clusterd.daemon.agent_metadata import MetadataCache
 from clusterd.daemon.codec import WireCodec
@@ -273,7 +273,7 @@ class Engine:
 
     async def call_agent(self, operation: Operation) -> AgentExited:
         """Have an agent do something here that changes nothing of what the log says."""
-        told = call(operation, self.identity.name)
+        told = agent_input(operation, self.identity.name)
         order = RunAgent(
             run="",
             agent=operation.agent,

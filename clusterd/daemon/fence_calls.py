@@ -120,7 +120,7 @@ class FenceCalls:
             agent=str(AgentName(Standard.FENCE.value, "", told.agent)),
             action=told.action.value,
             instance=InstanceName(f"fencing-by-{call.device}"),
-            environment=fence.SURROUNDINGS,
+            environment=fence.ENVIRONMENT,
             timeout=call.timeout,
             stdin=lines.decode(),
         )

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, replace
 
-from clusterd.agents.calling import call
+from clusterd.agents.invocation import agent_input
 from clusterd.executor.effects import RunAgent
 from clusterd.executor.recurring import Recurrence
 from clusterd.model.names import NodeName
@@ -62,7 +62,7 @@ class Job:
 
     def run_effect(self, operation: Operation, node: NodeName) -> RunAgent:
         """Return what the runner is asked for; `operation` has agent and parameters."""
-        invocation = call(operation, node)
+        invocation = agent_input(operation, node)
         return RunAgent(
             run=self.run,
             agent=operation.agent,

@@ -12,7 +12,7 @@ again; only if the runner itself started anew is what it ran before lost.
 from dataclasses import replace
 from typing import assert_never
 
-from clusterd.agents.calling import foregone
+from clusterd.agents.invocation import fixed_result
 from clusterd.executor.active_parameters import ActiveParameters
 from clusterd.executor.effects import (
     CollectedAgent,
@@ -345,7 +345,7 @@ class ExecutorMachine:
             if self._was_lost(job):
                 self._report_lost(job, now)
                 continue
-            code = foregone(job.operation)
+            code = fixed_result(job.operation)
             if code is not None:
                 result = result_without_agent(
                     job.operation, self._node, code, self._wall(now)

@@ -2,8 +2,8 @@
 
 from dataclasses import replace
 
-from clusterd.agents.calling import verdict
-from clusterd.agents.ocf import Verdict, log_lines, not_started, timed_out
+from clusterd.agents.invocation import interpret_exit
+from clusterd.agents.ocf import AgentResult, log_lines, not_started, timed_out
 from clusterd.executor.inputs import AgentExited
 from clusterd.executor.job import ON_FAIL_WITHOUT_KILL, Job
 from clusterd.model.names import NodeName
@@ -101,15 +101,15 @@ def _mask_output(operation: Operation, exited: AgentExited) -> AgentExited:
     return replace(exited, stdout=mask(exited.stdout), stderr=mask(exited.stderr))
 
 
-def _verdict(operation: Operation, exited: AgentExited) -> Verdict:
+def _verdict(operation: Operation, exited: AgentExited) -> AgentResult:
     if exited.timed_out:
         return timed_out(operation.timeout)
     if exited.errno is not None:
         return not_started(exited.errno, operation.agent)
     if exited.signal is not None:
-        return verdict(operation, -exited.signal, exited.stderr)
+        return interpret_exit(operation, -exited.signal, exited.stderr)
     status = exited.status if exited.status is not None else 1
-    return verdict(operation, status, exited.stderr)
+    return interpret_exit(operation, status, exited.stderr)
 
 
 def _output_tail(exited: AgentExited) -> str:

@@ -30,7 +30,7 @@ def describe(
     """
     if name.standard in ("ocf", "fence"):
         metadata = parse_metadata(read_metadata(name, folders, limit), name)
-        return fence.understood(metadata) if name.standard == "fence" else metadata
+        return fence.adapt_metadata(metadata) if name.standard == "fence" else metadata
     file = find_agent(name, folders)
     if file is None:
         raise AgentUnreadable(name, missing(name, folders))
@@ -44,7 +44,7 @@ def described_by_file(name: AgentName, file: Path) -> AgentMetadata:
             text = stream.read(_TEXT_MAX).decode(errors="replace")
     except OSError as fault:
         raise AgentUnreadable(name, f"{file}: {fault.strerror}") from fault
-    if str(file.parent) == lsb.FOLDER:
+    if str(file.parent) == lsb.DIRECTORY:
         return lsb.metadata(name, text)
     lines = (each.partition("=") for each in text.splitlines())
     found = [value.strip() for key, _, value in lines if key.strip() == "Description"]
@@ -60,10 +60,10 @@ def described_by_file(name: AgentName, file: Path) -> AgentMetadata:
 def list_all(folders: Sequence[Path]) -> tuple[AgentName, ...]:
     """Return every agent of every standard on this machine, sorted."""
     found = set(list_agents(folders))
-    found |= {AgentName("lsb", "", each) for each in _programs(Path(lsb.FOLDER))}
+    found |= {AgentName("lsb", "", each) for each in _programs(Path(lsb.DIRECTORY))}
     found |= {
         AgentName("fence", "", each)
-        for folder in fence.FOLDERS
+        for folder in fence.DIRECTORIES
         for each in _programs(Path(folder))
         if each.startswith("fence_")
     }

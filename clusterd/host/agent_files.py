@@ -50,7 +50,7 @@ def find_agent(name: AgentName, folders: Sequence[Path]) -> Path | None:
         return find_unit(name.type)
     if name.standard == "service":
         # The unit where systemd runs and has one, else the init script.
-        script = Path(lsb.FOLDER, name.type)
+        script = Path(lsb.DIRECTORY, name.type)
         return find_unit(name.type) or (script if script.exists() else None)
     places = agent_places(name, folders)
     return next((file for file in places if file.exists()), None)
@@ -62,11 +62,11 @@ def agent_places(name: AgentName, folders: Sequence[Path]) -> list[Path]:
         case "ocf":
             return [folder / name.provider / name.type for folder in folders]
         case "lsb":
-            return [Path(lsb.FOLDER, name.type)]
+            return [Path(lsb.DIRECTORY, name.type)]
         case "fence":
             # One's own lie beside the other agents, as of a provider `fence`.
             own = [folder / "fence" for folder in folders]
-            places = [*own, *map(Path, fence.FOLDERS)]
+            places = [*own, *map(Path, fence.DIRECTORIES)]
             is_named_so = name.type.startswith(fence.PREFIX)  # Not any program there.
             return [folder / name.type for folder in places if is_named_so]
         case _:
@@ -97,7 +97,7 @@ def argv(
     if name.standard == "fence":
         return (str(file),)
     program = (sys.executable, "-m", UNIT_PROGRAM)
-    if str(file.parent) != lsb.FOLDER:
+    if str(file.parent) != lsb.DIRECTORY:
         return (*program, name.type, lsb.argument(action))
     if unit := unit_of_script(file):
         return (*program, str(file), unit, lsb.argument(action))
@@ -153,7 +153,9 @@ def read_metadata(
     is_fence = name.standard == "fence"
     command = (str(file),) if is_fence else command_line(file, "meta-data")
     try:
-        return _run(name, command, limit, fence.METADATA.encode() if is_fence else b"")
+        return _run(
+            name, command, limit, fence.METADATA_REQUEST.encode() if is_fence else b""
+        )
     except OSError as fault:
         raise AgentUnreadable(name, f"{file}: {fault.strerror}") from fault
 

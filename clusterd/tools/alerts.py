@@ -20,9 +20,9 @@ from clusterd.tools.call import Call
 if TYPE_CHECKING:
     from clusterd.state.documents import HistoryDocument
 
-PATIENCE = 30.0
+DELIVERY_TIMEOUT = 30.0
 """Seconds a command or URL may take. As for Pacemaker's alert agents."""
-WAITS = (1.0, 2.0, 4.0, 8.0)
+RETRY_DELAYS = (1.0, 2.0, 4.0, 8.0)
 """Seconds between the attempts to tell one thing."""
 _TASKS = {"started": "start", "stopped": "stop", "promoted": "promote"}
 _TASKS |= {"demoted": "demote", "migrated": "migrate_from", "reloaded": "reload"}
@@ -32,25 +32,28 @@ _FENCING = ("fencing", "fenced", "fencing-failed")
 
 def clusterd_alerts(call: Call) -> None:
     """Follow until somebody ends it. Options: --command, --url, --events, --trouble."""
-    options = dict(zip(call.words[::2], call.words[1::2], strict=True))
+    options = dict(zip(call.arguments[::2], call.arguments[1::2], strict=True))
     kinds = frozenset(options["--events"].split())
-    trouble = Path(options["--trouble"])
-    follower = Follower(
-        LocalClient(call.door.path, f"agent {call.agent}"), f"alerts-{call.agent}"
+    error_file = Path(options["--trouble"])
+    follower = EventFollower(
+        LocalClient(call.api.path, f"agent {call.agent}"), f"alerts-{call.agent}"
     )
     for event in follower.events(kinds):
         alert = {"cluster": follower.cluster, **event}
-        if not any(_tell(alert, options, trouble) or _rest(each) for each in WAITS):
-            _complain(f"given up: {event['text']}")
+        if not any(
+            _deliver(alert, options, error_file) or _back_off(each)
+            for each in RETRY_DELAYS
+        ):
+            _log_error(f"given up: {event['text']}")
 
 
-class Follower:
+class EventFollower:
     """Yields each event once, also over restarts of the daemon and of itself."""
 
     def __init__(self, client: LocalClient, name: str) -> None:
         self._client = client
         self._name = name
-        self._place = (0, 0)
+        self._position = (0, 0)
         """The last index of which something was told, and how many of its events: one
         entry of the log may make several."""
         self.cluster = ""
@@ -59,15 +62,15 @@ class Follower:
         """Yield events of these kinds for ever; one is done when the next is wanted."""
         while True:
             try:
-                self._recall()
+                self._load_position()
                 yield from self._follow(kinds)
-            except ApiError as fault:
-                _complain(str(fault))
-                time.sleep(WAITS[0])
+            except ApiError as error:
+                _log_error(str(error))
+                time.sleep(RETRY_DELAYS[0])
 
     def _follow(self, kinds: frozenset[str]) -> Iterator["HistoryDocument"]:
-        index, told = self._place
-        left = told
+        index, delivered = self._position
+        left = delivered
         arguments = {"follow": True, "since_index": index - 1}
         with self._client.stream("events", arguments, endless=True) as stream:
             for each in stream:
@@ -75,15 +78,15 @@ class Follower:
                 if event["kind"] not in kinds:
                     continue
                 if event["index"] != index:
-                    index, told, left = event["index"], 0, 0
+                    index, delivered, left = event["index"], 0, 0
                 if left:
                     left -= 1
                     continue
                 yield event
-                told += 1
-                self._remember((index, told))
+                delivered += 1
+                self._save_position((index, delivered))
 
-    def _recall(self) -> None:
+    def _load_position(self) -> None:
         """Find out where to go on; what only this process knows may be further."""
         status = cast("Mapping[str, object]", self._client.request("status"))
         self.cluster = str(status["cluster"])
@@ -91,26 +94,26 @@ class Follower:
         answer = self._client.request("attributes", asked)
         found = cast("Mapping[str, list[Mapping[str, str]]]", answer)["attributes"]
         if found:
-            index, _, told = found[0]["value"].partition(":")
-            self._place = max(self._place, (int(index), int(told)))
-        elif not self._place[0]:
-            self._remember((int(str(status["index"])) + 1, 0))
+            index, _, delivered = found[0]["value"].partition(":")
+            self._position = max(self._position, (int(index), int(delivered)))
+        elif not self._position[0]:
+            self._save_position((int(str(status["index"])) + 1, 0))
 
-    def _remember(self, place: tuple[int, int]) -> None:
+    def _save_position(self, place: tuple[int, int]) -> None:
         """Keep how far this has come, here and, with a majority, in the log."""
-        self._place = place
+        self._position = place
         value = f"{place[0]}:{place[1]}"
         said = {"name": self._name, "value": value, "kind": "cluster"}
         self._client.request("attribute-set", {**said, "agent": self._name})
 
 
-def _rest(seconds: float) -> bool:
+def _back_off(seconds: float) -> bool:
     time.sleep(seconds)
     return False
 
 
-def _tell(
-    event: Mapping[str, object], options: Mapping[str, str], trouble: Path
+def _deliver(
+    event: Mapping[str, object], options: Mapping[str, str], error_file: Path
 ) -> bool:
     """Tell an event; leave word of a failure where the agent's monitor finds it."""
     body = json.dumps(event).encode()
@@ -122,18 +125,18 @@ def _tell(
         for option, tell in ways.items():
             if options.get(option):
                 tell()
-    except (OSError, subprocess.SubprocessError) as fault:
-        _complain(str(fault))
-        trouble.write_text(str(fault))
+    except (OSError, subprocess.SubprocessError) as error:
+        _log_error(str(error))
+        error_file.write_text(str(error))
         return False
-    trouble.unlink(missing_ok=True)
+    error_file.unlink(missing_ok=True)
     return True
 
 
 def _post(url: str, body: bytes) -> None:
     head = {"Content-Type": "application/json", "User-Agent": "clusterd"}
     request = urllib.request.Request(url, body, head)  # noqa: S310  # The agent checks it.
-    with urllib.request.urlopen(request, timeout=PATIENCE):  # noqa: S310
+    with urllib.request.urlopen(request, timeout=DELIVERY_TIMEOUT):  # noqa: S310
         pass
 
 
@@ -144,14 +147,14 @@ def _run(command: str, body: bytes, event: Mapping[str, object]) -> None:
         env={
             "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
             "LC_ALL": "C",
-            **variables(event),
+            **alert_environment(event),
         },
-        timeout=PATIENCE,
+        timeout=DELIVERY_TIMEOUT,
         check=True,
     )
 
 
-def variables(
+def alert_environment(
     event: Mapping[str, object], prefix: str = "CRM_alert_"
 ) -> dict[str, str]:
     """Return the environment that alert agents of Pacemaker know."""
@@ -175,6 +178,6 @@ def variables(
     return {f"{prefix}{name}": str(value) for name, value in found.items()}
 
 
-def _complain(text: str) -> None:
+def _log_error(text: str) -> None:
     sys.stderr.write(f"{text}\n")
     sys.stderr.flush()

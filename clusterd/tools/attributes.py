@@ -1,12 +1,12 @@
 """crm_attribute, crm_master, crm_standby, attrd_updater, crm_failcount."""
 
-from clusterd.tools.call import VERSION, Call, seconds
-from clusterd.tools.exits import MISSING, NEVER_SEEN, USAGE, Failed
+from clusterd.tools.call import VERSION, Call, parse_duration
+from clusterd.tools.exit_codes import MISSING, NEVER_SEEN, USAGE, ToolError
 from clusterd.tools.options import Options
 
 TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
 if TYPE_CHECKING:
-    from clusterd.tools.door import Json
+    from clusterd.tools.api_client import Json
 
 _ATTRIBUTE = Options(
     flags="delete=D,delete,delete-attr query=G,query,get-value quiet=q,Q,quiet"
@@ -42,72 +42,72 @@ _SCOPES = {
     "utilization": "nodes",
     "cluster": "crm_config",
 }
-_TOLD = {"dc-version": "2.1.5", "cluster-infrastructure": "corosync"}
+_FIXED_PROPERTIES = {"dc-version": "2.1.5", "cluster-infrastructure": "corosync"}
 """Options that Pacemaker itself sets; agents ask for them to know their cluster."""
 _MISSING = "Error performing operation: No such device or address"
 
 
 def crm_attribute(call: Call) -> None:
     """Set, delete or query an attribute of a node or of the cluster."""
-    _attribute(call, _ATTRIBUTE.read(call.words))
+    _attribute(call, _ATTRIBUTE.read(call.arguments))
 
 
 def crm_master(call: Call) -> None:
     """Do the same for the promotion score: an older spelling."""
-    given = _MASTER.read(call.words)
-    given["promotion"] = given.pop("resource", "")
-    given.setdefault("lifetime", "forever")
-    _attribute(call, given)
+    options = _MASTER.read(call.arguments)
+    options["promotion"] = options.pop("resource", "")
+    options.setdefault("lifetime", "forever")
+    _attribute(call, options)
 
 
 def crm_standby(call: Call) -> None:
     """Keep a node empty, or tell whether that is so."""
-    given = {"name": "standby", "default": "off", **_MASTER.read(call.words)}
-    given.setdefault("lifetime", "forever")
-    _attribute(call, given)
+    options = {"name": "standby", "default": "off", **_MASTER.read(call.arguments)}
+    options.setdefault("lifetime", "forever")
+    _attribute(call, options)
 
 
-def _attribute(call: Call, given: "dict[str, str]") -> None:
-    if "version" in given:
-        call.say(VERSION)
+def _attribute(call: Call, options: "dict[str, str]") -> None:
+    if "version" in options:
+        call.write_line(VERSION)
         return
-    name, kind = _name(call, given), _kind(given)
-    node = None if kind == "cluster" else call.node(given.get("node"))
-    if "value" in given:
-        _set(call, name, kind, node, given["value"])
-    elif "delete" in given:
+    name, kind = _name(call, options), _kind(options)
+    node = None if kind == "cluster" else call.node(options.get("node"))
+    if "value" in options:
+        _set(call, name, kind, node, options["value"])
+    elif "delete" in options:
         _set(call, name, kind, node, None)
         if kind != "transient":
-            call.say(_deleted(kind, name))
+            call.write_line(_deleted(kind, name))
     else:
         value = _query(call, name, kind, node)
         if value is None and kind == "cluster":
-            value = _TOLD.get(name)
-        value = given.get("default") if value is None else value
+            value = _FIXED_PROPERTIES.get(name)
+        value = options.get("default") if value is None else value
         if value is None:
-            raise Failed(MISSING, _MISSING)
+            raise ToolError(MISSING, _MISSING)
         shown = f"scope={_SCOPES[kind]}  name={name} value={value}"
-        call.say(value if "quiet" in given else shown)
+        call.write_line(value if "quiet" in options else shown)
 
 
-def _name(call: Call, given: "dict[str, str]") -> str:
-    if "promotion" in given:
-        given.setdefault("lifetime", "reboot")
-        return call.promotion_score(given["promotion"])
-    if not given.get("name"):
-        raise Failed(USAGE, "attribute name must be specified")
-    return given["name"]
+def _name(call: Call, options: "dict[str, str]") -> str:
+    if "promotion" in options:
+        options.setdefault("lifetime", "reboot")
+        return call.promotion_score(options["promotion"])
+    if not options.get("name"):
+        raise ToolError(USAGE, "attribute name must be specified")
+    return options["name"]
 
 
-def _kind(given: "dict[str, str]") -> str:
-    lifetime, section = given.get("lifetime"), given.get("type")
-    if "capacity" in given:
+def _kind(options: "dict[str, str]") -> str:
+    lifetime, section = options.get("lifetime"), options.get("type")
+    if "capacity" in options:
         return "utilization"
     if section in _CONFIG:
         return "cluster"
     if lifetime == "reboot" or section == "status":
         return "transient"
-    if lifetime is None and section is None and not given.get("node"):
+    if lifetime is None and section is None and not options.get("node"):
         return "cluster"
     return "permanent"
 
@@ -128,7 +128,7 @@ def _set(
 ) -> None:
     if call.is_teardown and kind == "transient":
         return  # The eviction of the node clears these, and there may be no quorum.
-    call.door.ask(
+    call.api.request(
         "attribute-set",
         name=name,
         kind=kind,
@@ -139,18 +139,20 @@ def _set(
     )
 
 
-def _known(call: Call, name: str, kinds: "tuple[str, ...]") -> "list[dict[str, Json]]":
-    answer = call.door.ask("attributes", name=name, deleted=True)
-    call.environment = {"OCF_RESKEY_CRM_meta_on_node": str(answer["node"])} | dict(
+def _fetch_attributes(
+    call: Call, name: str, kinds: "tuple[str, ...]"
+) -> "list[dict[str, Json]]":
+    response = call.api.request("attributes", name=name, deleted=True)
+    call.environment = {"OCF_RESKEY_CRM_meta_on_node": str(response["node"])} | dict(
         call.environment
     )
-    found = answer["attributes"]
+    found = response["attributes"]
     rows = found if isinstance(found, list) else []
     return [e for e in rows if isinstance(e, dict) and e["kind"] in kinds]
 
 
 def _query(call: Call, name: str, kind: str, node: "str | None") -> "str | None":
-    known = _known(call, name, (kind,))
+    known = _fetch_attributes(call, name, (kind,))
     where = "" if kind == "cluster" else (node or call.node(None))
     values = [each["value"] for each in known if each["node"] == where]
     return None if not values or values[0] is None else str(values[0])
@@ -158,65 +160,67 @@ def _query(call: Call, name: str, kind: str, node: "str | None") -> "str | None"
 
 def attrd_updater(call: Call) -> None:
     """Set, delete or query a transient attribute; the scheduler need not hear of it."""
-    given = _UPDATER.read(call.words)
-    if "version" in given:
-        call.say(VERSION)
+    options = _UPDATER.read(call.arguments)
+    if "version" in options:
+        call.write_line(VERSION)
         return
-    if "refresh" in given:
+    if "refresh" in options:
         return
-    name = given.get("name")
+    name = options.get("name")
     if not name:
-        raise Failed(USAGE, "Command requires --name")
-    node = call.node(given.get("node"))
-    dampen = seconds(given["dampen"]) if "dampen" in given else None
-    kind = _lifetime(call, given, name)
-    value = given.get("both", given.get("value"))
+        raise ToolError(USAGE, "Command requires --name")
+    node = call.node(options.get("node"))
+    dampen = parse_duration(options["dampen"]) if "dampen" in options else None
+    kind = _lifetime(call, options, name)
+    value = options.get("both", options.get("value"))
     if value is not None:
         _set(call, name, kind, node, value, dampen)
-    elif "delete" in given:
+    elif "delete" in options:
         _set(call, name, kind, node, None, dampen)
-    elif "delay" not in given:  # A delay alone changes nothing that is kept here.
-        _tell(call, name, node, everybody="all" in given)
+    elif "delay" not in options:  # A delay alone changes nothing that is kept here.
+        _print_values(call, name, node, all_nodes="all" in options)
 
 
-def _lifetime(call: Call, given: "dict[str, str]", name: str) -> str:
+def _lifetime(call: Call, options: "dict[str, str]", name: str) -> str:
     """Return the kind; a deletion need not say that the attribute is private."""
-    if "private" in given or "delete" not in given:
-        return "private" if "private" in given else "transient"
-    known = _known(call, name, ("private", "transient"))
+    if "private" in options or "delete" not in options:
+        return "private" if "private" in options else "transient"
+    known = _fetch_attributes(call, name, ("private", "transient"))
     return str(known[0]["kind"]) if known else "transient"
 
 
-def _tell(call: Call, name: str, node: "str | None", *, everybody: bool) -> None:
-    known = _known(call, name, ("private", "transient"))
+def _print_values(
+    call: Call, name: str, node: "str | None", *, all_nodes: bool
+) -> None:
+    known = _fetch_attributes(call, name, ("private", "transient"))
     if not known:
-        words = f"Could not query value of {name}: attribute does not exist"
-        raise Failed(NEVER_SEEN, words)
+        message = f"Could not query value of {name}: attribute does not exist"
+        raise ToolError(NEVER_SEEN, message)
     values = {str(each["node"]): each["value"] or "" for each in known}
-    where = sorted(values) if everybody else [node or call.node(None) or ""]
+    where = sorted(values) if all_nodes else [node or call.node(None) or ""]
     for each in where:
-        call.say(f'name="{name}" host="{each}" value="{values.get(each, "")}"')
+        call.write_line(f'name="{name}" host="{each}" value="{values.get(each, "")}"')
 
 
 def crm_failcount(call: Call) -> None:
     """Tell how often a resource failed on a node, or forget it."""
-    given = _COUNT.read(call.words)
-    resource = given.get("resource") or call.agent
+    options = _COUNT.read(call.arguments)
+    resource = options.get("resource") or call.agent
     if not resource:
-        raise Failed(USAGE, "resource must be specified")
+        raise ToolError(USAGE, "resource must be specified")
     name = resource.partition(":")[0]
-    if "delete" in given or given.get("value") == "0":
-        call.door.ask("cleanup", resource=name, node=call.node(given.get("node")))
+    if "delete" in options or options.get("value") == "0":
+        call.api.request("cleanup", resource=name, node=call.node(options.get("node")))
         return
-    answer = call.door.ask("status")
-    node = call.node(given.get("node")) or str(answer["node"])
-    count = _count(answer, name, node)
+    response = call.api.request("status")
+    node = call.node(options.get("node")) or str(response["node"])
+    count = _count(response, name, node)
     shown = f"scope=status  name=fail-count-{name} value={count}"
-    call.say(count if "quiet" in given else shown)
+    call.write_line(count if "quiet" in options else shown)
 
 
-def _count(answer: "dict[str, Json]", name: str, node: str) -> str:
-    failures = answer["failures"]
+def _count(response: "dict[str, Json]", name: str, node: str) -> str:
+    failures = response["failures"]
     for each in failures if isinstance(failures, list) else []:
         if not isinstance(each, dict) or each["node"] != node:
             continue

@@ -1,7 +1,7 @@
 """One call of a tool: its words, its surroundings, its way to the cluster."""
 
-from clusterd.tools.door import PATIENCE, TEARDOWN_TIMEOUT, Door
-from clusterd.tools.exits import USAGE, Failed
+from clusterd.tools.api_client import REQUEST_TIMEOUT, TEARDOWN_TIMEOUT, ApiClient
+from clusterd.tools.exit_codes import USAGE, ToolError
 
 TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
 if TYPE_CHECKING:
@@ -23,16 +23,16 @@ class Call:
         path: str,
     ) -> None:
         self.tool = tool
-        self.words = list(words)
+        self.arguments = list(words)
         self.environment = environment
         self.agent = environment.get("OCF_RESOURCE_INSTANCE", "").partition(":")[0]
         self.is_teardown = "CLUSTERD_TEARDOWN" in environment
         """The agent is stopping its resource because the node lost its lease."""
-        timeout = TEARDOWN_TIMEOUT if self.is_teardown else PATIENCE
-        self.door = Door(path, self.agent, timeout)
+        timeout = TEARDOWN_TIMEOUT if self.is_teardown else REQUEST_TIMEOUT
+        self.api = ApiClient(path, self.agent, timeout)
         self.lines: list[str] = []
 
-    def say(self, line: str) -> None:
+    def write_line(self, line: str) -> None:
         """Print a line at the end."""
         self.lines.append(line)
 
@@ -47,11 +47,11 @@ class Call:
         name = resource or self.environment.get("OCF_RESOURCE_INSTANCE", "")
         if not name:
             words = "-p/--promotion must be called from an OCF resource agent"
-            raise Failed(USAGE, words + " or with a resource ID specified")
+            raise ToolError(USAGE, words + " or with a resource ID specified")
         return "master-" + name.partition(":")[0]
 
 
-def seconds(text: str) -> float:
+def parse_duration(text: str) -> float:
     """Return a duration as the field writes it: `5`, `5s`, `500ms`, `1min`, `2h`."""
     digits = text.strip().rstrip("abcdefghijklmnopqrstuvwxyz")
     unit = text.strip()[len(digits) :]
@@ -60,4 +60,4 @@ def seconds(text: str) -> float:
     try:
         return float(digits) * factors[unit]
     except (ValueError, KeyError):
-        raise Failed(USAGE, f"Invalid duration: {text}") from None
+        raise ToolError(USAGE, f"Invalid duration: {text}") from None

@@ -1,6 +1,6 @@
 """Command lines as getopt reads them: `-n N`, `-nN`, `--name N`, `--name=N`, `-Gq`."""
 
-from clusterd.tools.exits import USAGE, Failed
+from clusterd.tools.exit_codes import USAGE, ToolError
 
 TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
 if TYPE_CHECKING:
@@ -39,11 +39,11 @@ class Options:
         if name in self._flags and not equals:
             found[self._flags[name]] = ""
         elif name in self._optional:
-            found[self._optional[name]] = value if equals else _perhaps(rest)
+            found[self._optional[name]] = value if equals else _optional_value(rest)
         elif name in self._valued:
             found[self._valued[name]] = value if equals else _next(name, rest)
         else:
-            raise Failed(USAGE, f"unrecognized option '--{word}'")
+            raise ToolError(USAGE, f"unrecognized option '--{word}'")
 
     def _short(self, letters: str, rest: "list[str]", found: "dict[str, str]") -> None:
         while letters:
@@ -51,22 +51,22 @@ class Options:
             if letter in self._flags:
                 found[self._flags[letter]] = ""
             elif letter in self._optional:
-                found[self._optional[letter]] = letters or _perhaps(rest)
+                found[self._optional[letter]] = letters or _optional_value(rest)
                 letters = ""
             elif letter in self._valued:
                 found[self._valued[letter]] = letters or _next(letter, rest)
                 letters = ""
             else:
-                raise Failed(USAGE, f"invalid option -- '{letter}'")
+                raise ToolError(USAGE, f"invalid option -- '{letter}'")
 
 
 def _next(name: str, rest: "list[str]") -> str:
     if not rest:
-        raise Failed(USAGE, f"option '{name}' requires an argument")
+        raise ToolError(USAGE, f"option '{name}' requires an argument")
     return rest.pop(0)
 
 
-def _perhaps(rest: "list[str]") -> str:
+def _optional_value(rest: "list[str]") -> str:
     return rest.pop(0) if rest and not rest[0].startswith("-") else ""
 
 

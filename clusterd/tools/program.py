@@ -4,13 +4,13 @@ import posix
 import sys
 
 from clusterd.tools.call import Call
-from clusterd.tools.exits import USAGE, Failed
+from clusterd.tools.exit_codes import USAGE, ToolError
 
 TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-DEFAULT_DOOR = "/run/clusterd/api.sock"
+DEFAULT_SOCKET = "/run/clusterd/api.sock"
 TOOLS = {
     "crm_attribute": "attributes",
     "crm_master": "attributes",
@@ -30,7 +30,7 @@ TOOLS = {
 """The tools, and in which module each is: only that one is imported."""
 
 
-def main(path: str = DEFAULT_DOOR) -> int:
+def main(path: str = DEFAULT_SOCKET) -> int:
     """Be the tool this program is called as; return the exit status."""
     tool = sys.argv[0].rpartition("/")[2]
     status, out, words = run(tool, sys.argv[1:], _environment(), path)
@@ -59,8 +59,8 @@ def run(
     call = Call(tool, words, environment, environment.get("CLUSTERD_SOCKET") or path)
     try:
         getattr(module, tool)(call)
-    except Failed as fault:
-        return fault.status, _text(call), fault.words
+    except ToolError as error:
+        return error.status, _text(call), error.message
     return 0, _text(call), ""
 
 

@@ -13,37 +13,43 @@ from typing import cast
 from clusterd.api.client import ApiError, LocalClient
 from clusterd.api.protocol import Json
 from clusterd.state.documents import HistoryDocument
-from clusterd.tools.alerts import PATIENCE, variables
-from clusterd.tools.call import Call, seconds
-from clusterd.tools.exits import USAGE, Failed
-from clusterd.tools.monitor import write
+from clusterd.tools.alerts import DELIVERY_TIMEOUT, alert_environment
+from clusterd.tools.call import Call, parse_duration
+from clusterd.tools.crm_mon import write_status_file
+from clusterd.tools.exit_codes import USAGE, ToolError
 
-PERIOD = "5s"
+_DEFAULT_INTERVAL = "5s"
 
 
-def stay(call: Call, given: dict[str, str]) -> None:
+def _run_daemon(call: Call, options: dict[str, str]) -> None:
     """Go on in the background until somebody ends that process. Raises Failed."""
-    if not given.keys() & {"file", "program"}:
-        words = "--daemonize requires at least one of --output-to and --external-agent"
-        raise Failed(USAGE, words)
-    period = seconds(given.get("interval", PERIOD))
-    if "file" in given:
-        write(call, given)  # What cannot be written is told while somebody listens.
-    index = int(str(call.door.ask("status")["index"]))
+    if not options.keys() & {"file", "program"}:
+        message = (
+            "--daemonize requires at least one of --output-to and --external-agent"
+        )
+        raise ToolError(USAGE, message)
+    period = parse_duration(options.get("interval", _DEFAULT_INTERVAL))
+    if "file" in options:
+        write_status_file(
+            call, options
+        )  # What cannot be written is told while somebody listens.
+    index = int(str(call.api.request("status")["index"]))
     if process := os.fork():
-        if "pid" in given:
-            Path(given["pid"]).write_text(f"{process}\n", encoding="ascii")
+        if "pid" in options:
+            Path(options["pid"]).write_text(f"{process}\n", encoding="ascii")
         return
-    _leave()
-    if "program" in given:
-        threading.Thread(target=_report, args=(call, given, index), daemon=True).start()
+    _detach()
+    if "program" in options:
+        threading.Thread(
+            target=_follow_events, args=(call, options, index), daemon=True
+        ).start()
     while True:
         time.sleep(period)
-        if "file" in given:
-            _refresh(call, given)
+        if "file" in options:
+            _refresh(call, options)
 
 
-def _leave() -> None:
+def _detach() -> None:
     """Hold nothing of the agent that started us: it would be waited for."""
     os.setsid()
     nowhere = os.open(os.devnull, os.O_RDWR)
@@ -51,39 +57,42 @@ def _leave() -> None:
         os.dup2(nowhere, stream)
 
 
-def _refresh(call: Call, given: dict[str, str]) -> None:
+def _refresh(call: Call, options: dict[str, str]) -> None:
     try:
-        write(call, given)
-    except Failed:  # The daemon may be starting again: the old page is the best.
+        write_status_file(call, options)
+    except ToolError:  # The daemon may be starting again: the old page is the best.
         call.lines.clear()
 
 
-def _report(call: Call, given: dict[str, str], index: int) -> None:
+def _follow_events(call: Call, options: dict[str, str], index: int) -> None:
     """Call the program for what happens after `index`, for ever."""
-    client = LocalClient(call.door.path, f"agent {call.agent}")
+    client = LocalClient(call.api.path, f"agent {call.agent}")
     while True:
         try:
             asked: dict[str, Json] = {"follow": True, "since_index": index}
             with client.stream("events", asked, endless=True) as stream:
                 for each in stream:
                     event = cast("HistoryDocument", each)
-                    _tell(event, given)
+                    _notify(event, options)
                     index = event["index"]
         except ApiError:
             time.sleep(1.0)
 
 
-def _tell(event: HistoryDocument, given: dict[str, str]) -> None:
-    told = variables(event, "CRM_notify_")
-    kinds = ("resource", "fencing") if "fencing" in given else ("resource",)
-    if told.get("CRM_notify_kind") not in kinds:
+def _notify(event: HistoryDocument, options: dict[str, str]) -> None:
+    environment = alert_environment(event, "CRM_notify_")
+    kinds = ("resource", "fencing") if "fencing" in options else ("resource",)
+    if environment.get("CRM_notify_kind") not in kinds:
         return
     fixed = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
-    fixed |= {"CRM_notify_recipient": given.get("recipient", "")}
+    fixed |= {"CRM_notify_recipient": options.get("recipient", "")}
     fixed |= {"CRM_notify_target_rc": "0", "CRM_notify_status": "0"}
     try:
         subprocess.run(  # noqa: S603  # What the administrator wants.
-            [given["program"]], env=fixed | told, timeout=PATIENCE, check=False
+            [options["program"]],
+            env=fixed | environment,
+            timeout=DELIVERY_TIMEOUT,
+            check=False,
         )
     except (OSError, subprocess.SubprocessError):
         return  # Nobody reads what we say here; the next event may do better.

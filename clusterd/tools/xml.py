@@ -30,11 +30,11 @@ class Element:
             yield from child.lines(indent + "  ")
         yield f"{indent}</{self.tag}>"
 
-    def family(self) -> "Iterator[Element]":
+    def walk(self) -> "Iterator[Element]":
         """Yield this element and everything in it, in the order of the text."""
         yield self
         for child in self.children:
-            yield from child.family()
+            yield from child.walk()
 
 
 def escaped(text: str) -> str:

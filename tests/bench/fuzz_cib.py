@@ -19,7 +19,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from random import Random
 
-from clusterd.config.cib.faults import CibError
+from clusterd.config.cib.errors import CibError
 from clusterd.config.cib.reader import read_cib
 from clusterd.policy.decide import decide
 from tests.bench.cib_mutations import mutated

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.config.containers import runnable
+from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import load
 from clusterd.host.agent_descriptions import describe
 from clusterd.model.agent import AgentMetadata, AgentName
@@ -97,7 +97,7 @@ def test_configuration_with_shipped_agents_fits_format_1(file, shipped_metadata)
     loaded = load(text, file=file.name, metadata=foreign | shipped_metadata)
     assert loaded.configuration is not None, loaded.diagnostics
 
-    configuration = readable(runnable(loaded.configuration), FORMAT_1)
+    configuration = readable(expand_bundles(loaded.configuration), FORMAT_1)
 
     command = Configure(text=text, configuration=configuration)
     data = wire.command_to_bytes(Proposal(request="r", command=command))

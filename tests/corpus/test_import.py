@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.config.cib.importing import import_cib
+from clusterd.config.cib.convert import import_cib
 from clusterd.config.cib.reader import read_cib
 from clusterd.config.loader import load
 from clusterd.config.writer import write

@@ -18,7 +18,7 @@ from clusterd.api.backend import (
 )
 from clusterd.api.errors import RequestRefusedError
 from clusterd.api.protocol import Exit, Fault
-from clusterd.config.containers import runnable
+from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import Loaded, load
 from clusterd.fencing.effects import CallAgent
 from clusterd.fencing.traits import AgentTraits
@@ -151,7 +151,7 @@ class FakeBackend:
             assert loaded.configuration is not None, loaded.diagnostics
             configured = Configure(
                 text=text,
-                configuration=runnable(loaded.configuration),
+                configuration=expand_bundles(loaded.configuration),
                 author="alice",
                 wall=backend.wall,
             )
@@ -267,7 +267,7 @@ class FakeBackend:
         loaded = load(text, file=file, metadata=None)
         if loaded.configuration is None:
             return loaded
-        return replace(loaded, configuration=runnable(loaded.configuration))
+        return replace(loaded, configuration=expand_bundles(loaded.configuration))
 
     async def agents(self) -> tuple[AgentMetadata, ...]:
         """See Door."""

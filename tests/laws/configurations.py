@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from hypothesis import strategies as st
 
-from clusterd.config.advice import CLUSTER_OPERATIONS
+from clusterd.config.agent_defaults import CLUSTER_OPERATIONS
 from clusterd.config.constraint_names import derived_name
 from clusterd.config.schema_constraints import ORDER_ACTIONS
 from clusterd.config.schema_properties import FENCING_ACTIONS

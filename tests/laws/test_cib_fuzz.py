@@ -5,7 +5,7 @@ import random
 from hypothesis import given
 from hypothesis import strategies as st
 
-from clusterd.config.cib.faults import CibError
+from clusterd.config.cib.errors import CibError
 from clusterd.config.cib.reader import read, read_cib
 from clusterd.model.cib import Cib
 from tests.bench.cib_mutations import mutated

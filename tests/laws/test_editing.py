@@ -5,9 +5,9 @@ from collections.abc import Callable, Iterator
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from clusterd.config.editing.document import EditError, Path, Plain, YamlDocument
 from clusterd.config.editing.edits import add, drop, put
 from clusterd.config.editing.merging import merge
-from clusterd.config.editing.sheet import CannotEdit, Path, Plain, Sheet
 from clusterd.config.emitter import Block, Flow
 from clusterd.config.loader import load
 from clusterd.config.writer import write
@@ -32,7 +32,7 @@ def _leaves(data: Plain, path: Path = ()) -> Iterator[tuple[Path, str]]:
 
 
 def _plain(text: str) -> Plain:
-    root = Sheet.of(text).root
+    root = YamlDocument.of(text).root
     return root.plain() if root is not None else None
 
 
@@ -48,7 +48,7 @@ def test_a_changed_value_changes_one_line(
 
     changed = put(text, path, "changed-value")
 
-    assert Sheet.of(changed).find(path) is not None
+    assert YamlDocument.of(changed).find(path) is not None
     pairs = zip(text.splitlines(), changed.splitlines(), strict=True)
     assert sum(old != new for old, new in pairs) == 1
 
@@ -74,7 +74,7 @@ def test_a_text_is_changed_as_meant_or_not_at_all(
     """There is YAML nobody has thought of: then a person has to do it."""
     try:
         leaves = [path for path, _ in _leaves(_plain(text))]
-    except CannotEdit:
+    except EditError:
         return
     path = data.draw(st.sampled_from([*leaves, ("resources", "new", "agent")]))
     edits: tuple[Callable[[], str], ...] = (
@@ -85,9 +85,9 @@ def test_a_text_is_changed_as_meant_or_not_at_all(
     for edit in edits:
         try:
             changed = edit()
-        except (CannotEdit, KeyError):
+        except (EditError, KeyError):
             continue
-        Sheet.of(changed)
+        YamlDocument.of(changed)
 
 
 @settings(SLOW, max_examples=3)
@@ -100,7 +100,7 @@ def test_merging_takes_the_changes_of_the_only_one_who_made_any(
 
     merged = merge(old, old, new)
 
-    assert not merged.clashes
+    assert not merged.conflicts
     assert merge(old, new, old).text == new
     found = load(merged.text, file="m.yaml", metadata=None).configuration
     assert found is not None

@@ -5,7 +5,7 @@ from hypothesis import given, settings
 from clusterd.config.emitter import Block, emit
 from clusterd.config.report import Report, split_lines
 from clusterd.config.rules import condition_tree, read_condition
-from clusterd.config.source import Table, read
+from clusterd.config.yaml_tree import MappingNode, read
 from clusterd.model.cib import Condition
 from tests.laws.rules import conditions
 
@@ -19,6 +19,6 @@ def test_a_condition_is_read_as_it_was_written(condition: Condition) -> None:
 
     tree = read(text, report)
 
-    assert isinstance(tree, Table)
+    assert isinstance(tree, MappingNode)
     assert read_condition(tree.entries[0][1], ("when",), report) == condition
     assert not report.has_errors

@@ -7,7 +7,7 @@ import click
 
 from clusterd.agents.lint import Finding, Weight
 from clusterd.agents.ocf import CHECK_LEVEL
-from clusterd.agents.validation import mistakes
+from clusterd.agents.validation import validate_parameters
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.agent_lint import lint_agent
@@ -73,7 +73,7 @@ def validate(
     params = pairs((*plain, *named))
     with agent_called(name, folders_of(folders)) as agent:
         metadata = metadata_of(agent)
-        wrong = mistakes(metadata, params)
+        wrong = validate_parameters(metadata, params)
         if wrong:
             told = "; ".join(each.text for each in wrong)
             raise ApiError(_fault(agent, told))

@@ -17,9 +17,9 @@ from clusterd.cli.options import (
 from clusterd.cli.rewriting import WritingOptions, rewrite, writing_options
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Noun
+from clusterd.config.editing.assignments import Edit, Put, field_edits, table
 from clusterd.config.editing.edits import plain_of
-from clusterd.config.editing.naming import is_there, place_of, without
-from clusterd.config.editing.settings import Edit, Put, settings, table
+from clusterd.config.editing.objects import exists_unchanged, path_of, remove_object
 from clusterd.config.emitter import Block, Flow, Items, Tree, quoted
 from clusterd.config.schema import SHAPES
 
@@ -96,7 +96,7 @@ def create(
     made = Block((*made.entries, *_further(options)))
 
     def edit(text: str) -> Iterator[Edit]:
-        if not is_there(text, ("bundles", name), plain_of(made)):
+        if not exists_unchanged(text, ("bundles", name), plain_of(made)):
             yield Put(("bundles", name), made)
 
     return rewrite(session, edit, options)
@@ -148,9 +148,9 @@ def update(
     """
 
     def edit(text: str) -> Iterator[Edit]:
-        path = place_of(text, name, "bundles")
-        yield from settings(SHAPES["bundle"], path, pairs(fields))
-        yield from settings(SHAPES["meta"], (*path, "meta"), pairs(meta))
+        path = path_of(text, name, "bundles")
+        yield from field_edits(SHAPES["bundle"], path, pairs(fields))
+        yield from field_edits(SHAPES["meta"], (*path, "meta"), pairs(meta))
 
     return rewrite(session, edit, options)
 
@@ -165,4 +165,4 @@ def delete(session: Session, name: str, **options: Unpack[WritingOptions]) -> in
     Examples:
       clusterctl bundle delete web --dry-run
     """
-    return rewrite(session, lambda text: without(text, name, "bundles"), options)
+    return rewrite(session, lambda text: remove_object(text, name, "bundles"), options)

@@ -12,9 +12,9 @@ from clusterd.cli.options import FORMATS, complete_resources, session_options
 from clusterd.cli.rewriting import WritingOptions, rewrite, writing_options
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Noun
+from clusterd.config.editing.assignments import Edit, Put, field_edits, table
 from clusterd.config.editing.edits import plain_of
-from clusterd.config.editing.naming import is_there, place_of, without
-from clusterd.config.editing.settings import Edit, Put, settings, table
+from clusterd.config.editing.objects import exists_unchanged, path_of, remove_object
 from clusterd.config.schema import SHAPES
 
 _FIELDS = click.argument("fields", nargs=-1, metavar="[FIELD=VALUE]...")
@@ -67,8 +67,8 @@ def create(
     path = ("clones", name or f"{resource}-clone")
 
     def edit(text: str) -> Iterator[Edit]:
-        place_of(text, resource)
-        if not is_there(text, path, plain_of(made)):
+        path_of(text, resource)
+        if not exists_unchanged(text, path, plain_of(made)):
             yield Put(path, made)
 
     return rewrite(session, edit, options)
@@ -95,9 +95,9 @@ def update(
     """
 
     def edit(text: str) -> Iterator[Edit]:
-        path = place_of(text, name, "clones")
-        yield from settings(SHAPES["clone"], path, pairs(fields))
-        yield from settings(SHAPES["meta"], (*path, "meta"), pairs(meta))
+        path = path_of(text, name, "clones")
+        yield from field_edits(SHAPES["clone"], path, pairs(fields))
+        yield from field_edits(SHAPES["meta"], (*path, "meta"), pairs(meta))
 
     return rewrite(session, edit, options)
 
@@ -114,4 +114,4 @@ def delete(session: Session, name: str, **options: Unpack[WritingOptions]) -> in
     Examples:
       clusterctl clone delete haproxy-clone --dry-run
     """
-    return rewrite(session, lambda text: without(text, name, "clones"), options)
+    return rewrite(session, lambda text: remove_object(text, name, "clones"), options)

@@ -13,8 +13,8 @@ from clusterd.cli.options import (
 from clusterd.cli.rewriting import WritingOptions, rewrite, writing_options
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Verb
-from clusterd.config.editing.settings import Drop, Put
-from clusterd.config.editing.sheet import Path
+from clusterd.config.editing.assignments import Drop, Put
+from clusterd.config.editing.document import Path
 from clusterd.config.emitter import quoted
 from clusterd.state.documents import StatusDocument
 

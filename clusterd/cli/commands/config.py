@@ -209,7 +209,7 @@ def import_(
         return int(Exit.USAGE)
     if session.is_data:
         remarks = [
-            RemarkDocument(fate=each.fate.value, line=each.line, text=each.text)
+            RemarkDocument(fate=each.disposition.value, line=each.line, text=each.text)
             for each in answer.report
         ]
         session.data(ImportDocument, {"configuration": answer.text, "report": remarks})

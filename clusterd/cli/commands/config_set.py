@@ -13,9 +13,9 @@ from clusterd.cli.recreating import canonical_text, commands
 from clusterd.cli.rewriting import WritingOptions, in_words, rewrite, writing_options
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Verb
-from clusterd.config.editing.naming import Unknown
-from clusterd.config.editing.settings import Drop, Edit, Put, value_of
-from clusterd.config.editing.sheet import Path, Sheet
+from clusterd.config.editing.assignments import Drop, Edit, Put, value_of
+from clusterd.config.editing.document import Path, YamlDocument
+from clusterd.config.editing.objects import UnknownObjectError
 
 
 def _path(text: str) -> Path:
@@ -65,8 +65,8 @@ def unset(
     def edit(text: str) -> Iterator[Edit]:
         for each in places:
             path = _path(each)
-            if Sheet.of(text).find(path) is None:
-                raise Unknown("value", each, ())
+            if YamlDocument.of(text).find(path) is None:
+                raise UnknownObjectError("value", each, ())
             yield Drop(path)
 
     return rewrite(session, edit, options)
@@ -91,7 +91,7 @@ def export(session: Session) -> int:
             canonical = canonical_text(text)
             told = canonical.rstrip("\n")
             if session.output == "json":
-                sheet = Sheet.of(canonical)
+                sheet = YamlDocument.of(canonical)
                 # No answer but a configuration: `config apply` takes it back.
                 told = json.dumps(data_of(sheet, sheet.root), indent=2)
     session.write(told)

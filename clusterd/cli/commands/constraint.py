@@ -31,12 +31,13 @@ from clusterd.cli.rewriting import (
 )
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Noun
-from clusterd.config.editing.constraints import Listed, listed
-from clusterd.config.editing.constraints import constraint as constraint_of
+from clusterd.config.editing.assignments import Add, Drop, Edit, apply_edits
+from clusterd.config.editing.assignments import table as table_of
+from clusterd.config.editing.constraints import ConstraintEntry
+from clusterd.config.editing.constraints import find_constraint as constraint_of
+from clusterd.config.editing.constraints import list_constraints as listed
+from clusterd.config.editing.document import EditError, YamlDocument
 from clusterd.config.editing.edits import plain_of
-from clusterd.config.editing.settings import Add, Drop, Edit, edited
-from clusterd.config.editing.settings import table as table_of
-from clusterd.config.editing.sheet import CannotEdit, Sheet
 from clusterd.config.emitter import Block, Items, Tree
 from clusterd.config.schema import SHAPES
 
@@ -72,7 +73,7 @@ def _complete(
 ) -> list[CompletionItem]:
     try:
         found = listed(text_of(completing_session(ctx))["text"])
-    except (ApiError, CannotEdit):
+    except (ApiError, EditError):
         return []
     names = [name for each in found for name in each.names]
     return [CompletionItem(name) for name in names if name.startswith(begun)]
@@ -109,7 +110,7 @@ def _add_tree(session: Session, kind: str, made: Tree, options: WritingOptions) 
     """Add a constraint unless there is the same already."""
 
     def edit(text: str) -> Iterator[Edit]:
-        sheet = Sheet.of(text)
+        sheet = YamlDocument.of(text)
         if kind == "location":
             yield from listing_nodes(session, text)
         section = sheet.find(("constraints", kind))
@@ -148,7 +149,7 @@ def list_constraints(session: Session, resource: str | None) -> int:
     return int(Exit.DONE)
 
 
-def _data(found: Listed) -> ConstraintDocument:
+def _data(found: ConstraintEntry) -> ConstraintDocument:
     fields = cast("Json", found.data)
     return {"names": list(found.names), "type": found.kind, "fields": fields}
 
@@ -346,7 +347,7 @@ def why(session: Session, name: str) -> int:
         newest = text_of(session)["text"]
         found = constraint_of(newest, name)
         args: dict[str, Json] = {
-            "text": edited(newest, [Drop(found.path)]),
+            "text": apply_edits(newest, [Drop(found.path)]),
             "file": "configuration",
         }
     since = _since(session, found)
@@ -365,13 +366,13 @@ def why(session: Session, name: str) -> int:
     return int(Exit.DONE)
 
 
-def _since(session: Session, wanted: Listed) -> str:
+def _since(session: Session, wanted: ConstraintEntry) -> str:
     """Return the version that brought a constraint, with its author and message."""
     answer = session.ask("config-log")
     log = answer.get("versions") if isinstance(answer, dict) else []
     told = ""
     for each in cast("list[ConfigVersionDocument]", log):
-        section = Sheet.of(text_of(session, each["version"])["text"]).find(
+        section = YamlDocument.of(text_of(session, each["version"])["text"]).find(
             wanted.path[:2]
         )
         known = section.plain() if section is not None else None

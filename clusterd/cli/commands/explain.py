@@ -29,7 +29,7 @@ from clusterd.cli.scene import LiveScene, Scene, live_scene, scene_of_text
 from clusterd.cli.session import Session, now_wall
 from clusterd.cli.simulated_events import instant_of
 from clusterd.cli.verb import Verb
-from clusterd.config.cib.faults import CibError
+from clusterd.config.cib.errors import CibError
 from clusterd.policy.events import UnknownObjectError
 
 

@@ -22,9 +22,9 @@ from clusterd.cli.rewriting import (
 )
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Noun
-from clusterd.config.editing.naming import Unknown
-from clusterd.config.editing.settings import Add, Drop, Edit
-from clusterd.config.editing.sheet import Sheet
+from clusterd.config.editing.assignments import Add, Drop, Edit
+from clusterd.config.editing.document import YamlDocument
+from clusterd.config.editing.objects import UnknownObjectError
 from clusterd.config.emitter import Block, Items, quoted
 
 _SECTION = "fencing-levels"
@@ -55,7 +55,7 @@ def level() -> None:
 
 
 def _levels(text: str) -> list[LevelDocument]:
-    node = Sheet.of(text).find((_SECTION,))
+    node = YamlDocument.of(text).find((_SECTION,))
     known = node.plain() if node is not None else None
     found: list[LevelDocument] = []
     for each in known if isinstance(known, list) else ():
@@ -161,7 +161,7 @@ def delete(
         if not gone:
             known = (f"{e['level']} of {e['target']}" for e in _levels(text))
             wanted = f"{number} of {node}" if number else f"of {node}"
-            raise Unknown("fencing level", wanted, tuple(known))
+            raise UnknownObjectError("fencing level", wanted, tuple(known))
         yield from (Drop((_SECTION, place)) for place in reversed(gone))
 
     return rewrite(session, edit, options)

@@ -12,10 +12,10 @@ from clusterd.cli.options import FORMATS, complete_resources, session_options
 from clusterd.cli.rewriting import WritingOptions, rewrite, writing_options
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Noun
+from clusterd.config.editing.assignments import Add, Drop, Edit, Put, field_edits
+from clusterd.config.editing.document import YamlDocument
 from clusterd.config.editing.edits import plain_of
-from clusterd.config.editing.naming import is_there, place_of, without
-from clusterd.config.editing.settings import Add, Drop, Edit, Put, settings
-from clusterd.config.editing.sheet import Sheet
+from clusterd.config.editing.objects import exists_unchanged, path_of, remove_object
 from clusterd.config.emitter import Block, Items, quoted
 from clusterd.config.schema import SHAPES
 
@@ -67,7 +67,7 @@ def create(
     made = Block((("members", Items(tuple(quoted(each) for each in members))),))
 
     def edit(text: str) -> Iterator[Edit]:
-        if not is_there(text, ("groups", name), plain_of(made)):
+        if not exists_unchanged(text, ("groups", name), plain_of(made)):
             yield Put(("groups", name), made)
 
     return rewrite(session, edit, options)
@@ -94,7 +94,7 @@ def add(
     """
 
     def edit(text: str) -> Iterator[Edit]:
-        path = (*place_of(text, name, "groups"), "members")
+        path = (*path_of(text, name, "groups"), "members")
         known = _members(text, name)
         fresh = [each for each in members if each not in known]
         if before is None:
@@ -108,7 +108,7 @@ def add(
 
 
 def _members(text: str, name: str) -> list[str]:
-    node = Sheet.of(text).find(("groups", name, "members"))
+    node = YamlDocument.of(text).find(("groups", name, "members"))
     return [each.value.text for each in node.entries] if node is not None else []
 
 
@@ -130,7 +130,7 @@ def remove(
     """
 
     def edit(text: str) -> Iterator[Edit]:
-        path = (*place_of(text, name, "groups"), "members")
+        path = (*path_of(text, name, "groups"), "members")
         gone = [n for n, each in enumerate(_members(text, name)) if each in members]
         yield from (Drop((*path, place)) for place in reversed(gone))
 
@@ -158,9 +158,9 @@ def update(
     """
 
     def edit(text: str) -> Iterator[Edit]:
-        path = place_of(text, name, "groups")
-        yield from settings(SHAPES["group"], path, pairs(fields))
-        yield from settings(SHAPES["meta"], (*path, "meta"), pairs(meta))
+        path = path_of(text, name, "groups")
+        yield from field_edits(SHAPES["group"], path, pairs(fields))
+        yield from field_edits(SHAPES["meta"], (*path, "meta"), pairs(meta))
 
     return rewrite(session, edit, options)
 
@@ -177,4 +177,4 @@ def delete(session: Session, name: str, **options: Unpack[WritingOptions]) -> in
     Examples:
       clusterctl group delete office --dry-run
     """
-    return rewrite(session, lambda text: without(text, name, "groups"), options)
+    return rewrite(session, lambda text: remove_object(text, name, "groups"), options)

@@ -9,8 +9,8 @@ from clusterd.cli.options import complete_nodes, session_options
 from clusterd.cli.rewriting import WritingOptions, rewrite, writing_options
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Verb
-from clusterd.config.editing.naming import Unknown, names_in
-from clusterd.config.editing.settings import Edit, texts
+from clusterd.config.editing.assignments import Edit, text_edits
+from clusterd.config.editing.objects import UnknownObjectError, names_in
 
 
 def _verb(name: str, field: str, story: str) -> click.Command:
@@ -25,13 +25,13 @@ def _verb(name: str, field: str, story: str) -> click.Command:
         given: tuple[str, ...],
         **options: Unpack[WritingOptions],
     ) -> int:
-        edits = list(texts(("nodes", node, field), pairs(given)))
+        edits = list(text_edits(("nodes", node, field), pairs(given)))
         members = cast("dict[str, list[str]]", session.ask("names"))["nodes"]
 
         def edit(text: str) -> list[Edit]:
             known = dict.fromkeys((*members, *names_in(text, "nodes")))
             if node not in known:  # Else a typing error would be a node from now on.
-                raise Unknown("node", node, tuple(known))
+                raise UnknownObjectError("node", node, tuple(known))
             return edits
 
         return rewrite(session, edit, options)

@@ -15,8 +15,8 @@ from clusterd.cli.options import FORMATS, session_options
 from clusterd.cli.rewriting import WritingOptions, rewrite, writing_options
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Noun
-from clusterd.config.editing.settings import Drop, field_of, settings
-from clusterd.config.editing.sheet import Path, Sheet
+from clusterd.config.editing.assignments import Drop, field_edits, field_of
+from clusterd.config.editing.document import Path, YamlDocument
 from clusterd.config.field import Field
 from clusterd.config.schema_properties import PROPERTIES
 
@@ -46,7 +46,7 @@ def _complete(
     _: click.Context, __: click.Parameter, begun: str
 ) -> list[CompletionItem]:
     return [
-        CompletionItem(each.key, help=each.sentence)
+        CompletionItem(each.key, help=each.description)
         for each in PROPERTIES.fields
         if each.key.startswith(begun)
     ]
@@ -63,7 +63,7 @@ def _complete_pairs(
 
 
 def _values(session: Session) -> dict[str, str]:
-    node = Sheet.of(text_in_use(session)).find(_PATH)
+    node = YamlDocument.of(text_in_use(session)).find(_PATH)
     entries = node.entries if node is not None else ()
     return {each.key: each.value.text for each in entries}
 
@@ -92,7 +92,7 @@ def list_properties(session: Session, *, everything: bool) -> int:
     """
     values = _values(session)
     fields = [e for e in PROPERTIES.fields if everything or e.key in values]
-    rows = [(e.key, values.get(e.key, ""), _usual(e), e.sentence) for e in fields]
+    rows = [(e.key, values.get(e.key, ""), _usual(e), e.description) for e in fields]
     if session.is_data:
         session.items(PropertyDocument, [_document(each, values) for each in fields])
     elif rows:
@@ -147,7 +147,7 @@ def set_properties(
     Examples:
       clusterctl property set no-quorum-policy=freeze --dry-run
     """
-    edits = list(settings(PROPERTIES, _PATH, pairs(given)))
+    edits = list(field_edits(PROPERTIES, _PATH, pairs(given)))
     return rewrite(session, lambda _: edits, options)
 
 

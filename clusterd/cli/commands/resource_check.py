@@ -13,8 +13,8 @@ from clusterd.cli.rebasing import text_of
 from clusterd.cli.rewriting import in_words
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Verb
-from clusterd.config.containers import runnable
-from clusterd.config.editing.naming import Unknown
+from clusterd.config.editing.objects import UnknownObjectError
+from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import load
 from clusterd.model.resource import Primitive
 from clusterd.state.documents import StatusDocument
@@ -98,11 +98,11 @@ def _configured(session: Session, name: str) -> Primitive:
     """Return the resource as it is configured. Raises AnswerFault."""
     text = text_of(session)["text"]
     found = load(text, file="configuration", metadata=None).configuration
-    primitives = runnable(found).primitives() if found is not None else ()
+    primitives = expand_bundles(found).primitives() if found is not None else ()
     known = {str(each.name): each for each in primitives}
     with in_words():
         if name not in known:
-            raise Unknown("resource", name, tuple(known))
+            raise UnknownObjectError("resource", name, tuple(known))
     return known[name]
 
 

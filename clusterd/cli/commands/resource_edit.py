@@ -15,24 +15,24 @@ from clusterd.cli.options import (
 from clusterd.cli.rewriting import WritingOptions, rewrite, writing_options
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Verb
-from clusterd.config.editing.edits import plain_of
-from clusterd.config.editing.naming import (
-    inner_names,
-    is_there,
-    place_of,
-    renamed,
-    without,
-)
-from clusterd.config.editing.settings import (
+from clusterd.config.editing.assignments import (
     Add,
     Edit,
     Put,
-    settings,
+    field_edits,
     table,
+    text_edits,
     text_table,
-    texts,
 )
-from clusterd.config.editing.sheet import Path, Sheet
+from clusterd.config.editing.document import Path, YamlDocument
+from clusterd.config.editing.edits import plain_of
+from clusterd.config.editing.objects import (
+    exists_unchanged,
+    inner_names,
+    path_of,
+    remove_object,
+    rename_object,
+)
 from clusterd.config.emitter import Block, Items, Tree, quoted
 from clusterd.config.schema import SHAPES
 
@@ -92,7 +92,7 @@ def create(
 
     def edit(text: str) -> Iterator[Edit]:
         path: Path = ("resources", name)
-        if is_there(text, path, plain_of(thing)):
+        if exists_unchanged(text, path, plain_of(thing)):
             return
         yield Put(path, thing)
         if group is not None:
@@ -128,7 +128,7 @@ def _operations(given: Iterable[tuple[str, str]]) -> Block:
 
 
 def _joined(text: str, group: str, name: str) -> Edit:
-    if Sheet.of(text).find(("groups", group)) is None:
+    if YamlDocument.of(text).find(("groups", group)) is None:
         return Put(("groups", group), Block((("members", Items((quoted(name),))),)))
     return Add(("groups", group, "members"), quoted(name))
 
@@ -168,21 +168,21 @@ def update(
         raise UsageFault("say what to change, such as nic=eth1")
 
     def edit(text: str) -> Iterator[Edit]:
-        path = place_of(text, name)
+        path = path_of(text, name)
         if agent is not None:
             yield Put((*path, "agent"), quoted(agent))
-        yield from texts((*path, "params"), pairs(params))
+        yield from text_edits((*path, "params"), pairs(params))
         for operation, fields in operations:
             place = operation_path(text, (*path, "operations", operation))
-            yield from settings(SHAPES["operation"], place, pairs(fields.split(",")))
-        yield from settings(SHAPES["meta"], (*path, "meta"), pairs(meta))
+            yield from field_edits(SHAPES["operation"], place, pairs(fields.split(",")))
+        yield from field_edits(SHAPES["meta"], (*path, "meta"), pairs(meta))
 
     return rewrite(session, edit, options)
 
 
 def operation_path(text: str, path: Path) -> Path:
     """Return where an operation stands; of several nobody knows which is meant."""
-    node = Sheet.of(text).find(path)
+    node = YamlDocument.of(text).find(path)
     if node is not None and isinstance(node.plain(), list):
         if len(node.entries) > 1:
             raise UsageFault(f"there are several {path[-1]}s: clusterctl config edit")
@@ -210,9 +210,9 @@ def delete(
         for name in names:
             inner = inner_names(text, name)
             for each in inner:
-                text = without(text, each)
+                text = remove_object(text, each)
             if not inner:
-                text = without(text, name)
+                text = remove_object(text, name)
         return text
 
     return rewrite(session, edit, options)
@@ -233,7 +233,7 @@ def rename(
     Examples:
       clusterctl resource rename vip public-vip --dry-run
     """
-    return rewrite(session, lambda text: renamed(text, name, new), options)
+    return rewrite(session, lambda text: rename_object(text, name, new), options)
 
 
 @click.command(cls=Verb)
@@ -257,7 +257,7 @@ def utilization(
     """
 
     def edit(text: str) -> Iterator[Edit]:
-        path = (*place_of(text, name, "resources"), "utilization")
-        yield from texts(path, pairs(given))
+        path = (*path_of(text, name, "resources"), "utilization")
+        yield from text_edits(path, pairs(given))
 
     return rewrite(session, edit, options)

@@ -11,8 +11,8 @@ from clusterd.cli.options import FORMATS, complete_resources, session_options
 from clusterd.cli.rewriting import in_words
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Verb
-from clusterd.config.editing.constraints import Listed, listed
-from clusterd.config.editing.naming import family, inner_names, place_of
+from clusterd.config.editing.constraints import ConstraintEntry, list_constraints
+from clusterd.config.editing.objects import inner_names, path_of, related_resources
 
 Relation = tuple[str, str, str]
 """How two resources are related, the other one, and the constraint."""
@@ -44,9 +44,11 @@ def relations(session: Session, name: str) -> int:
     """
     text = text_in_use(session)
     with in_words():
-        place_of(text, name)
-        names = family(text, name)
-        found = [each for one in listed(text) for each in _relations(one, names)]
+        path_of(text, name)
+        names = related_resources(text, name)
+        found = [
+            each for one in list_constraints(text) for each in _relations(one, names)
+        ]
         found += [("consists of", each, "") for each in inner_names(text, name)]
         found += [("is part of", e, "") for e in sorted(names) if _has(text, e, name)]
     if session.is_data:
@@ -63,7 +65,7 @@ def _has(text: str, outer: str, name: str) -> bool:
     return outer != name and name in inner_names(text, outer)
 
 
-def _relations(found: Listed, names: frozenset[str]) -> Iterator[Relation]:
+def _relations(found: ConstraintEntry, names: frozenset[str]) -> Iterator[Relation]:
     fields = found.data if isinstance(found.data, dict) else {}
     label = found.names[0] if found.names else ""
     if "sets" in fields and any(found.is_about(each) for each in names):

@@ -12,9 +12,9 @@ from clusterd.cli.render.config import ComparisonDocument
 from clusterd.cli.rewriting import WritingOptions, rewrite, writing_options
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Verb
-from clusterd.config.editing.naming import family, fitting, place_of
-from clusterd.config.editing.settings import Drop, Edit, Put
-from clusterd.config.editing.sheet import Sheet
+from clusterd.config.editing.assignments import Drop, Edit, Put
+from clusterd.config.editing.document import YamlDocument
+from clusterd.config.editing.objects import match_resources, path_of, related_resources
 
 
 def _verb(
@@ -41,11 +41,11 @@ def _verb(
 
 def _refuse_without_roles(text: str, names: tuple[str, ...]) -> None:
     """Raise UsageFault for what has no promoted copies."""
-    sheet = Sheet.of(text)
-    for name in (found for each in names for found in fitting(text, each)):
-        place_of(text, name)
+    sheet = YamlDocument.of(text)
+    for name in (found for each in names for found in match_resources(text, each)):
+        path_of(text, name)
         places = [
-            *(("clones", each, "promotable") for each in family(text, name)),
+            *(("clones", each, "promotable") for each in related_resources(text, name)),
             ("bundles", name, "promoted-max"),
         ]
         if not any(sheet.find(each) for each in places):
@@ -56,8 +56,8 @@ def _setting(
     names: tuple[str, ...], field: str, value: str | None
 ) -> Callable[[str], Iterator[Edit]]:
     def edit(text: str) -> Iterator[Edit]:
-        for name in (found for each in names for found in fitting(text, each)):
-            path = (*place_of(text, name), "meta", field)
+        for name in (found for each in names for found in match_resources(text, each)):
+            path = (*path_of(text, name), "meta", field)
             yield Drop(path) if value is None else Put(path, value)
 
     return edit
@@ -99,8 +99,8 @@ def stop(
     meant: set[str] = set()
 
     def edit(text: str) -> Iterator[Edit]:
-        found = [name for each in names for name in fitting(text, each)]
-        meant.update(*(family(text, each) for each in found))
+        found = [name for each in names for name in match_resources(text, each)]
+        meant.update(*(related_resources(text, each) for each in found))
         return _setting(names, "target-role", "stopped")(text)
 
     def refuse_others(seen: ComparisonDocument) -> None:

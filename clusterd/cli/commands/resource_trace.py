@@ -10,9 +10,9 @@ from clusterd.cli.options import complete_resources, session_options
 from clusterd.cli.rewriting import WritingOptions, rewrite, writing_options
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Verb
-from clusterd.config.editing.naming import place_of
-from clusterd.config.editing.settings import Drop, Edit, Put
-from clusterd.config.editing.sheet import Path, Sheet
+from clusterd.config.editing.assignments import Drop, Edit, Put
+from clusterd.config.editing.document import Path, YamlDocument
+from clusterd.config.editing.objects import path_of
 
 _ASKED = ("params", "trace_ra")
 _FOLDER = "/var/lib/heartbeat/trace_ra"
@@ -44,7 +44,7 @@ def trace(
     """
 
     def edit(text: str) -> Iterator[Edit]:
-        path = (*place_of(text, name, "resources"), "operations")
+        path = (*path_of(text, name, "resources"), "operations")
         if state == "on":
             for each in operations or ("monitor",):
                 yield Put((*operation_path(text, (*path, each)), *_ASKED), "1")
@@ -59,7 +59,7 @@ def trace(
 
 def _traced(text: str, path: Path, operations: tuple[str, ...]) -> Iterator[Path]:
     """Yield where a trace is asked for, the last place of a list first."""
-    sheet = Sheet.of(text)
+    sheet = YamlDocument.of(text)
     node = sheet.find(path)
     for entry in node.entries if node is not None else ():
         if operations and entry.key not in operations:

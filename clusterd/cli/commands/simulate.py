@@ -42,7 +42,7 @@ from clusterd.cli.simulation import (
 )
 from clusterd.cli.simulation import simulate as simulated
 from clusterd.cli.verb import Verb
-from clusterd.config.cib.faults import CibError
+from clusterd.config.cib.errors import CibError
 from clusterd.policy.events import Event, OperationEvent, UnknownObjectError
 from clusterd.policy.output.comparison import document
 from clusterd.policy.output.dot import dot_lines

@@ -10,9 +10,9 @@ from clusterd.cli.options import FORMATS, complete_resources, session_options
 from clusterd.cli.rewriting import WritingOptions, rewrite, writing_options
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Noun
-from clusterd.config.editing.naming import place_of, without
-from clusterd.config.editing.settings import Add, Drop, Edit
-from clusterd.config.editing.sheet import Sheet
+from clusterd.config.editing.assignments import Add, Drop, Edit
+from clusterd.config.editing.document import YamlDocument
+from clusterd.config.editing.objects import path_of, remove_object
 from clusterd.config.emitter import quoted
 
 _RESOURCES = click.argument(
@@ -61,7 +61,7 @@ def add(
     def edit(text: str) -> Iterator[Edit]:
         known = _members(text, name)
         for each in resources:
-            place_of(text, each)
+            path_of(text, each)
             if each not in known:
                 yield Add(("tags", name), quoted(each))
 
@@ -69,7 +69,7 @@ def add(
 
 
 def _members(text: str, name: str) -> list[str]:
-    node = Sheet.of(text).find(("tags", name))
+    node = YamlDocument.of(text).find(("tags", name))
     return [each.value.text for each in node.entries] if node is not None else []
 
 
@@ -91,7 +91,7 @@ def remove(
     """
 
     def edit(text: str) -> Iterator[Edit]:
-        path = place_of(text, name, "tags")
+        path = path_of(text, name, "tags")
         gone = [n for n, each in enumerate(_members(text, name)) if each in resources]
         yield from (Drop((*path, place)) for place in reversed(gone))
 
@@ -108,4 +108,4 @@ def delete(session: Session, name: str, **options: Unpack[WritingOptions]) -> in
     Examples:
       clusterctl tag delete web
     """
-    return rewrite(session, lambda text: without(text, name, "tags"), options)
+    return rewrite(session, lambda text: remove_object(text, name, "tags"), options)

@@ -17,8 +17,8 @@ from clusterd.cli.options import (
 from clusterd.cli.rebasing import text_of
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Noun
-from clusterd.config.editing.constraints import listed
-from clusterd.config.editing.sheet import CannotEdit
+from clusterd.config.editing.constraints import list_constraints
+from clusterd.config.editing.document import EditError
 from clusterd.state.documents import AttributeDocument
 
 
@@ -50,7 +50,7 @@ def _known(session: Session) -> list[TicketDocument]:
     had = cast("dict[str, list[AttributeDocument]]", answer)["attributes"]
     states = {each["name"]: str(each["value"]) for each in had}
     needed: dict[str, list[str]] = {name: [] for name in states}
-    for each in listed(text_of(session)["text"]):
+    for each in list_constraints(text_of(session)["text"]):
         if each.kind == "ticket" and isinstance(each.data, dict):
             needed.setdefault(str(each.data["ticket"]), []).append(each.names[0])
     return [
@@ -64,7 +64,7 @@ def _complete(
 ) -> list[CompletionItem]:
     try:
         names = [each["name"] for each in _known(completing_session(ctx))]
-    except (ApiError, CannotEdit):
+    except (ApiError, EditError):
         return []
     return [CompletionItem(name) for name in names if name.startswith(begun)]
 

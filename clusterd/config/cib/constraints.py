@@ -3,11 +3,31 @@
 from dataclasses import replace
 
 from clusterd.config.cib.document import Document, Element, attributes_of, line_of
-from clusterd.config.cib.lifetime import limited
+from clusterd.config.cib.legacy_schema import apply_lifetime
 from clusterd.config.cib.rules import read_rules
-from clusterd.config.cib.tags import references
 from clusterd.config.diagnostic import Code
-from clusterd.model.cib import CibConstraint, ResourceSet, Rule
+from clusterd.model.cib import CibConstraint, ResourceSet, Rule, Tag
+
+
+def read_tags(document: Document, section: Element | None) -> tuple[Tag, ...]:
+    """Return the tags that have an id."""
+    if section is None:
+        return ()
+    found: list[Tag] = []
+    for each in section.iterchildren("tag"):
+        name = each.get("id")
+        if name:
+            found.append(Tag(id=name, members=references(each, "obj_ref")))
+        else:
+            message = "a `<tag>` has no id; it is ignored"
+            document.warn(Code.CIB_LACKS, message, each)
+    return tuple(found)
+
+
+def references(parent: Element, tag: str) -> tuple[str, ...]:
+    """Return the ids that the children `tag` name."""
+    return tuple(name for each in parent.iterchildren(tag) if (name := each.get("id")))
+
 
 KINDS = ("rsc_location", "rsc_colocation", "rsc_order", "rsc_ticket")
 
@@ -38,14 +58,16 @@ def _normalised(document: Document, element: Element) -> list[CibConstraint]:
     )
     if element.tag != "rsc_location":
         return [plain]
-    each_rule = _one_each(plain, read_rules(document, element))
+    each_rule = _split_by_rule(plain, read_rules(document, element))
     lifetime = next(element.iterchildren("lifetime"), None)
     if lifetime is None:
         return each_rule
-    return [limited(each, read_rules(document, lifetime)) for each in each_rule]
+    return [apply_lifetime(each, read_rules(document, lifetime)) for each in each_rule]
 
 
-def _one_each(plain: CibConstraint, rules: tuple[Rule, ...]) -> list[CibConstraint]:
+def _split_by_rule(
+    plain: CibConstraint, rules: tuple[Rule, ...]
+) -> list[CibConstraint]:
     """Return one constraint for each top-level rule (INP-3)."""
     if len(rules) < 2:
         return [replace(plain, rule=rule) for rule in rules] or [plain]

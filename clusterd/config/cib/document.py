@@ -10,8 +10,8 @@ from typing import TypeAlias, cast
 
 from lxml import etree
 
-from clusterd.config.cib.faults import Faults
-from clusterd.config.cib.growing import Grown, grow
+from clusterd.config.cib.errors import CibDiagnostics
+from clusterd.config.cib.streaming import ParsedTree, parse_tree
 from clusterd.config.diagnostic import Code
 
 SIZE_MAX = 128 << 20
@@ -37,12 +37,12 @@ Element: TypeAlias = etree._Element  # noqa: SLF001  # lxml has no public name f
 class Document:
     """One parsed CIB. `root` holds elements only: no comments, no instructions."""
 
-    def __init__(self, grown: Grown, faults: Faults) -> None:
-        self.root = grown.root
-        self.histories = grown.histories
+    def __init__(self, tree: ParsedTree, diagnostics: CibDiagnostics) -> None:
+        self.root = tree.root
+        self.histories = tree.histories
         """What nodes remember, by the `<lrm_resources>` it was in."""
-        self.packing = grown.packing
-        self.faults = faults
+        self.packer = tree.packer
+        self.diagnostics = diagnostics
         self._by_id: dict[tuple[str, str], Element] | None = None
         self._copied = 0
 
@@ -60,7 +60,7 @@ class Document:
             return element
         found = self._index().get((element.tag, name))
         if found is None:
-            self.faults.warn(
+            self.diagnostics.warn(
                 Code.CIB_REFERENCE,
                 f"no `<{element.tag}>` has the id `{name}`; the reference is ignored",
                 line_of(element),
@@ -80,7 +80,7 @@ class Document:
         hint: str = "",
     ) -> None:
         """Add a remark on `element`; `mark` is what to underline, else its tag."""
-        self.faults.warn(
+        self.diagnostics.warn(
             code, message, line_of(element), mark=mark or f"<{element.tag}", hint=hint
         )
 
@@ -97,13 +97,13 @@ class Document:
         """Refuse a CIB whose references multiply without end."""
         self._copied += sum(1 for _ in target.iter())
         if self._copied > COPIED_MAX:
-            self.faults.error(
+            self.diagnostics.error(
                 Code.CIB_UNSAFE,
                 f"the `id-ref` of this CIB stand for more than {COPIED_MAX} elements",
                 line_of(target),
                 mark=f"<{target.tag}",
             )
-            self.faults.refuse_if_any()
+            self.diagnostics.raise_if_errors()
 
 
 def line_of(element: Element) -> int:
@@ -134,27 +134,27 @@ def attributes_of(
 
 def parse(text: bytes, file: str) -> Document:
     """Return the document. Raises CibError if the text is no safe XML."""
-    faults = Faults(file, text)
-    _refuse_unsafe(text, faults)
+    diagnostics = CibDiagnostics(file, text)
+    _reject_unsafe(text, diagnostics)
     try:
-        grown = grow(text)
-    except etree.XMLSyntaxError as fault:
-        _tell_syntax(fault, faults)
+        tree = parse_tree(text)
+    except etree.XMLSyntaxError as error:
+        _report_syntax_error(error, diagnostics)
     else:
-        return Document(grown, faults)
-    raise faults.refusal()
+        return Document(tree, diagnostics)
+    raise diagnostics.to_error()
 
 
-def _refuse_unsafe(text: bytes, faults: Faults) -> None:
+def _reject_unsafe(text: bytes, diagnostics: CibDiagnostics) -> None:
     if len(text) > SIZE_MAX:
-        faults.error(
+        diagnostics.error(
             Code.CIB_UNSAFE, f"the text is longer than {SIZE_MAX >> 20} MiB", 1
         )
     elif text.count(b"<") > TAGS_MAX:
-        faults.error(Code.CIB_UNSAFE, f"the text has more than {TAGS_MAX} tags", 1)
+        diagnostics.error(Code.CIB_UNSAFE, f"the text has more than {TAGS_MAX} tags", 1)
     # No field of a CIB has such a number, and reading one costs its length squared.
     if endless := re.search(rb"\d{%d}" % DIGITS_MAX, text):
-        faults.error(
+        diagnostics.error(
             Code.CIB_UNSAFE,
             f"a number has {DIGITS_MAX} digits or more",
             text.count(b"\n", 0, endless.start()) + 1,
@@ -162,20 +162,22 @@ def _refuse_unsafe(text: bytes, faults: Faults) -> None:
     # Entities live in a document type only; a CIB never has one.
     place = text.find(b"<!DOCTYPE")
     if place >= 0:
-        faults.error(
+        diagnostics.error(
             Code.CIB_UNSAFE,
             "a CIB has no document type declaration",
             text.count(b"\n", 0, place) + 1,
             mark="<!DOCTYPE",
             hint="remove it, and write what its entities stand for",
         )
-    faults.refuse_if_any()
+    diagnostics.raise_if_errors()
 
 
-def _tell_syntax(fault: etree.XMLSyntaxError, faults: Faults) -> None:
-    line, column = fault.position
-    reason = _PLACE.sub("", fault.msg or "").splitlines()
-    faults.error(
+def _report_syntax_error(
+    error: etree.XMLSyntaxError, diagnostics: CibDiagnostics
+) -> None:
+    line, column = error.position
+    reason = _PLACE.sub("", error.msg or "").splitlines()
+    diagnostics.error(
         Code.CIB_SYNTAX,
         f"not well-formed XML: {reason[0] if reason else 'the document is empty'}",
         line,

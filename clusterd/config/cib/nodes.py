@@ -17,7 +17,7 @@ def read_nodes(document: Document, section: Element | None) -> tuple[CibNode, ..
     return tuple(each for each in found if each is not None)
 
 
-def read_pings(section: Element | None) -> tuple[CibConstraint, ...]:
+def read_ping_bans(section: Element | None) -> tuple[CibConstraint, ...]:
     """Return a ban of everything from each node of the old type ping (INP-3)."""
     if section is None:
         return ()

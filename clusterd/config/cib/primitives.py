@@ -5,14 +5,53 @@ from dataclasses import dataclass
 
 from clusterd.config.cib.blocks import read_blocks
 from clusterd.config.cib.document import Document, Element, attributes_of, line_of
-from clusterd.config.cib.operations import merged, read_operations
 from clusterd.config.diagnostic import Code
 from clusterd.model.cib import Block, CibPrimitive, Op
 
-FORGOTTEN = frozenset({"restart-type"})
+OBSOLETE_OP_META = frozenset({"can_fail", "role_after_failure"})
+"""Old settings of operations that have no meaning any more (INP-3)."""
+
+_PLAIN_ROLES = frozenset({"", "started", "unpromoted", "slave"})
+"""Roles that count as one when operations replace those of a template (INP-51)."""
+
+
+def read_operations(document: Document, resource: Element) -> tuple[Op, ...]:
+    """Return the operations of one resource in document order."""
+    return tuple(
+        _op(document, each)
+        for operations in document.children(resource, "operations")
+        for each in document.children(operations, "op")
+    )
+
+
+def _merge_operations(template: tuple[Op, ...], own: tuple[Op, ...]) -> tuple[Op, ...]:
+    """Return the own operations, then those of the template not replaced (INP-51)."""
+    replaced = {_operation_key(each) for each in own}
+    return own + tuple(
+        each for each in template if _operation_key(each) not in replaced
+    )
+
+
+def _op(document: Document, op: Element) -> Op:
+    return Op(
+        id=op.get("id", ""),
+        attributes=attributes_of(op, OBSOLETE_OP_META),
+        meta=read_blocks(document, op, "meta_attributes", OBSOLETE_OP_META),
+        params=read_blocks(document, op, "instance_attributes"),
+        line=line_of(op),
+    )
+
+
+def _operation_key(op: Op) -> tuple[str, str]:
+    role = op.attributes.get("role", "")
+    plain = role.lower() in _PLAIN_ROLES
+    return op.attributes.get("name", ""), "" if plain else role
+
+
+OBSOLETE_RESOURCE_META = frozenset({"restart-type"})
 """Old meta-attributes of resources that have no meaning any more (INP-3)."""
 
-VANISHED_STANDARDS = frozenset({"nagios", "upstart"})
+OBSOLETE_STANDARDS = frozenset({"nagios", "upstart"})
 """Kinds of agents that no longer exist: their resources vanish (INP-3)."""
 
 
@@ -27,7 +66,7 @@ class _Parts:
     operations: tuple[Op, ...]
 
 
-class Primitives:
+class PrimitiveReader:
     """Reads the primitives of one document; knows its templates."""
 
     def __init__(self, document: Document, section: Element) -> None:
@@ -46,7 +85,7 @@ class Primitives:
         """Return the primitive; None, with a warning, if it cannot be one."""
         name = element.get("id")
         template = element.get("template", "")
-        parts = self._whole(element, template)
+        parts = self._with_template(element, template)
         if name is None or parts is None:
             return None
         attributes = parts.attributes
@@ -72,7 +111,7 @@ class Primitives:
             line=line_of(element),
         )
 
-    def _whole(self, element: Element, template: str) -> _Parts | None:
+    def _with_template(self, element: Element, template: str) -> _Parts | None:
         own = self._parts(element)
         if not template:
             return own
@@ -85,7 +124,7 @@ class Primitives:
                 mark=f'template="{template}"',
             )
             return None
-        return _joined(self._template(template), own)
+        return _merge_template(self._template(template), own)
 
     def _template(self, name: str) -> _Parts:
         if name not in self._read:
@@ -95,15 +134,17 @@ class Primitives:
     def _parts(self, element: Element) -> _Parts:
         document = self._document
         return _Parts(
-            attributes=attributes_of(element, FORGOTTEN),
-            meta=read_blocks(document, element, "meta_attributes", FORGOTTEN),
+            attributes=attributes_of(element, OBSOLETE_RESOURCE_META),
+            meta=read_blocks(
+                document, element, "meta_attributes", OBSOLETE_RESOURCE_META
+            ),
             params=read_blocks(document, element, "instance_attributes"),
             utilization=read_blocks(document, element, "utilization"),
             operations=read_operations(document, element),
         )
 
 
-def _joined(template: _Parts, own: _Parts) -> _Parts:
+def _merge_template(template: _Parts, own: _Parts) -> _Parts:
     """Return the template with the own blocks behind its blocks (INP-51).
 
     Behind, because of two equal scores the later block wins (INP-17). The XML
@@ -114,5 +155,5 @@ def _joined(template: _Parts, own: _Parts) -> _Parts:
         meta=template.meta + own.meta,
         params=template.params + own.params,
         utilization=template.utilization + own.utilization,
-        operations=merged(template.operations, own.operations),
+        operations=_merge_operations(template.operations, own.operations),
     )

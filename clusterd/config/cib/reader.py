@@ -2,9 +2,8 @@
 
 from dataclasses import dataclass
 
-from clusterd.config.cib.before_three import modernised
 from clusterd.config.cib.blocks import read_blocks
-from clusterd.config.cib.constraints import read_constraints
+from clusterd.config.cib.constraints import read_constraints, read_tags
 from clusterd.config.cib.document import (
     Document,
     Element,
@@ -12,15 +11,16 @@ from clusterd.config.cib.document import (
     line_of,
     parse,
 )
-from clusterd.config.cib.nodes import read_nodes, read_pings
-from clusterd.config.cib.operations import FORGOTTEN as FORGOTTEN_OF_OPS
-from clusterd.config.cib.primitives import FORGOTTEN as FORGOTTEN_OF_RESOURCES
+from clusterd.config.cib.legacy_schema import drop_references, upgrade_schema
+from clusterd.config.cib.nodes import read_nodes, read_ping_bans
+from clusterd.config.cib.primitives import OBSOLETE_OP_META as FORGOTTEN_OF_OPS
+from clusterd.config.cib.primitives import (
+    OBSOLETE_RESOURCE_META as FORGOTTEN_OF_RESOURCES,
+)
 from clusterd.config.cib.resources import read_resources
 from clusterd.config.cib.status import read_node_states, read_tickets
-from clusterd.config.cib.tags import read_tags
-from clusterd.config.cib.vanished import without
-from clusterd.config.cib.version import check_version, is_before_three
-from clusterd.config.cib.vocabulary import warn_of_strangers
+from clusterd.config.cib.unknown_elements import warn_unknown_elements
+from clusterd.config.cib.version import check_version, is_legacy_schema
 from clusterd.config.diagnostic import Code, Diagnostic
 from clusterd.model.cib import Cib
 
@@ -45,16 +45,16 @@ def read(text: bytes, *, file: str = "cib.xml") -> CibRead:
     """
     document = parse(text, file)
     _check_root(document)
-    warn_of_strangers(document)
+    warn_unknown_elements(document)
     cib = _cib(document)
-    document.faults.refuse_if_any()
-    return CibRead(cib=cib, warnings=document.faults.warnings())
+    document.diagnostics.raise_if_errors()
+    return CibRead(cib=cib, warnings=document.diagnostics.warnings())
 
 
 def _check_root(document: Document) -> None:
     root = document.root
     if root.tag != "cib":
-        document.faults.error(
+        document.diagnostics.error(
             Code.CIB_ROOT,
             f"the document is a `<{root.tag}>`, not a `<cib>`",
             line_of(root),
@@ -62,12 +62,12 @@ def _check_root(document: Document) -> None:
             hint="a whole CIB is needed, as `cibadmin --query` prints it",
         )
     elif root.find("configuration") is None:
-        document.faults.error(
+        document.diagnostics.error(
             Code.CIB_ROOT, "the `<cib>` has no `<configuration>`", line_of(root)
         )
     else:
         check_version(document)
-    document.faults.refuse_if_any()
+    document.diagnostics.raise_if_errors()
 
 
 def _cib(document: Document) -> Cib:
@@ -84,7 +84,7 @@ def _cib(document: Document) -> Cib:
         nodes=read_nodes(document, nodes),
         resources=read.resources,
         templates=read.templates,
-        constraints=constraints + read_pings(nodes),
+        constraints=constraints + read_ping_bans(nodes),
         rsc_defaults=read_blocks(
             document,
             section.configuration("rsc_defaults"),
@@ -101,9 +101,9 @@ def _cib(document: Document) -> Cib:
         node_states=read_node_states(document, root.find("status")),
         tickets=read_tickets(document, root.find("status")),
     )
-    if is_before_three(document):
-        cib = modernised(cib)
-    return without(cib, read.vanished)
+    if is_legacy_schema(document):
+        cib = upgrade_schema(cib)
+    return drop_references(cib, read.obsolete)
 
 
 class _Sections:

@@ -4,9 +4,12 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from clusterd.config.cib.blocks import read_blocks
-from clusterd.config.cib.bundles import read_bundle
 from clusterd.config.cib.document import Document, Element, attributes_of, line_of
-from clusterd.config.cib.primitives import FORGOTTEN, VANISHED_STANDARDS, Primitives
+from clusterd.config.cib.primitives import (
+    OBSOLETE_RESOURCE_META,
+    OBSOLETE_STANDARDS,
+    PrimitiveReader,
+)
 from clusterd.config.diagnostic import Code
 from clusterd.model.cib import (
     CibBundle,
@@ -14,7 +17,64 @@ from clusterd.model.cib import (
     CibGroup,
     CibPrimitive,
     CibResource,
+    PortMapping,
+    StorageMapping,
 )
+
+ENGINES = ("docker", "podman")
+
+
+def read_bundle(
+    document: Document, element: Element, child: CibPrimitive | None
+) -> CibBundle:
+    """Return the bundle around `child`."""
+    container = next(element.iterchildren(*ENGINES), None)
+    network = next(element.iterchildren("network"), None)
+    return CibBundle(
+        id=element.get("id", ""),
+        attributes=attributes_of(element, OBSOLETE_RESOURCE_META),
+        meta=read_blocks(document, element, "meta_attributes", OBSOLETE_RESOURCE_META),
+        params=read_blocks(document, element, "instance_attributes"),
+        engine="" if container is None else container.tag,
+        container={} if container is None else _container(container),
+        network=None if network is None else attributes_of(network),
+        ports=() if network is None else _ports(network),
+        storage=_storage(element),
+        child=child,
+        line=line_of(element),
+    )
+
+
+def _container(element: Element) -> dict[str, str]:
+    attributes = attributes_of(element)
+    if "masters" in attributes:
+        attributes.setdefault("promoted-max", attributes.pop("masters"))
+    return attributes
+
+
+def _ports(network: Element) -> tuple[PortMapping, ...]:
+    return tuple(
+        PortMapping(
+            port=each.get("port"),
+            internal_port=each.get("internal-port"),
+            range=each.get("range"),
+        )
+        for each in network.iterchildren("port-mapping")
+    )
+
+
+def _storage(bundle: Element) -> tuple[StorageMapping, ...]:
+    return tuple(
+        StorageMapping(
+            source_dir=each.get("source-dir"),
+            source_dir_root=each.get("source-dir-root"),
+            target_dir=each.get("target-dir"),
+            options=each.get("options"),
+        )
+        for storage in bundle.iterchildren("storage")
+        for each in storage.iterchildren("storage-mapping")
+    )
+
 
 TAGS = ("primitive", "group", "clone", "master", "bundle", "template")
 
@@ -25,7 +85,7 @@ class Resources:
 
     resources: tuple[CibResource, ...] = ()
     templates: tuple[str, ...] = ()
-    vanished: frozenset[str] = frozenset()
+    obsolete: frozenset[str] = frozenset()
     """Ids of resources that no program can run any more (INP-3)."""
 
 
@@ -33,11 +93,11 @@ def read_resources(document: Document, section: Element | None) -> Resources:
     """Return the resources in document order; ids found twice are errors."""
     if section is None:
         return Resources()
-    _refuse_twins(document, section)
+    _reject_duplicate_ids(document, section)
     return _Reader(document, section).read(section)
 
 
-def _refuse_twins(document: Document, section: Element) -> None:
+def _reject_duplicate_ids(document: Document, section: Element) -> None:
     """Nobody can tell which of two resources a constraint means."""
     first: dict[str, int] = {}
     for each in section.iter(*TAGS):
@@ -48,7 +108,7 @@ def _refuse_twins(document: Document, section: Element) -> None:
             )
             continue
         if name in first:
-            document.faults.error(
+            document.diagnostics.error(
                 Code.CIB_TWIN,
                 f"`{name}` is the id of two resources",
                 line_of(each),
@@ -62,15 +122,15 @@ def _refuse_twins(document: Document, section: Element) -> None:
 class _Reader:
     def __init__(self, document: Document, section: Element) -> None:
         self._document = document
-        self._primitives = Primitives(document, section)
-        self._vanished: set[str] = set()
+        self._primitives = PrimitiveReader(document, section)
+        self._obsolete: set[str] = set()
 
     def read(self, section: Element) -> Resources:
         found = (self._resource(each) for each in section.iterchildren(*TAGS))
         return Resources(
             resources=tuple(each for each in found if each is not None),
             templates=self._primitives.templates(),
-            vanished=frozenset(self._vanished),
+            obsolete=frozenset(self._obsolete),
         )
 
     def _resource(self, element: Element) -> CibResource | None:
@@ -90,20 +150,22 @@ class _Reader:
 
     def _primitive(self, element: Element) -> CibPrimitive | None:
         read = self._primitives.primitive(element)
-        if read is None or read.standard not in VANISHED_STANDARDS:
+        if read is None or read.standard not in OBSOLETE_STANDARDS:
             return read
-        self._vanish(element, f"nothing runs `{read.standard}` resources")
+        self._drop_obsolete(element, f"nothing runs `{read.standard}` resources")
         return None
 
     def _group(self, element: Element) -> CibGroup | None:
         members = tuple(self._members(element))
-        if not members and self._lost_child(element):
-            self._vanish(element, "all its members are gone")
+        if not members and self._has_obsolete_child(element):
+            self._drop_obsolete(element, "all its members are gone")
             return None
         return CibGroup(
             id=element.get("id", ""),
-            attributes=attributes_of(element, FORGOTTEN),
-            meta=read_blocks(self._document, element, "meta_attributes", FORGOTTEN),
+            attributes=attributes_of(element, OBSOLETE_RESOURCE_META),
+            meta=read_blocks(
+                self._document, element, "meta_attributes", OBSOLETE_RESOURCE_META
+            ),
             params=read_blocks(self._document, element, "instance_attributes"),
             members=members,
             line=line_of(element),
@@ -117,17 +179,19 @@ class _Reader:
 
     def _clone(self, element: Element) -> CibClone | None:
         child = self._child(element)
-        if child is None and self._lost_child(element):
-            self._vanish(element, "what it cloned is gone")
+        if child is None and self._has_obsolete_child(element):
+            self._drop_obsolete(element, "what it cloned is gone")
             return None
-        attributes = attributes_of(element, FORGOTTEN)
+        attributes = attributes_of(element, OBSOLETE_RESOURCE_META)
         if element.tag == "master":
             # XML attributes outrank meta-attributes (INP-40): a master is promotable.
             attributes["promotable"] = "true"
         return CibClone(
             id=element.get("id", ""),
             attributes=attributes,
-            meta=read_blocks(self._document, element, "meta_attributes", FORGOTTEN),
+            meta=read_blocks(
+                self._document, element, "meta_attributes", OBSOLETE_RESOURCE_META
+            ),
             params=read_blocks(self._document, element, "instance_attributes"),
             child=child,
             line=line_of(element),
@@ -145,18 +209,18 @@ class _Reader:
 
     def _bundle(self, element: Element) -> CibBundle | None:
         if next(element.iterchildren("rkt"), None) is not None:
-            self._vanish(element, "nothing runs `rkt` bundles")
+            self._drop_obsolete(element, "nothing runs `rkt` bundles")
             return None
         child = next(element.iterchildren("primitive"), None)
         read = None if child is None else self._primitive(child)
         return read_bundle(self._document, element, read)
 
-    def _lost_child(self, element: Element) -> bool:
-        return any(each.get("id") in self._vanished for each in element)
+    def _has_obsolete_child(self, element: Element) -> bool:
+        return any(each.get("id") in self._obsolete for each in element)
 
-    def _vanish(self, element: Element, reason: str) -> None:
+    def _drop_obsolete(self, element: Element, reason: str) -> None:
         name = element.get("id", "")
         message = f"`{name}` is left out: {reason}"
         mark = f'id="{name}"'
         self._document.warn(Code.CIB_OBSOLETE, message, element, mark=mark)
-        self._vanished.update(each.get("id", "") for each in element.iter(*TAGS))
+        self._obsolete.update(each.get("id", "") for each in element.iter(*TAGS))

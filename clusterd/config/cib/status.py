@@ -65,7 +65,7 @@ def _read(
     if isinstance(history, HistoryResource):
         return history
     name = _id_of(document, history)
-    return document.packing.history(history, name) if name else None
+    return document.packer.history(history, name) if name else None
 
 
 def _id_of(document: Document, element: Element) -> str:

@@ -21,7 +21,7 @@ def check_version(document: Document) -> None:
     _check_schema(document)
 
 
-def is_before_three(document: Document) -> bool:
+def is_legacy_schema(document: Document) -> bool:
     """Tell whether the CIB is written for a schema of the series 1 or 2."""
     found = _SCHEMA.match(document.root.get("validate-with", ""))
     return found is not None and _number(found[1]) < 3
@@ -38,7 +38,7 @@ def _check_feature_set(document: Document) -> None:
         return
     if (_number(found[1]), _number(found[2] or "0")) > FEATURE_SET:
         newest = ".".join(map(str, FEATURE_SET))
-        document.faults.error(
+        document.diagnostics.error(
             Code.CIB_NEWER,
             f"the CIB has feature set {written}; {newest} is the newest understood",
             line_of(document.root),
@@ -51,7 +51,7 @@ def _check_schema(document: Document) -> None:
     written = document.root.get("validate-with", "")
     found = _SCHEMA.match(written)
     if found is not None and _number(found[1]) > SCHEMA:
-        document.faults.error(
+        document.diagnostics.error(
             Code.CIB_NEWER,
             f"the CIB is written for `{written}`;"
             f" `pacemaker-{SCHEMA}` is the newest understood",

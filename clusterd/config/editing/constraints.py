@@ -3,15 +3,15 @@
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from clusterd.config.editing.document import EditError, Path, Plain, YamlDocument
 from clusterd.config.editing.merging import tree_of
-from clusterd.config.editing.naming import Unknown
-from clusterd.config.editing.sheet import CannotEdit, Path, Plain, Sheet
+from clusterd.config.editing.objects import UnknownObjectError
 from clusterd.config.emitter import inline
 from clusterd.config.loader import load
 
 
 @dataclass(frozen=True, slots=True)
-class Listed:
+class ConstraintEntry:
     """One entry of `constraints`. `names`: `requires` makes one for each node."""
 
     names: tuple[str, ...]
@@ -26,38 +26,40 @@ class Listed:
         return _mentions(self.data, resource)
 
 
-def listed(text: str) -> tuple[Listed, ...]:
+def list_constraints(text: str) -> tuple[ConstraintEntry, ...]:
     """Return the constraints of a text, in file order. Raises CannotEdit."""
     loaded = load(text, file="configuration", metadata=None)
     if loaded.configuration is None:
-        raise CannotEdit("the configuration has faults: clusterctl config validate")
+        raise EditError("the configuration has faults: clusterctl config validate")
     names: dict[tuple[int, int], list[str]] = {}
     for name, span in loaded.places.items():
         names.setdefault((span.line, span.column), []).append(name)
-    return tuple(_entries(Sheet.of(text), names))
+    return tuple(_entries(YamlDocument.of(text), names))
 
 
-def constraint(text: str, name: str) -> Listed:
+def find_constraint(text: str, name: str) -> ConstraintEntry:
     """Return the constraint of that name. Raises Unknown, CannotEdit."""
-    found = listed(text)
+    found = list_constraints(text)
     for each in found:
         if name in each.names:
             return each
     known = tuple(one for each in found for one in each.names)
-    raise Unknown("constraint", name, known)
+    raise UnknownObjectError("constraint", name, known)
 
 
-def _entries(sheet: Sheet, names: dict[tuple[int, int], list[str]]) -> Iterator[Listed]:
-    section = sheet.find(("constraints",))
+def _entries(
+    document: YamlDocument, names: dict[tuple[int, int], list[str]]
+) -> Iterator[ConstraintEntry]:
+    section = document.find(("constraints",))
     for kind in section.entries if section is not None else ():
         for place, item in enumerate(kind.value.entries):
-            start = sheet.line_start(item.begin)
-            line = sheet.text.count("\n", 0, item.begin) + 1
-            yield Listed(
+            start = document.line_start(item.begin)
+            line = document.text.count("\n", 0, item.begin) + 1
+            yield ConstraintEntry(
                 names=tuple(names.get((line, item.begin - start + 1), ())),
                 kind=kind.key,
                 path=("constraints", kind.key, place),
-                text=inline(tree_of(sheet, item.value))[1:-1],
+                text=inline(tree_of(document, item.value))[1:-1],
                 data=item.value.plain(),
             )
 

@@ -6,59 +6,59 @@ this does not know can be damaged: the answer is then CannotEdit.
 
 from collections.abc import Callable
 
-from clusterd.config.editing.places import (
-    after,
-    column_of,
-    extent,
-    head_of,
-    is_spaced,
-    spliced,
-)
-from clusterd.config.editing.sheet import (
-    CannotEdit,
+from clusterd.config.editing.document import (
+    EditError,
     Entry,
     Form,
     Node,
     Path,
     Plain,
-    Sheet,
+    YamlDocument,
+)
+from clusterd.config.editing.layout import (
+    column_of,
+    end_of_entry,
+    extent,
+    insert_lines,
+    is_spaced,
+    start_of_entry,
 )
 from clusterd.config.emitter import Block, Items, Tree, entry_lines, inline, item_lines
 
-_FREE = "nodes"
+_KEEP_WHEN_EMPTY = "nodes"
 """What is listed there exists without saying anything of it."""
 
 
 def put(text: str, path: Path, tree: Tree) -> str:
     """Return `text` with the value at `path` set. Raises CannotEdit."""
-    sheet = Sheet.of(text)
-    depth = _known(sheet, path)
+    document = YamlDocument.of(text)
+    depth = _existing_depth(document, path)
     for key in reversed(path[depth + 1 :]):
         tree = Block(((str(key), tree),))
     target = path[: depth + 1]
-    container = sheet.find(target[:-1])
+    container = document.find(target[:-1])
     found = container.entry(target[-1]) if container is not None else None
     if container is None or found is None:
-        changed = _insert(sheet, container, str(target[-1]), tree)
+        changed = _insert(document, container, str(target[-1]), tree)
     else:
-        changed = _replace(sheet, container, found, tree)
-    return _checked(changed, sheet, target, lambda _: plain_of(tree))
+        changed = _replace(document, container, found, tree)
+    return _verify(changed, document, target, lambda _: plain_of(tree))
 
 
 def add(text: str, path: Path, tree: Tree) -> str:
     """Return `text` with a value more in the list at `path`. Raises CannotEdit."""
-    sheet = Sheet.of(text)
-    listing = sheet.find(path)
-    if listing is None or listing.is_nothing:
+    document = YamlDocument.of(text)
+    listing = document.find(path)
+    if listing is None or listing.is_empty:
         return put(text, path, Items((tree,)))
-    if listing.form is not Form.LISTING:
-        raise CannotEdit(f"`{name_of(path)}` is no list")
-    changed = _insert(sheet, listing, None, tree)
+    if listing.form is not Form.SEQUENCE:
+        raise EditError(f"`{path_text(path)}` is no list")
+    changed = _insert(document, listing, None, tree)
 
     def longer(old: Plain) -> Plain:
         return [*old, plain_of(tree)] if isinstance(old, list) else None
 
-    return _checked(changed, sheet, path, longer)
+    return _verify(changed, document, path, longer)
 
 
 def drop(text: str, path: Path) -> str:
@@ -67,109 +67,113 @@ def drop(text: str, path: Path) -> str:
     The comment right above it goes with it. Raises CannotEdit; KeyError: it is not
     there.
     """
-    sheet = Sheet.of(text)
-    container = sheet.find(path[:-1])
+    document = YamlDocument.of(text)
+    container = document.find(path[:-1])
     found = container.entry(path[-1]) if container is not None else None
     if found is None or container is None:
-        raise KeyError(name_of(path))
-    is_free = len(path) == 3 and path[0] == _FREE
+        raise KeyError(path_text(path))
+    is_free = len(path) == 3 and path[0] == _KEEP_WHEN_EMPTY
     if len(container.entries) == 1 and len(path) > 1 and not is_free:
         return drop(text, path[:-1])
-    begin, end = extent(sheet, container, found)
-    return _checked(text[:begin] + text[end:], sheet, path, lambda _: None)
+    begin, end = extent(document, container, found)
+    return _verify(text[:begin] + text[end:], document, path, lambda _: None)
 
 
 def plain_of(tree: Tree) -> Plain:
     """Return what a value says."""
-    root = Sheet.of(inline(tree)).root
+    root = YamlDocument.of(inline(tree)).root
     return root.plain() if root is not None else None
 
 
-def name_of(path: Path) -> str:
+def path_text(path: Path) -> str:
     """Return `resources.vip.params` for people."""
     return ".".join(str(each) for each in path)
 
 
-def _known(sheet: Sheet, path: Path) -> int:
+def _existing_depth(document: YamlDocument, path: Path) -> int:
     """Return how much of `path` is there already, apart from its last key."""
-    node = sheet.root
+    node = document.root
     for depth, key in enumerate(path[:-1]):
         found = node.entry(key) if node is not None else None
-        if found is None or found.value.is_nothing:
+        if found is None or found.value.is_empty:
             return depth
         node = found.value
         if node.form is Form.ALIAS:
-            raise CannotEdit(f"`{name_of(path[: depth + 1])}` stands behind an alias")
+            raise EditError(f"`{path_text(path[: depth + 1])}` stands behind an alias")
     return len(path) - 1
 
 
-def _insert(sheet: Sheet, container: Node | None, key: str | None, tree: Tree) -> str:
+def _insert(
+    document: YamlDocument, container: Node | None, key: str | None, tree: Tree
+) -> str:
     """Put an entry behind the last one of a mapping, or of a list (no key)."""
-    text = sheet.text
+    text = document.text
     if container is None:
         assert key is not None, "a document is a mapping"
         head = text.rstrip() + "\n\n" if text.strip() else text
         return head + "\n".join(entry_lines(key, tree, "")) + "\n"
     if container.form in (Form.SCALAR, Form.ALIAS):
-        raise CannotEdit(f"`{container.text}` is no mapping")
+        raise EditError(f"`{container.text}` is no mapping")
     if not container.is_block:
         flow = inline(tree) if key is None else inline(Block(((key, tree),)))[1:-1]
         at = container.end - 1
         if container.entries:
             at, flow = container.entries[-1].value.end, f", {flow}"
         return text[:at] + flow + text[at:]
-    indent = " " * column_of(sheet, container, container.entries[0])
+    indent = " " * column_of(document, container, container.entries[0])
     lines = item_lines(tree, indent) if key is None else entry_lines(key, tree, indent)
-    at = after(sheet, container, container.entries[-1])
-    return spliced(text, at, lines, is_apart=is_spaced(sheet, container))
+    at = end_of_entry(document, container, container.entries[-1])
+    return insert_lines(text, at, lines, is_apart=is_spaced(document, container))
 
 
-def _replace(sheet: Sheet, container: Node, entry: Entry, tree: Tree) -> str:
-    text, value = sheet.text, entry.value
+def _replace(document: YamlDocument, container: Node, entry: Entry, tree: Tree) -> str:
+    text, value = document.text, entry.value
     if not value.is_block and (isinstance(tree, str) or not container.is_block):
         gap = " " if text[value.begin - 1 : value.begin] == ":" else ""
         return text[: value.begin] + gap + inline(tree) + text[value.end :]
-    column = column_of(sheet, container, entry)
+    column = column_of(document, container, entry)
     indent = " " * column
-    if container.form is Form.LISTING:
+    if container.form is Form.SEQUENCE:
         lines = item_lines(tree, indent)
     else:
         lines = entry_lines(entry.key, tree, indent)
-    begin = head_of(sheet, container, entry)
+    begin = start_of_entry(document, container, entry)
     return text[:begin] + "\n".join(lines)[column:] + text[value.end :]
 
 
-def _checked(
-    changed: str, sheet: Sheet, path: Path, meant: Callable[[Plain], Plain]
+def _verify(
+    changed: str, document: YamlDocument, path: Path, expected: Callable[[Plain], Plain]
 ) -> str:
     """Return the text if it says what was meant. Raises CannotEdit."""
-    before = sheet.root.plain() if sheet.root is not None else None
-    root = Sheet.of(changed).root
+    before = document.root.plain() if document.root is not None else None
+    root = YamlDocument.of(changed).root
     after_it = root.plain() if root is not None else None
-    if _bare(after_it) != _bare(_with(before, path, meant)):
-        raise CannotEdit(f"`{name_of(path)}` is written in a way only you can change")
+    if _without_empty(after_it) != _without_empty(_with(before, path, expected)):
+        raise EditError(f"`{path_text(path)}` is written in a way only you can change")
     return changed
 
 
-def _with(data: Plain, path: Path, meant: Callable[[Plain], Plain]) -> Plain:
+def _with(data: Plain, path: Path, expected: Callable[[Plain], Plain]) -> Plain:
     """Return `data` with another value at `path`."""
     if not path:
-        return meant(data)
+        return expected(data)
     key, rest = path[0], path[1:]
     if isinstance(data, list):
         return [
-            _with(each, rest, meant) if place == key else each
+            _with(each, rest, expected) if place == key else each
             for place, each in enumerate(data)
         ]
     known = data if isinstance(data, dict) else {}
-    return {**known, str(key): _with(known.get(str(key)), rest, meant)}
+    return {**known, str(key): _with(known.get(str(key)), rest, expected)}
 
 
-def _bare(data: Plain) -> Plain:
+def _without_empty(data: Plain) -> Plain:
     """Return `data` without what says nothing."""
     if isinstance(data, dict):
-        pairs = ((key, _bare(value)) for key, value in data.items())
+        pairs = ((key, _without_empty(value)) for key, value in data.items())
         return {key: value for key, value in pairs if value is not None} or None
     if isinstance(data, list):
-        return [found for each in data if (found := _bare(each)) is not None] or None
+        return [
+            found for each in data if (found := _without_empty(each)) is not None
+        ] or None
     return data

@@ -10,9 +10,15 @@ from dataclasses import dataclass
 from textwrap import dedent, indent
 from typing import TypeAlias
 
-from clusterd.config.editing.edits import add, drop, name_of, put
-from clusterd.config.editing.places import after, column_of, extent, is_spaced, spliced
-from clusterd.config.editing.sheet import Form, Node, Path, Plain, Sheet
+from clusterd.config.editing.document import Form, Node, Path, Plain, YamlDocument
+from clusterd.config.editing.edits import add, drop, path_text, put
+from clusterd.config.editing.layout import (
+    column_of,
+    end_of_entry,
+    extent,
+    insert_lines,
+    is_spaced,
+)
 from clusterd.config.emitter import Block, Flow, Items, Tree, quoted
 
 _DEEPER = (("cluster", "properties"),)
@@ -21,7 +27,7 @@ _DEEPER = (("cluster", "properties"),)
 _LISTS = frozenset({"constraints", "fencing-levels"})
 """Sections of lists; each item is a thing."""
 
-Things: TypeAlias = dict[Path, Plain]
+Units: TypeAlias = dict[Path, Plain]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -33,43 +39,45 @@ class Merged:
 
     text: str
     kept: tuple[str, ...] = ()
-    clashes: tuple[str, ...] = ()
+    conflicts: tuple[str, ...] = ()
 
 
 def merge(base: str, mine: str, theirs: str) -> Merged:
     """Return `mine` with what `theirs` changed since `base`. Raises CannotEdit."""
-    old, own, new = (things(Sheet.of(each)) for each in (base, mine, theirs))
+    old, own, new = (
+        merge_units(YamlDocument.of(each)) for each in (base, mine, theirs)
+    )
     changed = [path for path in {**old, **new} if old.get(path) != new.get(path)]
     due = [path for path in changed if own.get(path) != new.get(path)]
-    clashes = [path for path in due if not _can_take(path, old, own, new)]
-    if clashes:
-        return Merged(text=mine, clashes=tuple(map(name_of, clashes)))
+    conflicts = [path for path in due if not _can_merge(path, old, own, new)]
+    if conflicts:
+        return Merged(text=mine, conflicts=tuple(map(path_text, conflicts)))
     text = mine
     for path in due:
         if path[0] in _LISTS:
             was, now = _items(old.get(path)), _items(new.get(path))
             text = _with_items(text, theirs, path, was, now)
         elif path in new:
-            text = carry(text, theirs, path)
+            text = copy_entry(text, theirs, path)
         else:
             text = drop(text, path)
-    return Merged(text=text, kept=tuple(map(name_of, changed)))
+    return Merged(text=text, kept=tuple(map(path_text, changed)))
 
 
-def things(sheet: Sheet) -> Things:
+def merge_units(document: YamlDocument) -> Units:
     """Return what people change one by one, by its path."""
-    return dict(_below(sheet.root, ())) if sheet.root is not None else {}
+    return dict(_units_below(document.root, ())) if document.root is not None else {}
 
 
-def _below(node: Node, path: Path) -> Iterator[tuple[Path, Plain]]:
+def _units_below(node: Node, path: Path) -> Iterator[tuple[Path, Plain]]:
     if node.form is Form.MAPPING and (len(path) < 2 or path in _DEEPER):
         for each in node.entries:
-            yield from _below(each.value, (*path, each.key))
-    elif len(path) > 1 or not node.is_nothing:
+            yield from _units_below(each.value, (*path, each.key))
+    elif len(path) > 1 or not node.is_empty:
         yield path, node.plain() or ""
 
 
-def _can_take(path: Path, old: Things, own: Things, new: Things) -> bool:
+def _can_merge(path: Path, old: Units, own: Units, new: Units) -> bool:
     """Tell whether their change fits: the thing is as it was, or a list grew."""
     if own.get(path) == old.get(path):
         return True
@@ -88,10 +96,10 @@ def _with_items(
 ) -> str:
     """Add to a list what was added there, and remove what was removed."""
     for gone in (each for each in was if each not in now):
-        listing = Sheet.of(text).find(path)
+        listing = YamlDocument.of(text).find(path)
         here = _items(listing.plain() if listing is not None else None)
         text = drop(text, (*path, here.index(gone)))
-    source = Sheet.of(theirs)
+    source = YamlDocument.of(theirs)
     for place, item in enumerate(now):
         node = source.find((*path, place))
         if item not in was and node is not None:
@@ -99,9 +107,9 @@ def _with_items(
     return text
 
 
-def carry(text: str, source: str, path: Path) -> str:
+def copy_entry(text: str, source: str, path: Path) -> str:
     """Return `text` with the entry at `path` as it stands in `source`, comments too."""
-    theirs, mine = Sheet.of(source), Sheet.of(text)
+    theirs, mine = YamlDocument.of(source), YamlDocument.of(text)
     there, here = theirs.find(path[:-1]), mine.find(path[:-1])
     entry = there.entry(path[-1]) if there is not None else None
     assert there is not None, "the path was found there"
@@ -113,24 +121,24 @@ def carry(text: str, source: str, path: Path) -> str:
     lines = indent(dedent(theirs.text[begin:end]).strip("\n"), margin).splitlines()
     known = here.entry(path[-1])
     if known is None:
-        at = after(mine, here, here.entries[-1])
-        return spliced(mine.text, at, lines, is_apart=is_spaced(mine, here))
+        at = end_of_entry(mine, here, here.entries[-1])
+        return insert_lines(mine.text, at, lines, is_apart=is_spaced(mine, here))
     begin, end = extent(mine, here, known)
     gap = "\n" if mine.has_gap(end - 2, end) else ""
     rest = mine.text[:begin] + gap + mine.text[end:]
-    return spliced(rest, begin, lines, is_apart=False)
+    return insert_lines(rest, begin, lines, is_apart=False)
 
 
-def tree_of(sheet: Sheet, node: Node) -> Tree:
+def tree_of(document: YamlDocument, node: Node) -> Tree:
     """Return a value as it can be written elsewhere; scalars keep their quotes."""
     match node.form:
-        case Form.LISTING:
-            return Items(tuple(tree_of(sheet, each.value) for each in node.entries))
+        case Form.SEQUENCE:
+            return Items(tuple(tree_of(document, each.value) for each in node.entries))
         case Form.MAPPING:
-            pairs = [(each.key, tree_of(sheet, each.value)) for each in node.entries]
+            pairs = [(each.key, tree_of(document, each.value)) for each in node.entries]
             texts = tuple((key, tree) for key, tree in pairs if isinstance(tree, str))
             is_flat = not node.is_block and len(texts) == len(pairs)
             return Flow(texts) if is_flat else Block(tuple(pairs))
         case Form.SCALAR | Form.ALIAS:
-            written = sheet.text[node.begin : node.end]
+            written = document.text[node.begin : node.end]
             return written if "\n" not in written else quoted(node.text)

@@ -1,6 +1,6 @@
 """Fence agents: what they read, what their exit codes mean."""
 
-from clusterd.agents.fence import TARGET, meaning, standard_input, understood
+from clusterd.agents.fence import TARGET, adapt_metadata, standard_input, to_ocf_code
 from clusterd.model.agent import AgentMetadata, AgentName, Parameter
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import ExitCode
@@ -63,9 +63,9 @@ def test_a_start_looks_and_metadata_has_another_name() -> None:
 
 def test_off_is_an_answer_of_status_alone() -> None:
     """Everywhere else 2 is a failure."""
-    assert meaning("status", 2) is ExitCode.NOT_RUNNING
-    assert meaning("off", 2) is ExitCode.GENERIC_ERROR
-    assert meaning("off", 0) is ExitCode.SUCCESS
+    assert to_ocf_code("status", 2) is ExitCode.NOT_RUNNING
+    assert to_ocf_code("off", 2) is ExitCode.GENERIC_ERROR
+    assert to_ocf_code("off", 0) is ExitCode.SUCCESS
 
 
 def test_users_need_not_give_what_the_cluster_supplies() -> None:
@@ -75,6 +75,6 @@ def test_users_need_not_give_what_the_cluster_supplies() -> None:
     )
     metadata = AgentMetadata(name=AgentName("fence", "", "x"), parameters=parameters)
 
-    found = {each.name: each.required for each in understood(metadata).parameters}
+    found = {each.name: each.required for each in adapt_metadata(metadata).parameters}
 
     assert found == {"plug": False, "ip": True}

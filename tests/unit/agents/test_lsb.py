@@ -2,7 +2,7 @@
 
 import pytest
 
-from clusterd.agents.lsb import argument, meaning, metadata
+from clusterd.agents.lsb import argument, metadata, to_ocf_code
 from clusterd.model.agent import AgentName
 from clusterd.model.result import ExitCode
 
@@ -14,13 +14,13 @@ WEB = AgentName("lsb", "", "web")
 )
 def test_status_has_exit_codes_of_its_own(status: int, code: int) -> None:
     """LSB 5.0: dead is 1 to 3 there, and 4 means that nobody knows."""
-    assert meaning("monitor", status) == code
+    assert to_ocf_code("monitor", status) == code
 
 
 @pytest.mark.parametrize(("status", "code"), [(0, 0), (5, 5), (7, 7), (8, 1), (150, 1)])
 def test_other_actions_answer_as_ocf_agents_do(status: int, code: int) -> None:
     """Up to 7 the two standards agree; so a stop that says 7 has failed."""
-    assert meaning("stop", status) == code
+    assert to_ocf_code("stop", status) == code
 
 
 def test_a_script_has_no_monitor() -> None:
@@ -54,4 +54,4 @@ def test_a_script_without_the_block_is_named_after_itself() -> None:
 
 def test_codes_are_ocf_codes() -> None:
     """Rooms above compare them with expectations."""
-    assert meaning("start", 0) is ExitCode.SUCCESS
+    assert to_ocf_code("start", 0) is ExitCode.SUCCESS

@@ -104,12 +104,12 @@ def test_bytes_and_their_encoding_are_read() -> None:
 
 def test_a_bomb_is_refused_before_it_is_parsed() -> None:
     """Ten lines of entities would take all memory of the node."""
-    fault = refused(
+    error = refused(
         '<?xml version="1.0"?>\n<!DOCTYPE x [\n<!ENTITY a "aaaa">\n'
         '<!ENTITY b "&a;&a;&a;&a;">\n]>\n<resource-agent>&b;</resource-agent>'
     )
 
-    assert (fault.line, fault.message) == (3, "entities are not allowed")
+    assert (error.line, error.message) == (3, "entities are not allowed")
 
 
 def test_no_file_is_read_for_an_entity() -> None:
@@ -152,11 +152,11 @@ def test_hidden_entities_are_refused_as_well() -> None:
 )
 def test_unusable_metadata_says_why_and_where(text: str, line: int, words: str) -> None:
     """The author of an agent reads this."""
-    fault = refused(text)
+    error = refused(text)
 
-    assert fault.line == line
-    assert words in fault.message
-    assert "`ocf:clusterd:Thing`" in str(fault)
+    assert error.line == line
+    assert words in error.message
+    assert "`ocf:clusterd:Thing`" in str(error)
 
 
 def test_deep_nesting_is_an_error_and_not_a_crash() -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from clusterd.agents.validation import mistakes
+from clusterd.agents.validation import validate_parameters
 from clusterd.model.agent import AgentMetadata, AgentName, Parameter
 
 VIP = AgentMetadata(
@@ -18,7 +18,7 @@ VIP = AgentMetadata(
 
 def texts(**params: str) -> list[str]:
     """Return what is wrong with these parameters."""
-    return [each.text for each in mistakes(VIP, params)]
+    return [each.text for each in validate_parameters(VIP, params)]
 
 
 def test_all_mistakes_are_told_at_once_with_the_nearest_name() -> None:

@@ -3,7 +3,7 @@
 from dataclasses import replace
 from pathlib import Path
 
-from clusterd.config.containers import runnable
+from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import load
 from clusterd.model.agent import AgentMetadata, AgentName, Parameter
 from clusterd.model.resource import Clone
@@ -45,7 +45,7 @@ def test_copies_with_names_run_when_no_older_version_is_left() -> None:
     """Who does not know their names would start them without their addresses."""
     loaded = load(BUNDLE, file="c.yaml", metadata=None).configuration
     assert loaded is not None
-    found = runnable(loaded)
+    found = expand_bundles(loaded)
 
     old, new = (readable(found, each) for each in (0, FORMAT))
 

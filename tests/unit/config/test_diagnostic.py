@@ -17,9 +17,9 @@ def made(excerpt: str, span: Span, hint: str | None = None) -> Diagnostic:
 
 def test_caret_stands_below_the_value() -> None:
     """The form of the habits: code, place, line, caret, hint."""
-    fault = made("  with: vpi", Span(14, 9, 3), "did you mean `vip`?")
+    error = made("  with: vpi", Span(14, 9, 3), "did you mean `vip`?")
 
-    assert fault.render() == (
+    assert error.render() == (
         "error[C103]: no resource is named `vpi`\n"
         "  --> cluster.yaml:14:9\n"
         "   |\n"
@@ -31,16 +31,16 @@ def test_caret_stands_below_the_value() -> None:
 
 def test_wide_characters_keep_the_caret_in_place() -> None:
     """A terminal gives two cells to each of these characters."""
-    fault = made("名前: vpi", Span(1, 5, 3))
+    error = made("名前: vpi", Span(1, 5, 3))
 
-    assert fault.render().splitlines()[-1] == "  |       ^^^"
+    assert error.render().splitlines()[-1] == "  |       ^^^"
 
 
 def test_long_lines_are_cut_around_the_caret() -> None:
     """Ten thousand characters would push everything else off the screen."""
-    fault = made("x" * 5000 + "vpi" + "y" * 5000, Span(1, 5001, 3))
+    error = made("x" * 5000 + "vpi" + "y" * 5000, Span(1, 5001, 3))
 
-    shown, caret = fault.render().splitlines()[-2:]
+    shown, caret = error.render().splitlines()[-2:]
 
     assert len(shown) < 120
     assert shown[caret.index("^") :].startswith("vpi")
@@ -48,10 +48,10 @@ def test_long_lines_are_cut_around_the_caret() -> None:
 
 def test_control_characters_do_not_reach_the_terminal() -> None:
     """An escape sequence in a file must not paint the screen of its reader."""
-    fault = made("\x1b[31mred\tvpi", Span(1, 10, 3))
+    error = made("\x1b[31mred\tvpi", Span(1, 10, 3))
 
-    assert "\x1b" not in fault.render()
-    assert "\t" not in fault.render()
+    assert "\x1b" not in error.render()
+    assert "\t" not in error.render()
 
 
 def test_programs_get_stable_keys() -> None:
@@ -80,7 +80,7 @@ def test_codes_are_unique() -> None:
 
 def test_several_are_separated_by_a_blank_line() -> None:
     """Each fault is a paragraph."""
-    fault = made("with: vpi", Span(1, 7, 3))
+    error = made("with: vpi", Span(1, 7, 3))
 
-    assert render_all((fault, fault)).count("\n\n") == 1
-    assert fault.severity is Severity.ERROR
+    assert render_all((error, error)).count("\n\n") == 1
+    assert error.severity is Severity.ERROR

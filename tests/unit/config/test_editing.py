@@ -4,9 +4,9 @@ import difflib
 
 import pytest
 
+from clusterd.config.editing.document import EditError
 from clusterd.config.editing.edits import add, drop, put
 from clusterd.config.editing.merging import merge
-from clusterd.config.editing.sheet import CannotEdit
 from clusterd.config.emitter import Block, Flow
 
 TEXT = """\
@@ -91,9 +91,9 @@ def test_the_last_entry_takes_its_table_with_it() -> None:
 
 def test_what_stands_behind_an_alias_is_for_people() -> None:
     """To change one of two things that are written once is not for a machine."""
-    with pytest.raises(CannotEdit, match=r"resources\.spare"):
+    with pytest.raises(EditError, match=r"resources\.spare"):
         put(TEXT, ("resources", "spare", "meta", "managed"), "false")
-    with pytest.raises(CannotEdit):
+    with pytest.raises(EditError):
         drop(TEXT, ("resources", "web"))
 
 
@@ -121,7 +121,7 @@ def test_one_thing_changed_in_two_ways_is_a_clash() -> None:
     mine = put(TEXT, ("resources", "vip", "params", "ip"), "10.0.0.2")
     theirs = put(TEXT, ("resources", "vip", "params", "prefix"), "32")
 
-    assert merge(TEXT, mine, theirs).clashes == ("resources.vip",)
+    assert merge(TEXT, mine, theirs).conflicts == ("resources.vip",)
     assert merge(TEXT, mine, mine).text == mine
     gone = drop(TEXT, ("resources", "vip"))
-    assert merge(TEXT, mine, gone).clashes == ("resources.vip",)
+    assert merge(TEXT, mine, gone).conflicts == ("resources.vip",)

@@ -48,10 +48,10 @@ def test_only_errors_refuse() -> None:
 def test_unwritten_places_fall_back_to_their_parents() -> None:
     """A missing parameter is shown at its resource."""
     report = Report("f", ("a",))
-    report.place(("resources", "vip"), Span(3, 3))
+    report.record_span(("resources", "vip"), Span(3, 3))
 
-    assert report.at("resources", "vip", "params", "ip") == Span(3, 3)
-    assert report.at("nodes") == Span(1, 1)
+    assert report.span_of("resources", "vip", "params", "ip") == Span(3, 3)
+    assert report.span_of("nodes") == Span(1, 1)
 
 
 @pytest.mark.parametrize(

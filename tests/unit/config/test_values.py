@@ -3,13 +3,13 @@
 import pytest
 
 from clusterd.config.values import (
-    BadValue,
+    InvalidValueError,
     duration_text,
     read_duration,
     read_flag,
     read_name,
     read_score,
-    score_value,
+    score_text,
 )
 from clusterd.model.score import INFINITY
 
@@ -35,7 +35,7 @@ def test_durations_in_words_of_people(text: str, seconds: float) -> None:
 @pytest.mark.parametrize("text", ["10", "ten", "-5s", "5 s", "1y", "", "s", "9999d"])
 def test_other_texts_are_no_durations(text: str) -> None:
     """A bare number is seconds for some and milliseconds for others."""
-    with pytest.raises(BadValue):
+    with pytest.raises(InvalidValueError):
         read_duration(text)
 
 
@@ -65,13 +65,13 @@ def test_durations_are_written_short(seconds: float, text: str) -> None:
 def test_scores_are_numbers_or_words(text: str, score: int) -> None:
     """Words of the command line, infinities of Pacemaker and of YAML."""
     assert read_score(text) == score
-    assert read_score(score_value(score)) == score
+    assert read_score(score_text(score)) == score
 
 
 @pytest.mark.parametrize("text", ["1000001", "much", "1.5", ""])
 def test_other_texts_are_no_scores(text: str) -> None:
     """Beyond infinity there is nothing to mean."""
-    with pytest.raises(BadValue):
+    with pytest.raises(InvalidValueError):
         read_score(text)
 
 
@@ -84,5 +84,5 @@ def test_flags_know_the_words_of_yaml() -> None:
 @pytest.mark.parametrize("name", ["a:1", "-a", ".a", "a b", "a/b", "", "x" * 200, "é"])
 def test_names_have_few_characters(name: str) -> None:
     """Names become instance names, files, metrics labels and shell words."""
-    with pytest.raises(BadValue):
+    with pytest.raises(InvalidValueError):
         read_name(name)

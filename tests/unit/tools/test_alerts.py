@@ -5,7 +5,7 @@ from pathlib import Path
 
 from clusterd.api.client import LocalClient
 from clusterd.state.command import Configure
-from clusterd.tools.alerts import Follower, variables
+from clusterd.tools.alerts import EventFollower, alert_environment
 from tests.fakes.api_server import ApiServerThread
 from tests.fakes.backend import FakeBackend
 from tests.waiting import wait_until
@@ -32,7 +32,7 @@ def test_an_event_is_told_once_although_nobody_can_remember_it(tmp_path: Path) -
     door = FakeBackend.with_nodes("n1", "n2", "n3")
     path = str(tmp_path / "api.sock")
     with ApiServerThread(door, path).serving() as server, ThreadPoolExecutor() as pool:
-        events = Follower(LocalClient(path, "agent a"), "alerts-a").events(KINDS)
+        events = EventFollower(LocalClient(path, "agent a"), "alerts-a").events(KINDS)
         first = pool.submit(next, events)
         wait_until(
             "the follower's position",
@@ -53,9 +53,9 @@ def test_an_event_is_told_once_although_nobody_can_remember_it(tmp_path: Path) -
 
 def test_alert_agents_of_pacemaker_find_what_they_know() -> None:
     """Kinds and words as there; what has no such kind has none."""
-    failed = variables({**EVENT, "kind": "failed"})
-    lost = variables({**EVENT, "kind": "node-lost", "resource": ""})
-    other = variables({**EVENT, "kind": "configured", "resource": ""})
+    failed = alert_environment({**EVENT, "kind": "failed"})
+    lost = alert_environment({**EVENT, "kind": "node-lost", "resource": ""})
+    other = alert_environment({**EVENT, "kind": "configured", "resource": ""})
 
     assert failed["CRM_alert_kind"] == "resource"
     assert (failed["CRM_alert_task"], failed["CRM_alert_rc"]) == ("start", "1")

@@ -2,7 +2,7 @@
 
 import pytest
 
-from clusterd.tools.exits import USAGE, Failed
+from clusterd.tools.exit_codes import USAGE, ToolError
 from clusterd.tools.options import Options
 
 OPTIONS = Options(
@@ -42,7 +42,7 @@ def test_options_are_read_as_getopt_does(
 )
 def test_what_is_not_understood_is_said(words: list[str]) -> None:
     """With the exit code for usage: an agent's author reads it in the log."""
-    with pytest.raises(Failed) as failed:
+    with pytest.raises(ToolError) as failed:
         OPTIONS.read(words)
 
     assert failed.value.status == USAGE

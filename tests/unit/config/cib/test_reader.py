@@ -2,7 +2,7 @@
 
 import pytest
 
-from clusterd.config.cib.faults import MESSAGE_MAX, SHOWN_MAX, CibError
+from clusterd.config.cib.errors import MESSAGE_MAX, SHOWN_MAX, CibError
 from clusterd.config.cib.reader import read, read_cib
 from clusterd.config.diagnostic import Code, Severity
 from clusterd.model.cib import Cib

@@ -2,7 +2,7 @@
 
 import pytest
 
-from clusterd.config.cib.faults import CibError
+from clusterd.config.cib.errors import CibError
 from clusterd.config.diagnostic import Code
 from clusterd.model.cib import (
     CibBundle,

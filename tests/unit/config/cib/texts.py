@@ -1,6 +1,6 @@
 """Small CIBs as text, and the parts of what is read from them."""
 
-from clusterd.config.cib.faults import CibError
+from clusterd.config.cib.errors import CibError
 from clusterd.config.cib.reader import read, read_cib
 from clusterd.config.diagnostic import Code
 from clusterd.model.cib import (
@@ -54,8 +54,8 @@ def refused(text: bytes) -> list[Code]:
     """Return the codes of what refuses a text."""
     try:
         read_cib(text)
-    except CibError as fault:
-        return [each.code for each in fault.diagnostics]
+    except CibError as error:
+        return [each.code for each in error.diagnostics]
     return []
 
 

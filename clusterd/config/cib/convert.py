@@ -1,0 +1,144 @@
+"""A CIB as a configuration of ours that plans the same, and a report about it."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+
+from clusterd.config.cib.convert_blocks import merge_blocks
+from clusterd.config.cib.convert_constraints import ConstraintConverter
+from clusterd.config.cib.convert_fencing import convert_fencing_levels
+from clusterd.config.cib.convert_references import references_of
+from clusterd.config.cib.convert_report import Disposition, ImportNote, ImportReport
+from clusterd.config.cib.convert_resources import convert_resources
+from clusterd.config.cib.convert_settings import (
+    convert_defaults,
+    convert_nodes,
+    convert_operation_defaults,
+    convert_properties,
+)
+from clusterd.config.cib.document import Element, line_of, parse
+from clusterd.config.cib.reader import read
+from clusterd.config.diagnostic import Diagnostic
+from clusterd.config.loader import load
+from clusterd.config.writer import write
+from clusterd.model.cib import Cib
+from clusterd.model.configuration import Configuration
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ImportResult:
+    """A configuration, and what became of the parts of the CIB it comes from."""
+
+    configuration: Configuration
+    report: tuple[ImportNote, ...] = ()
+    errors: tuple[Diagnostic, ...] = ()
+    """What our reader does not accept of it; none for what Pacemaker accepts."""
+
+
+def to_configuration(cib: Cib) -> ImportResult:
+    """Return what a CIB configures; its status is no part of it.
+
+    Whatever our reader would choose otherwise is said explicitly, so the result plans
+    as the CIB does.
+    """
+    report = ImportReport()
+    name, properties = convert_properties(cib, report)
+    resources = convert_resources(
+        cib.resources, merge_blocks(cib.rsc_defaults, ImportReport()), report
+    )
+    references = references_of(cib, resources)
+    constraints = ConstraintConverter(
+        references=references, properties=properties, report=report
+    ).convert(cib.constraints)
+    defaults, default_rules = convert_defaults(cib.rsc_defaults, report)
+    configuration = Configuration(
+        cluster_name=name,
+        properties=properties,
+        nodes=tuple(convert_nodes(cib, report)),
+        resource_defaults=defaults,
+        resource_default_rules=default_rules,
+        operation_defaults=convert_operation_defaults(cib, report),
+        resources=resources,
+        constraints=constraints,
+        tags=references.all_tags(),
+    )
+    notes = tuple(sorted(report.notes, key=lambda each: each.line))
+    if not _load_errors(configuration):
+        return ImportResult(configuration=configuration, report=notes)
+    properties = replace(configuration.properties, tolerant=True)
+    configuration = replace(configuration, properties=properties)
+    return ImportResult(
+        configuration=configuration,
+        report=notes,
+        errors=_load_errors(configuration),
+    )
+
+
+def _load_errors(configuration: Configuration) -> tuple[Diagnostic, ...]:
+    """Return why our reader would refuse a configuration, if it would."""
+    loaded = load(write(configuration), file="imported", metadata=None)
+    return loaded.diagnostics if loaded.configuration is None else ()
+
+
+_UNSUPPORTED_SECTIONS = {
+    "acls": "access rules; who may do what is said elsewhere here",
+    "alerts": "alerts; metrics and events replace them",
+}
+"""Sections that configure something else than where resources run."""
+
+
+def import_cib(text: bytes, *, file: str = "cib.xml") -> ImportResult:
+    """Return the configuration in a CIB, and what became of each part of it.
+
+    Raises CibError if it is none.
+    """
+    found = read(text, file=file)
+    root = parse(text, file).root
+    imported = to_configuration(found.cib)
+    configuration = imported.configuration
+    report = ImportReport(list(imported.report))
+    for warning in found.warnings:
+        report.left_behind(warning.span.line, warning.message)
+    for section in _unsupported_sections(root):
+        report.left_behind(line_of(section), _UNSUPPORTED_SECTIONS[section.tag])
+    levels = convert_fencing_levels(
+        root,
+        {each.name for each in configuration.primitives()},
+        {each.name for each in configuration.nodes},
+        report,
+    )
+    configuration = replace(configuration, fencing_levels=tuple(levels))
+    notes = sorted(report.notes, key=lambda each: each.line)
+    return ImportResult(
+        configuration=configuration,
+        report=(*_summary(configuration), *notes),
+        errors=imported.errors,
+    )
+
+
+def _unsupported_sections(root: Element) -> Iterator[Element]:
+    for name in _UNSUPPORTED_SECTIONS:
+        section = root.find(f"configuration/{name}")
+        if section is not None and len(section):
+            yield section
+
+
+def _summary(configuration: Configuration) -> Iterator[ImportNote]:
+    """Yield how much of each kind is there."""
+    primitives = sum(1 for _ in configuration.primitives())
+    counts = {
+        "nodes": len(configuration.nodes),
+        "resources": primitives,
+        "constraints": len(configuration.constraints),
+        "tags": len(configuration.tags),
+        "fencing levels": len(configuration.fencing_levels),
+    }
+    kinds: dict[str, int] = {}
+    for each in configuration.resources:
+        kind = f"{type(each).__name__.lower()}s"
+        kinds[kind] = kinds.get(kind, 0) + 1
+    kinds.pop("primitives", None)
+    for what, number in {**counts, **kinds}.items():
+        if number:
+            yield ImportNote(
+                disposition=Disposition.CARRIED, line=0, text=f"{what}: {number}"
+            )

@@ -1,0 +1,111 @@
+"""Blocks with scores and rules as plain values and a list of choices (INP-17)."""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field, replace
+
+from clusterd.config.cib.convert_report import ImportReport
+from clusterd.config.cib.convert_values import loose_score
+from clusterd.config.rules import is_writable_condition
+from clusterd.config.values import InvalidValueError, read_key
+from clusterd.model.cib import Block, Condition, DateExpression, Malformed, Rule
+
+_BOOTSTRAP_OPTIONS = "cib-bootstrap-options"
+"""The block of cluster options that comes first whatever its score."""
+
+NO_VALUE = "#default"
+"""The value that takes away what was set before (INP-18)."""
+
+
+@dataclass(slots=True)
+class ConditionalValues:
+    """Values of one block, and when they count; None: always."""
+
+    when: Condition | None
+    values: dict[str, str]
+
+
+@dataclass(slots=True)
+class MergedBlocks:
+    """Plain values, and what outranks them, the first one most."""
+
+    plain: dict[str, str] = field(default_factory=dict)
+    conditional: list[ConditionalValues] = field(default_factory=list)
+
+
+def merge_blocks(blocks: Sequence[Block], report: ImportReport) -> MergedBlocks:
+    """Return what the blocks of one list say; blocks without a rule become one.
+
+    A block that outranks one with a rule has to stay what it is.
+    """
+    ordered = _in_order(blocks)
+    last = max((n for n, each in enumerate(ordered, 1) if each.rules), default=0)
+    found = MergedBlocks(plain=_merged(ordered[last:], report))
+    for each in ordered[:last]:
+        when = _when(each.rules)
+        found.conditional.append(ConditionalValues(when, _merged([each], report)))
+    return found
+
+
+def _in_order(blocks: Sequence[Block]) -> list[Block]:
+    """Sort by score descending; of equal scores the later block first (INP-17)."""
+    later_first = tuple(reversed(blocks))
+    by_score = sorted(later_first, key=lambda each: -loose_score(each.score))
+    return sorted(by_score, key=lambda each: each.id != _BOOTSTRAP_OPTIONS)
+
+
+def _merged(blocks: Iterable[Block], report: ImportReport) -> dict[str, str]:
+    values: dict[str, str] = {}
+    for block in blocks:
+        for name, value in block.pairs:
+            if not _is_name(name):
+                report.left_behind(
+                    block.line, f"`{name}` is no name that YAML can hold"
+                )
+            elif NO_VALUE in (value.lower(), values.get(name, NO_VALUE).lower()):
+                values[name] = value
+    return values
+
+
+def _is_name(text: str) -> bool:
+    try:
+        read_key(text)
+    except InvalidValueError:
+        return False
+    return True
+
+
+def _when(rules: Sequence[Rule]) -> Condition | None:
+    """Return the condition of a block: all of its rules."""
+    if not rules:
+        return None
+    if len(rules) == 1:
+        return normalize_condition(rules[0])
+    return Rule(
+        boolean_op="and", conditions=tuple(normalize_condition(each) for each in rules)
+    )
+
+
+def normalize_condition(condition: Condition) -> Condition:
+    """Return a condition without ids, lines and what only locations read.
+
+    A rule of one condition is that condition.
+    """
+    if isinstance(condition, DateExpression) and condition.operation is None:
+        condition = replace(condition, operation="in_range")
+    if not isinstance(condition, Rule):
+        return condition if is_writable_condition(condition) else _never(condition)
+    operator = {None: "and", "and": "and", "or": "or"}.get(
+        condition.boolean_op and condition.boolean_op.lower()
+    )
+    if operator is None:
+        return Malformed(text=f"no boolean-op is called {condition.boolean_op}")
+    conditions = tuple(normalize_condition(each) for each in condition.conditions)
+    if len(conditions) == 1:
+        return conditions[0]
+    return Rule(boolean_op=operator, conditions=conditions)
+
+
+def _never(condition: Condition) -> Malformed:
+    if isinstance(condition, Malformed):
+        return replace(condition, line=0)
+    return Malformed(text=f"not understood: {condition}")

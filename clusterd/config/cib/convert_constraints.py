@@ -1,0 +1,352 @@
+"""Constraints of a CIB, as our configuration has them."""
+
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, replace
+
+from clusterd.config.cib.convert_blocks import normalize_condition
+from clusterd.config.cib.convert_references import References
+from clusterd.config.cib.convert_report import ImportReport
+from clusterd.config.cib.convert_values import (
+    flag_of,
+    is_colour,
+    loose_score,
+    role_of,
+    score_of,
+)
+from clusterd.config.schema_constraints import ORDER_ACTIONS
+from clusterd.config.values import InvalidValueError, read_name
+from clusterd.model import cib
+from clusterd.model.cib import CibConstraint, Condition, Rule
+from clusterd.model.configuration import Properties
+from clusterd.model.constraint import (
+    Colocation,
+    Constraint,
+    Discovery,
+    Location,
+    LossPolicy,
+    Order,
+    OrderKind,
+    ResourceSet,
+    RuledLocation,
+    SetColocation,
+    SetOrder,
+    Ticket,
+)
+from clusterd.model.names import ConstraintName, NodeName, ResourceName
+from clusterd.model.resource import Role
+from clusterd.model.score import INFINITY
+
+_KINDS = ("rsc_location", "rsc_colocation", "rsc_order", "rsc_ticket")
+
+
+class _InvalidConstraintError(Exception):
+    """A constraint that Pacemaker ignores; its text says why."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ConstraintConverter:
+    """Turns the constraints of one CIB into ours."""
+
+    references: References
+    properties: Properties
+    report: ImportReport
+
+    def convert(self, found: Iterable[CibConstraint]) -> tuple[Constraint, ...]:
+        """Return those that have a meaning; the order within each kind counts."""
+        made: list[Constraint] = []
+        taken: set[str] = set()
+        for each in sorted(found, key=lambda each: _KINDS.index(each.kind)):
+            try:
+                made += self._distinct(self._constraint(each), each.line, taken)
+            except _InvalidConstraintError as error:
+                self.report.left_behind(
+                    each.line, f"the {each.kind} `{each.id}`: {error}"
+                )
+        return tuple(made)
+
+    def _distinct(
+        self, found: list[Constraint], line: int, taken: set[str]
+    ) -> Iterator[Constraint]:
+        """Give each constraint a name of its own."""
+        for each in found:
+            name, number = each.name, 1
+            while name in taken:
+                number += 1
+                name = ConstraintName(f"{each.name}-{number}")
+            if number > 1:
+                self.report.changed(line, f"another `{each.name}` is called `{name}`")
+            taken.add(name)
+            yield replace(each, name=name)
+
+    def _constraint(self, found: CibConstraint) -> list[Constraint]:
+        readers: dict[str, Callable[[CibConstraint], list[Constraint]]] = {
+            "rsc_location": self._location,
+            "rsc_colocation": self._colocation,
+            "rsc_order": self._order,
+            "rsc_ticket": self._ticket,
+        }
+        return readers[found.kind](found)
+
+    def _location(self, found: CibConstraint) -> list[Constraint]:
+        sets = self._sets(found)
+        pattern = found.get("rsc-pattern")
+        if not sets and pattern is None:
+            return [
+                self._convert_location(found, self._referenced(found, "rsc"), None, ())
+            ]
+        if sets:
+            return [self._convert_location(found, None, None, sets)]
+        by_pattern = self._convert_location(found, None, pattern, ())
+        resource = self.references.find(found.get("rsc"))
+        if resource is None:
+            return [by_pattern]
+        name = ConstraintName(f"{by_pattern.name}-pattern")
+        by_name = self._convert_location(found, resource, None, ())
+        return [by_name, replace(by_pattern, name=name)]
+
+    def _convert_location(
+        self,
+        found: CibConstraint,
+        resource: ResourceName | None,
+        pattern: str | None,
+        sets: tuple[ResourceSet, ...],
+    ) -> Location | RuledLocation:
+        discovery = self._discovery(found)
+        node, written = found.get("node"), found.get("score")
+        by_sets = any(each.score is not None for each in sets)
+        if node is not None and (written is not None or by_sets):
+            return self._at_node(
+                found,
+                RuledLocation(
+                    name=self._name(found),
+                    resource=resource,
+                    pattern=pattern,
+                    sets=sets,
+                    node=NodeName(node),
+                    score=self._score(written, found.line),
+                    role=self._role(found, "role"),
+                    discovery=discovery,
+                ),
+            )
+        if found.rule is None:
+            raise _InvalidConstraintError(
+                "it has neither a node with a score nor a rule"
+            )
+        rule = found.rule
+        points = written if written is not None else rule.score
+        by_attribute = written is None and rule.score_attribute is not None
+        return RuledLocation(
+            name=self._name(found),
+            resource=resource,
+            pattern=pattern,
+            sets=sets,
+            when=_condition(rule),
+            score=None if by_attribute else self._score(points, found.line),
+            score_attribute=rule.score_attribute if by_attribute else None,
+            role=self._role_of(rule.role),
+            discovery=discovery,
+        )
+
+    def _at_node(
+        self, found: CibConstraint, wanted: RuledLocation
+    ) -> Location | RuledLocation:
+        node = wanted.node or NodeName("")
+        try:
+            read_name(node)
+        except InvalidValueError:
+            raise _InvalidConstraintError(f"`{node}` is no name of a node") from None
+        resource = wanted.resource
+        if resource is None or resource not in self.references.targets:
+            return wanted
+        return Location(
+            name=wanted.name,
+            resource=resource,
+            node=node,
+            score=wanted.score or 0,
+            role=wanted.role,
+            discovery=wanted.discovery,
+        )
+
+    def _discovery(self, found: CibConstraint) -> Discovery | None:
+        text = found.get("resource-discovery")
+        if text is None:
+            return None
+        known = next((each for each in Discovery if each.value == text), None)
+        if known is None:
+            self.report.changed(found.line, f"resource-discovery `{text}`: always")
+        return known
+
+    def _colocation(self, found: CibConstraint) -> list[Constraint]:
+        score = self._score(found.get("score"), found.line)
+        attribute, influence = found.get("node-attribute"), found.get("influence")
+        if found.sets:
+            return [
+                SetColocation(
+                    name=self._name(found),
+                    sets=self._sets(found),
+                    score=score,
+                    node_attribute=attribute,
+                    influence=flag_of(influence),
+                )
+            ]
+        return [
+            Colocation(
+                name=self._name(found),
+                resource=self._referenced(found, "rsc"),
+                with_resource=self._referenced(found, "with-rsc"),
+                score=score,
+                role=self._role(found, "rsc-role"),
+                with_role=self._role(found, "with-rsc-role"),
+                node_attribute=attribute,
+                influence=flag_of(influence),
+            )
+        ]
+
+    def _order(self, found: CibConstraint) -> list[Constraint]:
+        kind = self._kind(found)
+        symmetrical = flag_of(found.get("symmetrical"))
+        is_symmetrical = kind is OrderKind.SERIALIZE or symmetrical is not False
+        if found.sets:
+            return [
+                SetOrder(
+                    name=self._name(found),
+                    sets=self._sets(found),
+                    kind=kind,
+                    symmetrical=is_symmetrical,
+                )
+            ]
+        first_action = found.get("first-action") or "start"
+        then_action = found.get("then-action") or first_action
+        for action in (first_action, then_action):
+            if action not in ORDER_ACTIONS:
+                raise _InvalidConstraintError(f"`{action}` is no action to be ordered")
+        return [
+            Order(
+                name=self._name(found),
+                first=self._referenced(found, "first"),
+                then=self._referenced(found, "then"),
+                first_action=first_action,
+                then_action=then_action,
+                kind=kind,
+                symmetrical=is_symmetrical,
+                require_all=flag_of(found.get("require-all")) is not False,
+            )
+        ]
+
+    def _kind(self, found: CibConstraint) -> OrderKind:
+        """Return how binding an order is (ORD-1)."""
+        text = found.get("kind")
+        if text is None:
+            old = found.get("score")
+            is_optional = old is not None and not loose_score(old)
+            return OrderKind.OPTIONAL if is_optional else OrderKind.MANDATORY
+        known = _kind_of(text)
+        if known is None:
+            self.report.changed(found.line, f"kind `{text}`: it means mandatory")
+        return known or OrderKind.MANDATORY
+
+    def _ticket(self, found: CibConstraint) -> list[Constraint]:
+        ticket = found.get("ticket")
+        if not ticket:
+            raise _InvalidConstraintError("it names no ticket")
+        policy = (found.get("loss-policy") or "").lower()
+        return [
+            Ticket(
+                name=self._name(found),
+                ticket=ticket,
+                resource=None if found.sets else self._referenced(found, "rsc"),
+                sets=self._sets(found),
+                role=None if found.sets else self._role(found, "rsc-role"),
+                loss_policy=next((e for e in LossPolicy if e.value == policy), None),
+            )
+        ]
+
+    def _sets(self, found: CibConstraint) -> tuple[ResourceSet, ...]:
+        return tuple(self._set(each, found) for each in found.sets)
+
+    def _set(self, found: cib.ResourceSet, within: CibConstraint) -> ResourceSet:
+        members = tuple(self._members(found, within))
+        require_all = flag_of(found.get("require-all")) is not False
+        action, score = found.get("action"), found.get("score")
+        kind = found.get("kind")
+        return ResourceSet(
+            members=members,
+            # The name stands in that of an action, if one member is enough.
+            name="" if require_all else found.id,
+            sequential=flag_of(found.get("sequential")),
+            require_all=require_all,
+            symmetrical=flag_of(found.get("symmetrical")),
+            action=action if action in ORDER_ACTIONS else None,
+            role=self._role_of(found.get("role")),
+            score=None if score is None else self._score(score, within.line),
+            kind=None if kind is None else _kind_of(kind) or OrderKind.MANDATORY,
+            ordering=found.get("ordering"),
+        )
+
+    def _members(
+        self, found: cib.ResourceSet, within: CibConstraint
+    ) -> Iterator[ResourceName]:
+        for name in found.members:
+            target = self.references.find(name)
+            if target is not None:
+                yield target
+            elif within.kind == "rsc_location":
+                text = f"`{name}` in `{within.id}`: there is no such resource"
+                self.report.left_behind(within.line, text)
+            else:
+                raise _InvalidConstraintError(f"there is no resource `{name}`")
+
+    def _referenced(self, found: CibConstraint, key: str) -> ResourceName:
+        name = found.get(key)
+        target = self.references.find(name)
+        if name is None or target is None:
+            raise _InvalidConstraintError(f"there is no resource `{name}`")
+        if target != name:
+            text = f"`{found.id}` names `{target}`, which `{name}` is in"
+            self.report.changed(found.line, text)
+        return target
+
+    def _name(self, found: CibConstraint) -> ConstraintName:
+        try:
+            return ConstraintName(read_name(found.id))
+        except InvalidValueError:
+            raise _InvalidConstraintError("its id is no name here") from None
+
+    def _role(self, found: CibConstraint, key: str) -> Role | None:
+        return self._role_of(found.get(key))
+
+    def _role_of(self, text: str | None) -> Role | None:
+        role = role_of(text)
+        if text is not None and role is None and text.lower() != "unknown":
+            raise _InvalidConstraintError(f"there is no role `{text}`")
+        return role
+
+    def _score(self, text: str | None, line: int) -> int:
+        """Return a score; a colour is what the options say (INP-61)."""
+        exact = score_of(text)
+        if exact is not None or text is None:
+            return exact or 0
+        is_named = is_colour(text)
+        points = self._colour(text.lower()) if is_named else loose_score(text)
+        self.report.changed(line, f"the score `{text}` is {points}")
+        return points
+
+    def _colour(self, colour: str) -> int:
+        options = self.properties
+        match colour:
+            case "red":
+                return -INFINITY if options.health_red is None else options.health_red
+            case "yellow":
+                return options.health_yellow or 0
+            case _:
+                return options.health_green or 0
+
+
+def _kind_of(text: str) -> OrderKind | None:
+    return next((each for each in OrderKind if each.value == text.lower()), None)
+
+
+def _condition(rule: Rule) -> Condition:
+    return normalize_condition(
+        replace(rule, score=None, score_attribute=None, role=None)
+    )

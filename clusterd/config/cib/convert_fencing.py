@@ -1,0 +1,69 @@
+"""Which devices fence which nodes: `<fencing-topology>` (INP-116)."""
+
+from collections.abc import Collection, Iterator
+
+from clusterd.config.cib.convert_report import ImportReport
+from clusterd.config.cib.document import Element, line_of
+from clusterd.config.values import InvalidValueError, read_name
+from clusterd.model.configuration import FencingLevel
+from clusterd.model.names import NodeName, ResourceName
+
+_LEVELS = range(1, 10)
+_TARGETS = ("target", "target-pattern", "target-attribute")
+
+
+def convert_fencing_levels(
+    root: Element,
+    resources: Collection[str],
+    nodes: Collection[str],
+    report: ImportReport,
+) -> Iterator[FencingLevel]:
+    """Yield the levels that make sense; the others are remarked on."""
+    for each in root.iterfind("configuration/fencing-topology/fencing-level"):
+        problem = _invalid_reason(each, resources, nodes)
+        if problem is None:
+            yield _level(each)
+        else:
+            report.left_behind(line_of(each), f"a fencing level: {problem}")
+
+
+def _invalid_reason(
+    level: Element, resources: Collection[str], nodes: Collection[str]
+) -> str | None:
+    """Return what is wrong with a level, if something is."""
+    index = level.get("index", "")
+    if not index.isdecimal() or int(index[:3]) not in _LEVELS:
+        return f"`{index}` is no level from 1 to 9"
+    if sum(level.get(each) is not None for each in _TARGETS) != 1:
+        return "it does not say of which nodes"
+    if (level.get("target-attribute") is None) != (level.get("target-value") is None):
+        return "an attribute and its value go together"
+    target = level.get("target")
+    if target is not None and (target not in nodes or not _is_name(target)):
+        return f"there is no node `{target}`"
+    unknown = [each for each in _devices(level) if each not in resources]
+    return f"there is no resource `{unknown[0]}`" if unknown else None
+
+
+def _level(level: Element) -> FencingLevel:
+    target = level.get("target")
+    return FencingLevel(
+        level=int(level.get("index", "1")),
+        devices=tuple(ResourceName(each) for each in _devices(level)),
+        node=None if target is None else NodeName(target),
+        pattern=level.get("target-pattern"),
+        attribute=level.get("target-attribute"),
+        value=level.get("target-value"),
+    )
+
+
+def _devices(level: Element) -> list[str]:
+    return [each for each in level.get("devices", "").split(",") if each]
+
+
+def _is_name(text: str) -> bool:
+    try:
+        read_name(text)
+    except InvalidValueError:
+        return False
+    return True

@@ -1,0 +1,101 @@
+"""Operations of a CIB, as our configuration has them."""
+
+from collections.abc import Iterator
+
+from clusterd.config.agent_defaults import CLUSTER_OPERATIONS
+from clusterd.config.cib.convert_blocks import merge_blocks
+from clusterd.config.cib.convert_report import ImportReport
+from clusterd.config.cib.convert_values import AttributeValues, interval_of, seconds_of
+from clusterd.config.resources import INTERVAL_MIN
+from clusterd.model.cib import CibPrimitive, Op
+from clusterd.model.resource import OnFail, OperationSpec, Ruled
+
+_LEGACY_ON_FAIL = {"migrate": OnFail.BAN, "nothing": OnFail.IGNORE}
+"""Other words for what a failure leads to (HIS-62)."""
+
+
+def convert_operations(
+    primitive: CibPrimitive, report: ImportReport
+) -> tuple[OperationSpec, ...]:
+    """Return the operations that can be expressed, those of one name together."""
+    found = list(_each(primitive, report))
+    names = list(dict.fromkeys(each.name for each in found))
+    return tuple(sorted(found, key=lambda each: names.index(each.name)))
+
+
+def _each(primitive: CibPrimitive, report: ImportReport) -> Iterator[OperationSpec]:
+    seen: set[tuple[str, int, str]] = set()
+    for op in primitive.operations:
+        name = op.get("name") or ""
+        interval = interval_of(op.get("interval") or "0")
+        problem = _unsupported_reason(name, interval) if op.id else "it has no id"
+        if problem is None and interval is not None:
+            key = (name, round(interval * 1000), (op.get("role") or "").lower())
+            if key not in seen:
+                seen.add(key)
+                yield _operation(op, name, interval, report)
+                continue
+            problem = "there is another one of this interval"
+        written = f"`{name}` every {op.get('interval')} of `{primitive.id}`"
+        report.left_behind(op.line, f"{written}: {problem}")
+
+
+def _unsupported_reason(name: str, interval: float | None) -> str | None:
+    """Return why an operation cannot be expressed, if it cannot."""
+    if name not in CLUSTER_OPERATIONS:
+        return "no cluster asks for it"
+    if interval is None:
+        return "the interval is none"
+    if interval and name != "monitor":
+        return "it does not recur"
+    return "too often" if 0 < interval < INTERVAL_MIN else None
+
+
+def _operation(
+    op: Op, name: str, interval: float, report: ImportReport
+) -> OperationSpec:
+    values = AttributeValues(
+        {k: v for k, v in op.attributes.items() if k not in _TYPED_ATTRIBUTES}
+    )
+    meta, params = merge_blocks(op.meta, report), merge_blocks(op.params, report)
+    enabled = values.flag("enabled")
+    return OperationSpec(
+        name=name,
+        interval=interval,
+        timeout=_timeout(op, report),
+        on_fail=_on_fail(values),
+        role=values.role("role"),
+        enabled=enabled is not False,
+        start_delay=values.seconds("start-delay") or 0.0,
+        params=params.plain,
+        # What stands at the operation itself outranks its meta attributes.
+        meta={**meta.plain, **values.remaining()},
+        rules=(
+            *(Ruled(when=each.when, meta=each.values) for each in meta.conditional),
+            *(Ruled(when=each.when, params=each.values) for each in params.conditional),
+        ),
+    )
+
+
+_TYPED_ATTRIBUTES = frozenset({"name", "interval", "timeout"})
+
+
+def _timeout(op: Op, report: ImportReport) -> float:
+    """Return the time limit; 20 s if it is not well-formed (INP-14)."""
+    written = op.get("timeout")
+    if written is None:
+        return 0.0
+    seconds = seconds_of(written)
+    if seconds:
+        return seconds
+    report.changed(op.line, f"the timeout `{written}`: it means 20s")
+    return 20.0
+
+
+def _on_fail(values: AttributeValues) -> OnFail | None:
+    word = AttributeValues(values.remaining()).text("on-fail")
+    old = _LEGACY_ON_FAIL.get((word or "").lower())
+    if old is None:
+        return values.word(OnFail, "on-fail")
+    values.text("on-fail")
+    return old

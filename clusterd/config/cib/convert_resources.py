@@ -1,0 +1,352 @@
+"""Resources of a CIB, as our configuration has them."""
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+
+from clusterd.config.cib.convert_blocks import (
+    ConditionalValues,
+    MergedBlocks,
+    merge_blocks,
+)
+from clusterd.config.cib.convert_operations import convert_operations
+from clusterd.config.cib.convert_report import ImportReport
+from clusterd.config.cib.convert_values import AttributeValues, flag_of, number_of
+from clusterd.config.schema_bundles import ENGINES
+from clusterd.config.values import AGENT_PATTERN, InvalidValueError, read_name
+from clusterd.model.agent import AgentName, Standard
+from clusterd.model.cib import (
+    Body,
+    CibBundle,
+    CibClone,
+    CibGroup,
+    CibPrimitive,
+    CibResource,
+)
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.resource import (
+    Bundle,
+    Clone,
+    Group,
+    Meta,
+    MultipleActive,
+    OnDoubt,
+    Primitive,
+    Release,
+    Requires,
+    Resource,
+    Ruled,
+    primitives_of,
+)
+from clusterd.model.score import INFINITY
+
+
+def convert_meta(values: AttributeValues) -> Meta:
+    """Return the meta attributes; what is not well-formed is kept as written."""
+    return Meta(
+        target_role=values.role("target-role"),
+        is_managed=values.flag("is-managed"),
+        maintenance=values.flag("maintenance"),
+        priority=values.score("priority"),
+        stickiness=values.score("resource-stickiness"),
+        migration_threshold=_threshold(values),
+        failure_timeout=values.seconds("failure-timeout"),
+        critical=values.flag("critical"),
+        on_doubt=values.word(OnDoubt, "on-doubt"),
+        release=values.word(Release, "release"),
+        events=values.flag("events"),
+        requires=values.word(Requires, "requires"),
+        multiple_active=values.word(MultipleActive, "multiple-active"),
+        allow_migrate=values.flag("allow-migrate"),
+        remote_node=_remote_node(values),
+        extra=values.remaining(),
+    )
+
+
+def _threshold(values: AttributeValues) -> int | None:
+    """Take the threshold; 0 and more than the most are what they are."""
+    found = AttributeValues(values.remaining()).score("migration-threshold")
+    if found is None or not 0 <= found <= INFINITY:
+        return None
+    return values.score("migration-threshold")
+
+
+def _remote_node(values: AttributeValues) -> NodeName | None:
+    name = AttributeValues(values.remaining()).text("remote-node")
+    if name is None:
+        return None
+    try:
+        read_name(name)
+    except InvalidValueError:
+        return None
+    values.text("remote-node")
+    return NodeName(name)
+
+
+_STANDARDS = {"stonith": "fence"}
+"""Classes that have another name here."""
+
+_NOT_META = frozenset({"class", "provider", "type", "template"})
+"""XML attributes that say what a resource is; others are meta attributes (INP-40)."""
+
+_CLONE_FLAGS = ("interleave", "ordered", "notify", "promotable")
+
+
+def convert_resources(
+    found: Sequence[CibResource], defaults: MergedBlocks, report: ImportReport
+) -> tuple[Resource, ...]:
+    """Return the resources that can be expressed, in their order."""
+    reader = _ResourceConverter(defaults=defaults, report=report)
+    made: list[Resource] = []
+    before = 0
+    for each in found:
+        one = reader.resource(each, before)
+        if one is not None:
+            made.append(one)
+            before += sum(1 for _ in primitives_of(one))
+    return tuple(made)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Parts:
+    """What every kind of resource has."""
+
+    values: AttributeValues
+    params: Mapping[str, str]
+    rules: tuple[Ruled, ...]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _ResourceConverter:
+    defaults: MergedBlocks
+    """The defaults of resources: where they speak, silence is not the same."""
+    report: ImportReport
+
+    def resource(self, found: CibResource, before: int) -> Resource | None:
+        match found:
+            case CibPrimitive():
+                return self.primitive(found)
+            case CibGroup():
+                return self.group(found)
+            case CibClone():
+                return self.clone(found)
+            case CibBundle():
+                return self.bundle(found, before)
+
+    def primitive(self, found: CibPrimitive) -> Primitive | None:
+        agent = self._agent(found)
+        name = self._name(found)
+        if agent is None or name is None:
+            return None
+        parts = self._parts(found)
+        utilization = merge_blocks(found.utilization, self.report)
+        if found.template:
+            text = f"`{name}` is written out; the template `{found.template}` is gone"
+            self.report.changed(found.line, text)
+        return Primitive(
+            name=name,
+            agent=agent,
+            params=parts.params,
+            operations=convert_operations(found, self.report),
+            meta=convert_meta(parts.values),
+            utilization=utilization.plain,
+            rules=(
+                *parts.rules,
+                *(
+                    Ruled(when=e.when, utilization=e.values)
+                    for e in utilization.conditional
+                ),
+            ),
+        )
+
+    def group(self, found: CibGroup, *, is_cloned: bool = False) -> Group | None:
+        name = self._name(found)
+        members = [self.primitive(each) for each in found.members]
+        kept = tuple(each for each in members if each is not None)
+        if name is None or not kept:
+            self.report.left_behind(
+                found.line, f"the group `{found.id}`: it has no members"
+            )
+            return None
+        parts = self._parts(found)
+        values = parts.values
+        ordered = self._take_disabled(values, "ordered", is_cloned=is_cloned)
+        collocated = self._take_disabled(values, "collocated", is_cloned=is_cloned)
+        return Group(
+            name=name,
+            members=kept,
+            meta=convert_meta(values),
+            ordered=not ordered,
+            collocated=not collocated,
+            params=parts.params,
+            rules=parts.rules,
+        )
+
+    def clone(self, found: CibClone) -> Clone | None:
+        name = self._name(found)
+        child: Primitive | Group | None = None
+        match found.child:
+            case CibPrimitive():
+                child = self.primitive(found.child)
+            case CibGroup():
+                child = self.group(found.child, is_cloned=True)
+            case None:
+                pass
+        if name is None or child is None:
+            self.report.left_behind(
+                found.line, f"the clone `{found.id}`: nothing is in it"
+            )
+            return None
+        parts = self._parts(found)
+        values = parts.values
+        is_inherited = isinstance(child, Group)
+        flags = {
+            word: self._take_enabled(values, word, is_inherited=is_inherited)
+            for word in _CLONE_FLAGS
+        }
+        per_node = values.number("clone-node-max")
+        if per_node == 0:
+            values.remaining()["clone-node-max"] = "0"
+        return Clone(
+            name=name,
+            child=child,
+            interleave=flags["interleave"],
+            ordered=flags["ordered"],
+            notify=flags["notify"],
+            promotable=flags["promotable"],
+            maximum=values.number("clone-max"),
+            maximum_per_node=per_node or 1,
+            minimum=values.number("clone-min"),
+            globally_unique=values.flag("globally-unique"),
+            promoted_maximum=values.number("promoted-max", "master-max"),
+            promoted_maximum_per_node=values.number(
+                "promoted-node-max", "master-node-max"
+            ),
+            meta=convert_meta(values),
+            params=parts.params,
+            rules=parts.rules,
+        )
+
+    def bundle(self, found: CibBundle, before: int) -> Bundle | None:
+        name = self._name(found)
+        if name is None or found.engine not in ENGINES:
+            self.report.left_behind(
+                found.line, f"the bundle `{found.id}`: no known engine"
+            )
+            return None
+        child = None if found.child is None else self.primitive(found.child)
+        parts = self._parts(found)
+        container = AttributeValues(found.container)
+        return Bundle(
+            name=name,
+            engine=found.engine,
+            image=container.text("image") or "",
+            child=child,
+            place=before if child is None else 0,
+            replicas=container.number("replicas"),
+            replicas_per_host=container.number("replicas-per-host"),
+            promoted_maximum=container.number("promoted-max", "masters"),
+            container=container.remaining(),
+            network=found.network,
+            ports=found.ports,
+            storage=found.storage,
+            meta=convert_meta(parts.values),
+            params=parts.params,
+            rules=parts.rules,
+        )
+
+    def _parts(self, found: Body) -> _Parts:
+        params = merge_blocks(found.params, self.report)
+        meta = merge_blocks(found.meta, self.report)
+        attributes = {
+            name: value
+            for name, value in found.attributes.items()
+            if name not in _NOT_META
+        }
+        return _Parts(
+            values=AttributeValues({**meta.plain, **attributes}),
+            params=params.plain,
+            rules=(*_ruled_params(params.conditional), *_ruled_meta(meta.conditional)),
+        )
+
+    def _name(self, found: CibResource) -> ResourceName | None:
+        try:
+            return ResourceName(read_name(found.id))
+        except InvalidValueError:
+            self.report.left_behind(found.line, f"`{found.id}`: it is no name here")
+            return None
+
+    def _agent(self, found: CibPrimitive) -> AgentName | None:
+        standard = _STANDARDS.get(found.standard, found.standard)
+        agent = AgentName(standard, found.provider, found.type)
+        known = any(standard == each.value for each in Standard)
+        is_ocf = standard == Standard.OCF.value
+        is_well_formed = re.fullmatch(AGENT_PATTERN[1:-1], str(agent)) is not None
+        if not known or not is_well_formed or is_ocf != bool(found.provider):
+            text = f"`{found.id}`: no agent can be called `{agent}`"
+            self.report.left_behind(found.line, text)
+            return None
+        if standard != found.standard:
+            text = f"the class {found.standard} of `{found.id}` is called {standard}"
+            self.report.carried(found.line, text)
+        return agent
+
+    def _take_enabled(
+        self, values: AttributeValues, word: str, *, is_inherited: bool
+    ) -> bool:
+        """Take a flag that is off unless set.
+
+        A "no" stays where a default says yes, or where a group inside hears it.
+        """
+        found = values.flag(word)
+        if found is False and (is_inherited or self._has_default(word)):
+            values.remaining()[word] = "false"
+        return found is True
+
+    def _take_disabled(
+        self, values: AttributeValues, word: str, *, is_cloned: bool
+    ) -> bool:
+        """Take a flag that is on unless set, and tell whether it is off."""
+        found = values.flag(word)
+        if found is True and (is_cloned or self._has_default(word)):
+            values.remaining()[word] = "true"
+        return found is False
+
+    def _has_default(self, word: str) -> bool:
+        return word in self.defaults.plain or any(
+            word in each.values for each in self.defaults.conditional
+        )
+
+
+def _ruled_params(choices: Iterable[ConditionalValues]) -> list[Ruled]:
+    return [Ruled(when=each.when, params=each.values) for each in choices]
+
+
+def _ruled_meta(choices: Iterable[ConditionalValues]) -> list[Ruled]:
+    return [Ruled(when=each.when, meta=each.values) for each in choices]
+
+
+def is_unique(clone: CibClone) -> bool:
+    """Tell whether the copies of a clone are something of their own (INP-43)."""
+    child = clone.child
+    values: dict[str, str] = {}
+    for block in clone.meta:
+        for name, value in block.pairs:
+            values.setdefault(name, value)
+    explicit = flag_of(values.get("globally-unique"))
+    several = (number_of(values.get("clone-node-max")) or 1) > 1
+    standards = {each.standard for each in _primitives(child)}
+    return (several if explicit is None else explicit) and standards <= {
+        "ocf",
+        "stonith",
+    }
+
+
+def _primitives(child: CibPrimitive | CibGroup | None) -> tuple[CibPrimitive, ...]:
+    match child:
+        case CibGroup(members=members):
+            return members
+        case CibPrimitive():
+            return (child,)
+        case None:
+            return ()

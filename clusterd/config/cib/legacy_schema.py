@@ -1,0 +1,261 @@
+"""What schemas 1 and 2 wrote elsewhere or under other names (INP-3).
+
+Observed by upgrading such documents with Pacemaker's `cibadmin --upgrade`.
+"""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from clusterd.model.cib import (
+    Block,
+    Cib,
+    CibBundle,
+    CibClone,
+    CibConstraint,
+    CibGroup,
+    CibPrimitive,
+    CibResource,
+    Condition,
+    Expression,
+    Op,
+    ResourceSet,
+    Rule,
+)
+
+_OPTIONS = {
+    "no_quorum_policy": "no-quorum-policy",
+    "remove_after_stop": "remove-after-stop",
+    "startup_fencing": "startup-fencing",
+    "stonith_action": "stonith-action",
+    "stonith_enabled": "stonith-enabled",
+    "stop_orphan_actions": "stop-orphan-actions",
+    "stop_orphan_resources": "stop-orphan-resources",
+    "symmetric_cluster": "symmetric-cluster",
+    "transition_idle_timeout": "cluster-delay",
+}
+"""Cluster options that were renamed."""
+
+_RESOURCE_DEFAULTS = {
+    "default-resource-stickiness": "resource-stickiness",
+    "default_resource_stickiness": "resource-stickiness",
+    "is-managed-default": "is-managed",
+    "is_managed_default": "is-managed",
+}
+"""Cluster options that became defaults of resources."""
+
+_OP_DEFAULTS = {
+    "default-action-timeout": "timeout",
+    "default_action_timeout": "timeout",
+}
+"""Cluster options that became defaults of operations."""
+
+_OP_META = frozenset(
+    {
+        "enabled",
+        "interval-origin",
+        "on-fail",
+        "record-pending",
+        "role",
+        "start-delay",
+        "timeout",
+    }
+)
+"""Meta-attributes of operations that were allowed among the parameters."""
+
+
+def upgrade_schema(cib: Cib) -> Cib:
+    """Return a CIB of schema 1 or 2 as schema 3 would write it."""
+    return replace(
+        cib,
+        options=tuple(_renamed(each) for each in cib.options),
+        rsc_defaults=_fallback(cib.options, _RESOURCE_DEFAULTS) + cib.rsc_defaults,
+        op_defaults=_fallback(cib.options, _OP_DEFAULTS)
+        + tuple(_without_requires(each) for each in cib.op_defaults),
+        resources=tuple(_resource(each) for each in cib.resources),
+    )
+
+
+def _renamed(options: Block) -> Block:
+    pairs: dict[str, str] = {}
+    for name, value in options.pairs:
+        pairs.setdefault(_OPTIONS.get(name, name), value)
+    return replace(options, pairs=tuple(pairs.items()))
+
+
+def _fallback(
+    options: tuple[Block, ...], names: Mapping[str, str]
+) -> tuple[Block, ...]:
+    """Return what options say about `names` as the block that every other outranks."""
+    return tuple(
+        replace(block, score="-INFINITY", pairs=pairs)
+        for block in options
+        if (pairs := _renamed_pairs(block, names))
+    )
+
+
+def _renamed_pairs(
+    block: Block, names: Mapping[str, str]
+) -> tuple[tuple[str, str], ...]:
+    return tuple((names[name], value) for name, value in block.pairs if name in names)
+
+
+def _resource(resource: CibResource) -> CibResource:
+    match resource:
+        case CibPrimitive():
+            return _primitive(resource)
+        case CibGroup():
+            return _group(resource)
+        case CibClone(child=CibPrimitive() as child):
+            return replace(resource, child=_primitive(child))
+        case CibClone(child=CibGroup() as child):
+            return replace(resource, child=_group(child))
+        case CibClone():
+            return resource
+        case CibBundle(child=child):
+            return replace(resource, child=None if child is None else _primitive(child))
+
+
+def _group(group: CibGroup) -> CibGroup:
+    return replace(group, members=tuple(_primitive(each) for each in group.members))
+
+
+def _primitive(primitive: CibPrimitive) -> CibPrimitive:
+    """Return the primitive with `requires` where it belongs: said of the resource."""
+    return replace(
+        primitive,
+        meta=_requires(primitive.operations) + primitive.meta,
+        operations=tuple(_op(each) for each in primitive.operations),
+    )
+
+
+def _requires(operations: tuple[Op, ...]) -> tuple[Block, ...]:
+    """Return what start or promote require; what the resource says outranks it."""
+    for each in operations:
+        value = each.get("requires")
+        if each.get("name") in {"start", "promote"} and value is not None:
+            return (
+                Block(
+                    id=f"{each.id}-requires",
+                    score="-INFINITY",
+                    pairs=(("requires", value),),
+                    line=each.line,
+                ),
+            )
+    return ()
+
+
+def _op(op: Op) -> Op:
+    moved = tuple(
+        replace(block, pairs=pairs)
+        for block in op.params
+        if (pairs := tuple(each for each in block.pairs if each[0] in _OP_META))
+    )
+    return replace(
+        op,
+        attributes={
+            name: value for name, value in op.attributes.items() if name != "requires"
+        },
+        meta=moved + tuple(_without_requires(each) for each in op.meta),
+        params=tuple(_without(each, _OP_META | {"requires"}) for each in op.params),
+    )
+
+
+def _without_requires(block: Block) -> Block:
+    return _without(block, frozenset({"requires"}))
+
+
+def _without(block: Block, names: frozenset[str]) -> Block:
+    left = tuple(each for each in block.pairs if each[0] not in names)
+    return replace(block, pairs=left)
+
+
+_IN_RULE = frozenset({"node", "score", "role"})
+
+
+def apply_lifetime(
+    location: CibConstraint, lifetime: tuple[Rule, ...]
+) -> CibConstraint:
+    """Return `location` as one that holds only while one of `lifetime` passes."""
+    if not lifetime:
+        return location
+    during = Rule(boolean_op="or", conditions=lifetime)
+    if location.rule is not None and not _names_node(location):
+        return replace(location, rule=_and_rules(location.rule, during))
+    return replace(
+        location,
+        attributes={
+            name: value
+            for name, value in location.attributes.items()
+            if name not in _IN_RULE
+        },
+        rule=_as_rule(location, during),
+    )
+
+
+def _names_node(location: CibConstraint) -> bool:
+    """Tell whether node and score count, and not a rule (INP-108)."""
+    return location.get("node") is not None and location.get("score") is not None
+
+
+def _and_rules(rule: Rule, during: Rule) -> Rule:
+    """Return the rule with both as conditions; score and role stay outside."""
+    bare = replace(rule, score=None, score_attribute=None, role=None)
+    return replace(rule, boolean_op="and", conditions=(bare, during))
+
+
+def _as_rule(location: CibConstraint, during: Rule) -> Rule:
+    conditions: tuple[Condition, ...] = (during,)
+    node = location.get("node")
+    if node is not None:
+        here = Expression(attribute="#uname", operation="eq", value=node)
+        conditions = (here, during)
+    return Rule(
+        id=f"{location.id}-lifetime",
+        boolean_op="and",
+        score=location.get("score"),
+        role=location.get("role"),
+        conditions=conditions,
+        line=location.line,
+    )
+
+
+def drop_references(cib: Cib, names: frozenset[str]) -> Cib:
+    """Return `cib` with no set, tag or constraint that names one of `names`."""
+    if not names:
+        return cib
+    return replace(
+        cib,
+        constraints=tuple(_constraints(cib.constraints, names)),
+        tags=tuple(
+            replace(each, members=_remaining(each.members, names)) for each in cib.tags
+        ),
+    )
+
+
+def _constraints(
+    constraints: tuple[CibConstraint, ...], names: frozenset[str]
+) -> Iterator[CibConstraint]:
+    for each in constraints:
+        if _referenced_resources(each) & names:
+            continue
+        sets = tuple(_sets(each.sets, names))
+        if sets or not each.sets:
+            yield replace(each, sets=sets)
+
+
+def _referenced_resources(constraint: CibConstraint) -> frozenset[str]:
+    keys = ("rsc", "with-rsc", "first", "then")
+    return frozenset(constraint.attributes.get(key, "") for key in keys)
+
+
+def _sets(
+    sets: tuple[ResourceSet, ...], names: frozenset[str]
+) -> Iterator[ResourceSet]:
+    for each in sets:
+        members = _remaining(each.members, names)
+        if members or not each.members:
+            yield replace(each, members=members)
+
+
+def _remaining(members: tuple[str, ...], names: frozenset[str]) -> tuple[str, ...]:
+    return tuple(each for each in members if each not in names)

@@ -1,0 +1,87 @@
+"""Which element may stand where; strangers are told, not refused."""
+
+from collections.abc import Mapping
+
+from clusterd.config.cib.document import Document, Element
+from clusterd.config.diagnostic import Code
+
+_RULES = ("expression", "date_expression", "rsc_expression", "op_expression", "rule")
+_BLOCK = ("nvpair", "rule")
+_RESOURCES = ("primitive", "group", "clone", "master", "bundle", "template")
+_OPAQUE = frozenset({"acls", "alerts", "fencing-topology"})
+"""Sections that say nothing about where resources run; their content is not read."""
+
+_CHILDREN: Mapping[str, frozenset[str]] = {
+    tag: frozenset(children)
+    for tag, children in {
+        "cib": ("configuration", "status"),
+        "configuration": (
+            *("crm_config", "nodes", "resources", "constraints", "rsc_defaults"),
+            *("op_defaults", "tags", "fencing-topology", "acls", "alerts"),
+        ),
+        "status": ("node_state", "tickets"),
+        "crm_config": ("cluster_property_set",),
+        "nodes": ("node",),
+        "node": ("instance_attributes", "utilization"),
+        "resources": _RESOURCES,
+        "constraints": ("rsc_location", "rsc_colocation", "rsc_order", "rsc_ticket"),
+        "rsc_defaults": ("meta_attributes",),
+        "op_defaults": ("meta_attributes",),
+        "tags": ("tag",),
+        "tag": ("obj_ref",),
+        "cluster_property_set": _BLOCK,
+        "instance_attributes": _BLOCK,
+        "meta_attributes": _BLOCK,
+        "utilization": _BLOCK,
+        "rule": _RULES,
+        "lifetime": ("rule",),
+        "date_expression": ("duration", "date_spec"),
+        "primitive": (
+            *("instance_attributes", "meta_attributes", "utilization", "operations"),
+        ),
+        "template": (
+            *("instance_attributes", "meta_attributes", "utilization", "operations"),
+        ),
+        "operations": ("op",),
+        "op": ("instance_attributes", "meta_attributes"),
+        "group": ("instance_attributes", "meta_attributes", "primitive"),
+        "clone": ("instance_attributes", "meta_attributes", "primitive", "group"),
+        "master": ("instance_attributes", "meta_attributes", "primitive", "group"),
+        "bundle": (
+            *("instance_attributes", "meta_attributes", "primitive", "docker"),
+            *("podman", "rkt", "network", "storage"),
+        ),
+        "network": ("port-mapping",),
+        "storage": ("storage-mapping",),
+        "rsc_location": ("rule", "resource_set", "lifetime"),
+        "rsc_colocation": ("resource_set", "lifetime"),
+        "rsc_order": ("resource_set", "lifetime"),
+        "rsc_ticket": ("resource_set",),
+        "resource_set": ("resource_ref",),
+        "node_state": ("lrm", "transient_attributes"),
+        "transient_attributes": ("instance_attributes", "utilization"),
+        "lrm": ("lrm_resources",),
+        "lrm_resources": ("lrm_resource",),
+        "lrm_resource": ("lrm_rsc_op",),
+        "tickets": ("ticket_state",),
+    }.items()
+}
+
+
+def warn_unknown_elements(document: Document) -> None:
+    """Warn of elements that have no meaning where they stand."""
+    waiting: list[Element] = [document.root]
+    while waiting:
+        parent = waiting.pop()
+        known = _CHILDREN.get(parent.tag, frozenset())
+        for each in parent:
+            if each.tag not in known:
+                _warn(document, parent, each)
+            elif each.tag not in _OPAQUE:
+                waiting.append(each)
+
+
+def _warn(document: Document, parent: Element, element: Element) -> None:
+    what = "it never passes" if parent.tag == "rule" else "it is ignored"
+    message = f"`<{element.tag}>` has no meaning in `<{parent.tag}>`; {what}"
+    document.warn(Code.CIB_ELEMENT, message, element)

@@ -1,0 +1,225 @@
+"""The `groups`, `clones` and `bundles` sections: primitives put together."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from clusterd.config.bundles import read_bundle
+from clusterd.config.diagnostic import Code
+from clusterd.config.mapping_reader import MappingReader, kind_of
+from clusterd.config.report import Path
+from clusterd.config.resources import read_meta
+from clusterd.config.rules import read_rules
+from clusterd.config.schema_bundles import BUNDLE
+from clusterd.config.schema_resources import CLONE, GROUP
+from clusterd.config.schema_rules import COLLECTIVE_RULE
+from clusterd.config.symbols import SymbolTable
+from clusterd.config.yaml_tree import Node, Scalar
+from clusterd.model.names import ResourceName
+from clusterd.model.resource import (
+    Bundle,
+    Clone,
+    Group,
+    Primitive,
+    Resource,
+    primitives_of,
+)
+
+
+@dataclass(slots=True)
+class CollectiveReader:
+    """Puts groups and clones together; each resource goes into at most one."""
+
+    root: MappingReader
+    symbols: SymbolTable
+    primitives: Mapping[ResourceName, Primitive]
+    groups: dict[ResourceName, Group] = field(default_factory=dict)
+    clones: dict[ResourceName, Clone] = field(default_factory=dict)
+    bundles: dict[ResourceName, Bundle] = field(default_factory=dict)
+    _owner: dict[ResourceName, ResourceName] = field(default_factory=dict)
+
+    def read(self) -> tuple[Resource, ...]:
+        """Return the top-level resources.
+
+        The place of a group or clone among them is that of its first member in
+        the section `resources`: the order in which places are given out is thus
+        the order of that one section.
+        """
+        for name, node, path in self.root.children("groups"):
+            self._group(ResourceName(name.text), node, path)
+        for name, node, path in self.root.children("clones"):
+            self._clone(ResourceName(name.text), node, path)
+        for name, node, path in self.root.children("bundles"):
+            self._bundle(ResourceName(name.text), node, path)
+        tops = [*self._standalone(self.primitives), *self._standalone(self.groups)]
+        tops += [*self.clones.values(), *self.bundles.values()]
+        places = {name: place for place, name in enumerate(self.primitives)}
+        return tuple(sorted(tops, key=lambda each: _sort_key(each, places)))
+
+    def _standalone(
+        self, resources: Mapping[ResourceName, Primitive] | Mapping[ResourceName, Group]
+    ) -> list[Resource]:
+        return [each for name, each in resources.items() if name not in self._owner]
+
+    def _group(self, name: ResourceName, node: Node, path: Path) -> None:
+        entry = MappingReader(node, GROUP, path, self.root.report)
+        members = [
+            each
+            for item, where in entry.items("members")
+            if (each := self._member(name, item, where)) is not None
+        ]
+        group = Group(
+            name=name,
+            members=tuple(members),
+            meta=read_meta(entry),
+            ordered=entry.flag("ordered"),
+            collocated=entry.flag("collocated"),
+            params=entry.texts("params"),
+            rules=read_rules(entry, COLLECTIVE_RULE),
+        )
+        if entry.has("members") and not members:
+            self._report_empty_group(entry)
+        if members:
+            self.groups[name] = group
+
+    def _report_empty_group(self, entry: MappingReader) -> None:
+        # Members that were written but not understood are reported already.
+        if next(entry.items("members"), None) is None:
+            entry.report.error(
+                Code.BAD_VALUE,
+                "a group needs at least one member",
+                entry.key_span("members"),
+            )
+
+    def _member(self, group: ResourceName, item: Node, path: Path) -> Primitive | None:
+        report = self.root.report
+        if not isinstance(item, Scalar) or item.is_null:
+            report.error(
+                Code.BAD_VALUE,
+                f"a member is the name of a resource, not {kind_of(item)}",
+                item.span,
+            )
+            return None
+        name = ResourceName(item.text)
+        section = self.symbols.sections.get(name)
+        if section is None:
+            report.unknown_name(
+                Code.UNKNOWN_RESOURCE,
+                f"no resource is named `{name}`",
+                item.span,
+                name=name,
+                known=[k for k, v in self.symbols.sections.items() if v == "resources"],
+            )
+            return None
+        if section != "resources":
+            report.error(
+                Code.WRONG_KIND,
+                f"`{name}` is a {section.rstrip('s')}; members are plain resources",
+                item.span,
+                "list its resources themselves",
+            )
+            return None
+        if not self._claim(name, group, path):
+            return None
+        return self.primitives.get(name)
+
+    def _clone(self, name: ResourceName, node: Node, path: Path) -> None:
+        entry = MappingReader(node, CLONE, path, self.root.report)
+        child = self._clone_child(name, entry)
+        placeholder = Group(name=name, members=())
+        clone = Clone(
+            name=name,
+            child=child or placeholder,
+            meta=read_meta(entry),
+            maximum=entry.maybe_integer("max"),
+            maximum_per_node=entry.integer("max-per-node"),
+            interleave=entry.flag("interleave"),
+            ordered=entry.flag("ordered"),
+            notify=entry.flag("notify"),
+            minimum=entry.maybe_integer("min"),
+            globally_unique=entry.maybe_flag("globally-unique"),
+            promotable=entry.flag("promotable"),
+            promoted_maximum=entry.maybe_integer("promoted-max"),
+            promoted_maximum_per_node=entry.maybe_integer("promoted-max-per-node"),
+            params=entry.texts("params"),
+            rules=read_rules(entry, COLLECTIVE_RULE),
+        )
+        if child is not None:
+            self.clones[name] = clone
+
+    def _bundle(self, name: ResourceName, node: Node, path: Path) -> None:
+        entry = MappingReader(node, BUNDLE, path, self.root.report)
+        child = self._bundle_child(name, entry)
+        self.bundles[name] = read_bundle(name, entry, child)
+
+    def _bundle_child(
+        self, bundle: ResourceName, entry: MappingReader
+    ) -> Primitive | None:
+        text = entry.reference("resource")
+        if text is None:
+            return None
+        name = ResourceName(text)
+        section = self.symbols.sections.get(name)
+        if section is None:
+            self.symbols.unknown_resource(name, entry, "resource")
+            return None
+        if section != "resources":
+            entry.report.error(
+                Code.WRONG_KIND,
+                f"`{name}` is a {section.rstrip('s')}; a bundle holds a resource",
+                entry.value_span("resource"),
+                "name a plain resource",
+            )
+            return None
+        if not self._claim(name, bundle, (*entry.path, "resource")):
+            return None
+        return self.primitives.get(name)
+
+    def _clone_child(
+        self, clone: ResourceName, entry: MappingReader
+    ) -> Primitive | Group | None:
+        text = entry.reference("resource")
+        if text is None:
+            return None
+        name = ResourceName(text)
+        section = self.symbols.sections.get(name)
+        if section is None:
+            self.symbols.unknown_resource(name, entry, "resource")
+            return None
+        if section in ("clones", "bundles"):
+            entry.report.error(
+                Code.WRONG_KIND,
+                f"`{name}` is a {section[:-1]}; copies of copies do not exist",
+                entry.value_span("resource"),
+                "name the resource or group behind it",
+            )
+            return None
+        if not self._claim(name, clone, (*entry.path, "resource")):
+            return None
+        self.symbols.clone_of[name] = clone
+        group = self.groups.get(name)
+        for each in group.members if group else ():
+            self.symbols.clone_of[each.name] = clone
+        return group or self.primitives.get(name)
+
+    def _claim(self, name: ResourceName, owner: ResourceName, path: Path) -> bool:
+        other = self._owner.get(name)
+        if other is not None:
+            again = f"stands twice in `{owner}`"
+            self.root.report.error(
+                Code.CLAIMED_TWICE,
+                f"`{name}` {again if other == owner else f'is already in `{other}`'}",
+                self.root.report.span_of(*path),
+                "a resource belongs to one group or clone",
+            )
+            return False
+        self._owner[name] = owner
+        return True
+
+
+def _sort_key(
+    resource: Resource, places: Mapping[ResourceName, int]
+) -> tuple[int, bool]:
+    """Return the place of the first primitive inside; what has none comes before."""
+    if isinstance(resource, Bundle) and resource.child is None:
+        return resource.place, False
+    return min(places[each.name] for each in primitives_of(resource)), True

@@ -1,0 +1,193 @@
+"""A YAML text and what stands where in it, to the character."""
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import Any, TypeAlias
+
+import yaml
+
+Path: TypeAlias = tuple[str | int, ...]
+"""Keys and places in lists from the root to a value."""
+
+Plain: TypeAlias = dict[str, "Plain"] | list["Plain"] | str | None
+"""A value without its form: every scalar is text, nothing is None."""
+
+_LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
+"""Ten times faster where PyYAML was built with libyaml."""
+
+_NULLS = frozenset({"", "~", "null", "Null", "NULL"})
+
+
+class EditError(Exception):
+    """The text is of a form that has to be changed by a person, or is no YAML."""
+
+
+class Form(Enum):
+    """What a value is."""
+
+    SCALAR = auto()
+    MAPPING = auto()
+    SEQUENCE = auto()
+    ALIAS = auto()
+    """It stands elsewhere, behind an anchor."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class Node:
+    """A value and its place: from `begin` to before `end`, its anchor included."""
+
+    form: Form
+    begin: int
+    end: int
+    text: str = ""
+    """Of a scalar."""
+    entries: tuple["Entry", ...] = ()
+    is_block: bool = False
+    """A mapping or list with a line for each entry."""
+    is_null: bool = False
+
+    @property
+    def is_empty(self) -> bool:
+        """Tell whether it is null or an empty mapping or list."""
+        is_scalar = self.form in (Form.SCALAR, Form.ALIAS)
+        return self.is_null if is_scalar else not self.entries
+
+    def entry(self, key: str | int) -> "Entry | None":
+        """Return the entry with that key or place, or None."""
+        if self.form is Form.SEQUENCE:
+            is_there = isinstance(key, int) and 0 <= key < len(self.entries)
+            return self.entries[int(key)] if is_there else None
+        return next((each for each in self.entries if each.key == key), None)
+
+    def plain(self) -> Plain:
+        """Return what it says, whatever its form."""
+        if self.is_empty:
+            return None
+        match self.form:
+            case Form.MAPPING:
+                return {each.key: each.value.plain() for each in self.entries}
+            case Form.SEQUENCE:
+                return [each.value.plain() for each in self.entries]
+            case Form.SCALAR | Form.ALIAS:
+                return self.text
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class Entry:
+    """One entry of a mapping or list (no key), and where its key or value begins."""
+
+    begin: int
+    value: Node
+    key: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class YamlDocument:
+    """The text and its root; None: there is nothing in it."""
+
+    text: str
+    root: Node | None
+
+    @classmethod
+    def of(cls, text: str) -> "YamlDocument":
+        """Read a text. Raises CannotEdit if it is no YAML."""
+        text = text.removeprefix("\ufeff")
+        try:
+            return cls(text, _Composer(text).document())
+        except (yaml.YAMLError, ValueError, OverflowError, RecursionError) as error:
+            raise EditError(f"this is no YAML: {error}") from None
+
+    def find(self, path: Path) -> Node | None:
+        """Return the value at `path`, or None."""
+        node = self.root
+        for key in path:
+            found = node.entry(key) if node is not None else None
+            if found is None:
+                return None
+            node = found.value
+        return node
+
+    def line_start(self, index: int) -> int:
+        """Return where the line of `index` begins."""
+        return self.text.rfind("\n", 0, index) + 1
+
+    def next_line(self, index: int) -> int:
+        """Return where the line after that of `index` begins, or the end."""
+        found = self.text.find("\n", index)
+        return len(self.text) if found < 0 else found + 1
+
+    def is_blank(self, begin: int, end: int) -> bool:
+        """Tell whether nothing but white space stands there."""
+        return not self.text[begin:end].strip()
+
+    def has_gap(self, begin: int, end: int) -> bool:
+        """Tell whether there is a blank line between two places."""
+        return re.search(r"\n[ \t\r]*\n", self.text[begin:end]) is not None
+
+
+class _Composer:
+    """Builds nodes from the events of the parser."""
+
+    def __init__(self, text: str) -> None:
+        self._text = text
+        self._anchors: set[str] = set()
+        # Events of both parsers have the same attributes, but no common type.
+        self._events: Iterator[Any] = iter(yaml.parse(text, Loader=_LOADER))
+
+    def document(self) -> Node | None:
+        """Return the root of the only document; None if there is none."""
+        next(self._events)
+        if isinstance(next(self._events), yaml.StreamEndEvent):
+            return None
+        root = self._node(next(self._events))
+        next(self._events)
+        if not isinstance(next(self._events), yaml.StreamEndEvent):
+            raise EditError("a second document begins; keep one per file")
+        return None if root.is_null else root
+
+    def _node(self, event: Any) -> Node:
+        begin, end = event.start_mark.index, event.end_mark.index
+        if isinstance(event, yaml.AliasEvent):
+            name = f"*{event.anchor}"
+            if event.anchor not in self._anchors:
+                raise EditError(f"`{name}` stands for nothing above it")
+            return Node(form=Form.ALIAS, begin=begin, end=end, text=name)
+        if event.anchor is not None:
+            self._anchors.add(event.anchor)
+        if isinstance(event, yaml.ScalarEvent):
+            return Node(
+                form=Form.SCALAR,
+                begin=begin,
+                end=self._trimmed(begin, end),
+                text=event.value,
+                is_null=event.style is None and event.value in _NULLS,
+            )
+        is_mapping = isinstance(event, yaml.MappingStartEvent)
+        entries, last = self._entries(is_mapping=is_mapping)
+        is_block = not event.flow_style
+        return Node(
+            form=Form.MAPPING if is_mapping else Form.SEQUENCE,
+            begin=begin,
+            end=entries[-1].value.end if is_block else last,
+            entries=entries,
+            is_block=is_block,
+        )
+
+    def _entries(self, *, is_mapping: bool) -> tuple[tuple[Entry, ...], int]:
+        """Return the entries and where the bracket that ends a flow stands."""
+        found: list[Entry] = []
+        event: Any = next(self._events)
+        while not isinstance(event, yaml.CollectionEndEvent):
+            first = self._node(event)
+            value = self._node(next(self._events)) if is_mapping else first
+            key = first.text if is_mapping else ""
+            found.append(Entry(begin=first.begin, value=value, key=key))
+            event = next(self._events)
+        closed: Any = event
+        return tuple(found), int(closed.end_mark.index)
+
+    def _trimmed(self, begin: int, end: int) -> int:
+        """Return the end without the lines a block scalar is followed by."""
+        return begin + len(self._text[begin:end].rstrip())

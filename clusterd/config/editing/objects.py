@@ -1,0 +1,175 @@
+"""Things by their names: where they stand, and who speaks of them."""
+
+import fnmatch
+from collections.abc import Iterator
+
+from clusterd.config.editing.document import Form, Node, Path, Plain, YamlDocument
+from clusterd.config.editing.edits import drop
+
+SECTIONS = ("resources", "groups", "clones", "bundles")
+"""Where things with a place of their own stand."""
+
+_REFERENCE_KEYS = frozenset({"resource", "with", "apart-from", "first", "then"})
+"""Keys of constraints, clones and bundles that name one thing."""
+
+_OPAQUE_KEYS = frozenset({"resources", "params", "meta", "rules", "container"})
+"""What stands there speaks of other things."""
+
+
+class UnknownObjectError(Exception):
+    """There is nothing of that name; `known` are those there are."""
+
+    def __init__(self, noun: str, name: str, known: tuple[str, ...]) -> None:
+        super().__init__(f'no {noun} "{name}"')
+        self.noun, self.name, self.known = noun, name, known
+
+
+class ObjectExistsError(Exception):
+    """Something of that name is there already, and it is different."""
+
+    def __init__(self, noun: str, name: str) -> None:
+        super().__init__(f"{name} is there already, and it is different")
+        self.noun, self.name = noun, name
+
+
+def names_in(text: str, section: str) -> tuple[str, ...]:
+    """Return the names that a section lists."""
+    node = YamlDocument.of(text).find((section,))
+    return tuple(each.key for each in node.entries) if node is not None else ()
+
+
+def path_of(text: str, name: str, *sections: str) -> Path:
+    """Return the path of a thing in one of these sections. Raises Unknown."""
+    asked = sections or SECTIONS
+    found = {each: names_in(text, each) for each in asked}
+    for section, names in found.items():
+        if name in names:
+            return section, name
+    known = tuple(name for names in found.values() for name in names)
+    noun = asked[0].removesuffix("s") if len(asked) == 1 else "resource"
+    raise UnknownObjectError(noun, name, known)
+
+
+def match_resources(text: str, pattern: str) -> tuple[str, ...]:
+    """Return the resources a pattern such as `api-*` means, without what is in them.
+
+    A plain name is returned as it is.
+    """
+    if not any(sign in pattern for sign in "*?["):
+        return (pattern,)
+    names = [each for section in SECTIONS for each in names_in(text, section)]
+    found = fnmatch.filter(names, pattern)
+    if not found:
+        raise UnknownObjectError("resource", pattern, tuple(names))
+    inner = {within for each in found for within in inner_names(text, each)}
+    return tuple(each for each in found if each not in inner)
+
+
+def exists_unchanged(text: str, path: Path, wanted: Plain) -> bool:
+    """Tell whether a thing exists just so. Raises Exists if it is different."""
+    node = YamlDocument.of(text).find(path)
+    if node is None:
+        return False
+    if node.plain() != wanted:
+        raise ObjectExistsError(str(path[0]).removesuffix("s"), str(path[-1]))
+    return True
+
+
+def remove_object(text: str, name: str, *sections: str) -> str:
+    """Return `text` without a thing of these sections and without what speaks of it.
+
+    Constraints about it, copies of it, its place in groups and tags. Raises
+    Unknown, CannotEdit.
+    """
+    text = drop(text, path_of(text, name, *sections))
+    while (path := next(_mentions(_plain(text), (), name), None)) is not None:
+        if len(path) == 2 and path[0] in SECTIONS:
+            text = remove_object(text, str(path[1]))
+        else:
+            text = drop(text, path)
+    return text
+
+
+def rename_object(text: str, name: str, new: str) -> str:
+    """Return `text` with a thing called `new` wherever it is spoken of.
+
+    Raises Unknown, Exists.
+    """
+    section, _ = path_of(text, name)
+    if any(new in names_in(text, each) for each in SECTIONS):
+        raise ObjectExistsError(str(section).removesuffix("s"), new)
+    document = YamlDocument.of(text)
+    assert document.root is not None, "the thing is in it"
+    places = [
+        each.begin
+        for entry in document.root.entries
+        if entry.key == section
+        for each in entry.value.entries
+        if each.key == name
+    ]
+    places += _reference_offsets(document.root, name)
+    for begin in sorted(places, reverse=True):
+        at = text.index(name, begin)  # Behind a quotation mark or an anchor.
+        text = text[:at] + new + text[at + len(name) :]
+    return text
+
+
+def _reference_offsets(node: Node, name: str) -> Iterator[int]:
+    """Yield where in the text the name stands as a value that means the thing."""
+    is_list = node.form is Form.SEQUENCE
+    for each in node.entries:
+        if each.key in _OPAQUE_KEYS:
+            continue
+        is_scalar = each.value.form is Form.SCALAR
+        if (
+            is_scalar
+            and each.value.text == name
+            and (is_list or each.key in _REFERENCE_KEYS)
+        ):
+            yield each.value.begin
+        else:
+            yield from _reference_offsets(each.value, name)
+
+
+def _plain(text: str) -> Plain:
+    root = YamlDocument.of(text).root
+    return root.plain() if root is not None else None
+
+
+def inner_names(text: str, name: str) -> tuple[str, ...]:
+    """Return the names of the resources that a group, clone or bundle consists of."""
+    node = YamlDocument.of(text).find(path_of(text, name))
+    thing = _table(node.plain() if node is not None else None)
+    members, child = thing.get("members"), thing.get("resource")
+    names = [each for each in members if isinstance(each, str)] if members else []
+    return tuple([*names, child] if isinstance(child, str) else names)
+
+
+def related_resources(text: str, name: str) -> frozenset[str]:
+    """Return a thing, what is in it, and the clones it is copied by."""
+    found = {name}
+    for each in inner_names(text, name):
+        found |= related_resources(text, each)
+    clones = (each for each in names_in(text, "clones") if each != name)
+    return frozenset(found | {e for e in clones if name in inner_names(text, e)})
+
+
+def _mentions(value: Plain, path: Path, name: str) -> Iterator[Path]:
+    """Yield what goes with a thing: a place in a list, or the whole that needs it."""
+    pairs = value.items() if isinstance(value, dict) else ()
+    for key, inner in pairs:
+        if key in _OPAQUE_KEYS:
+            continue
+        if (inner == name and key in _REFERENCE_KEYS) or inner == [name]:
+            yield (*path, key) if path == ("tags",) else path
+        else:
+            yield from _mentions(inner, (*path, key), name)
+    for place, item in enumerate(value if isinstance(value, list) else ()):
+        if item == name:
+            yield (*path, place)
+        else:
+            yield from _mentions(item, (*path, place), name)
+
+
+def _table(value: Plain) -> dict[str, Plain]:
+    return value if isinstance(value, dict) else {}

@@ -1,0 +1,241 @@
+"""Fields of model objects as the words that stand for them in YAML.
+
+The writer and `diff` both speak through this file, so that what a change is
+called is what a user would write.
+"""
+
+from collections.abc import Iterator
+from enum import Enum
+
+from clusterd.config.agent_defaults import CHECK_LEVEL
+from clusterd.config.emitter import Tree, quoted
+from clusterd.config.field import Field, Kind, Shape
+from clusterd.config.mapping_reader import BUILT_IN
+from clusterd.config.resource_sets import sets_tree
+from clusterd.config.rules import condition_tree
+from clusterd.config.schema_resources import OPERATION
+from clusterd.config.values import duration_text, flag_text, score_text
+from clusterd.model.cib import Condition
+from clusterd.model.configuration import NodeSettings, Properties
+from clusterd.model.constraint import (
+    Colocation,
+    Constraint,
+    Location,
+    Order,
+    ResourceSet,
+    RuledLocation,
+    SetColocation,
+    SetOrder,
+    Ticket,
+)
+from clusterd.model.resource import Bundle, Clone, Group, Meta, OperationSpec
+from clusterd.model.score import INFINITY
+
+Described = Properties | NodeSettings | Meta | OperationSpec | Clone | Group | Bundle
+
+_SCALARS = frozenset(
+    {Kind.FLAG, Kind.INTEGER, Kind.DURATION, Kind.SCORE, Kind.WORD}
+    | {Kind.TEXT, Kind.NODE}
+)
+
+Pairs = list[tuple[str, str]]
+"""Keys with their values as text, in the order of the schema."""
+
+
+def fields_text(shape: Shape, model: Described) -> Pairs:
+    """Return the scalar fields of `thing` that differ from the schema's default.
+
+    Where a default can be undone, being unset is written as `default`.
+    """
+    return [
+        (field.key, text)
+        for field, text in _texts(shape, model)
+        if text is not None and text != _default_text(field)
+    ]
+
+
+def _texts(shape: Shape, model: Described) -> Iterator[tuple[Field, str | None]]:
+    for field in shape.fields:
+        if field.kind in _SCALARS and hasattr(model, field.name):
+            yield field, _value_text(field, getattr(model, field.name))
+
+
+def _value_text(field: Field, value: object) -> str | None:
+    if value is None:
+        return BUILT_IN if field.can_unset and field.default else None
+    if isinstance(value, Enum):
+        return str(value.value)
+    if isinstance(value, str):
+        return quoted(value) if value or field.required else None
+    return _number_text(field, value)
+
+
+def _number_text(field: Field, value: object) -> str:
+    if isinstance(value, bool):
+        return flag_text(value)
+    if field.kind is Kind.SCORE and isinstance(value, int):
+        return score_text(value)
+    if field.kind is Kind.DURATION and isinstance(value, (int, float)):
+        return duration_text(value)
+    return str(value)
+
+
+def _default_text(field: Field) -> str | None:
+    if field.can_unset:
+        # Always written: a later release may choose other defaults.
+        return None
+    return (
+        "0s" if field.default == "0" and field.kind is Kind.DURATION else field.default
+    )
+
+
+def operation_text(operation: OperationSpec) -> Pairs:
+    """Return the fields of an operation; time limits are always written."""
+    pairs = [
+        (key, BUILT_IN if key == "timeout" and not operation.timeout else text)
+        for key, text in fields_text(OPERATION, operation)
+    ]
+    if operation.name != "monitor" and not operation.interval:
+        pairs.remove(("interval", "0s"))
+    if depth_of(operation) is not None:
+        pairs.append(("depth", operation.params[CHECK_LEVEL]))
+    return pairs
+
+
+def depth_of(operation: OperationSpec) -> int | None:
+    """Return the depth, if the user could have written it as `depth`."""
+    level = operation.params.get(CHECK_LEVEL, "")
+    plain = level.isascii() and level.isdigit() and str(int(level)) == level
+    return int(level) if plain and int(level) <= 1000 else None
+
+
+def extra_params(operation: OperationSpec) -> Pairs:
+    """Return the parameters of an operation that `depth` does not express."""
+    deep = depth_of(operation) is not None
+    return [
+        (name, value)
+        for name, value in operation.params.items()
+        if not (deep and name == CHECK_LEVEL)
+    ]
+
+
+def constraint_text(
+    constraint: Constraint,
+) -> Pairs:
+    """Return the keys and values of one entry, without its name."""
+    match constraint:
+        case Location():
+            return _location_text(constraint)
+        case Colocation():
+            return _colocation_text(constraint)
+        case Order():
+            return _order_text(constraint)
+        case RuledLocation():
+            return _ruled_location_text(constraint)
+        case SetColocation(score=score):
+            return [("score", score_text(score)), *_colocation_options(constraint)]
+        case SetOrder(kind=kind, symmetrical=symmetrical):
+            asymmetric: Pairs = [] if symmetrical else [("symmetrical", "false")]
+            return [("kind", kind.value), *asymmetric]
+        case Ticket():
+            return _ticket_text(constraint)
+
+
+def constraint_trees(constraint: Constraint) -> list[tuple[str, Tree]]:
+    """Return the keys of an entry whose values are more than one word."""
+    sets: tuple[ResourceSet, ...] = ()
+    when: Condition | None = None
+    match constraint:
+        case RuledLocation():
+            sets, when = constraint.sets, constraint.when
+        case SetColocation() | SetOrder() | Ticket():
+            sets = constraint.sets
+        case _:
+            pass
+    trees: list[tuple[str, Tree]] = [("sets", sets_tree(sets))] if sets else []
+    return trees if when is None else [*trees, ("when", condition_tree(when))]
+
+
+def _location_text(location: Location) -> Pairs:
+    pairs: Pairs = [
+        ("resource", location.resource),
+        *_node_score_text(location.node, location.score),
+    ]
+    return pairs + _location_details(location)
+
+
+def _node_score_text(node: str, score: int) -> Pairs:
+    word = "prefers" if score > 0 else "avoids" if score < 0 else "node"
+    return [(word, node), ("score", score_text(min(abs(score), INFINITY)))]
+
+
+def _location_details(location: Location | RuledLocation) -> Pairs:
+    pairs: Pairs = []
+    if location.role:
+        pairs.append(("role", location.role.value))
+    if location.discovery:
+        pairs.append(("discovery", location.discovery.value))
+    return pairs
+
+
+def _ruled_location_text(location: RuledLocation) -> Pairs:
+    pairs: Pairs = []
+    if location.resource is not None:
+        pairs.append(("resource", location.resource))
+    if location.pattern is not None:
+        pairs.append(("pattern", location.pattern))
+    if location.node is not None:
+        pairs += _node_score_text(location.node, location.score or 0)
+    elif location.score is not None:
+        pairs.append(("score", score_text(location.score)))
+    if location.score_attribute is not None:
+        pairs.append(("score-attribute", location.score_attribute))
+    return pairs + _location_details(location)
+
+
+def _colocation_options(colocation: Colocation | SetColocation) -> Pairs:
+    pairs: Pairs = []
+    if colocation.node_attribute is not None:
+        pairs.append(("node-attribute", colocation.node_attribute))
+    if colocation.influence is not None:
+        pairs.append(("influence", flag_text(colocation.influence)))
+    return pairs
+
+
+def _ticket_text(ticket: Ticket) -> Pairs:
+    pairs: Pairs = [("ticket", ticket.ticket)]
+    if ticket.resource is not None:
+        pairs.append(("resource", ticket.resource))
+    if ticket.role:
+        pairs.append(("role", ticket.role.value))
+    if ticket.loss_policy:
+        pairs.append(("loss-policy", ticket.loss_policy.value))
+    return pairs
+
+
+def _colocation_text(colocation: Colocation) -> Pairs:
+    word = "with" if colocation.score >= 0 else "apart-from"
+    pairs: Pairs = [
+        ("resource", colocation.resource),
+        (word, colocation.with_resource),
+        ("score", score_text(abs(colocation.score))),
+    ]
+    if colocation.role:
+        pairs.append(("role", colocation.role.value))
+    if colocation.with_role:
+        pairs.append(("with-role", colocation.with_role.value))
+    return pairs + _colocation_options(colocation)
+
+
+def _order_text(order: Order) -> Pairs:
+    pairs: Pairs = [("first", order.first), ("then", order.then)]
+    if order.first_action != "start":
+        pairs.append(("first-action", order.first_action))
+    if order.then_action != order.first_action:
+        pairs.append(("then-action", order.then_action))
+    pairs.append(("kind", order.kind.value))
+    if not order.symmetrical:
+        pairs.append(("symmetrical", "false"))
+    if not order.require_all:
+        pairs.append(("require-all", "false"))
+    return pairs

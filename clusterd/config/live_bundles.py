@@ -1,0 +1,278 @@
+"""Bundles as a live cluster runs them.
+
+A clone of the agent `Container` with the name of the bundle, so that constraints, holds
+and commands go on to mean it. A resource inside keeps its name, too: the container is
+part of it, and the agent hands over to the one in the image. Copies with something of
+their own, such as an address, have names: `web-0`, as Pacemaker's replicas. The
+scheduler's idea of a bundle, with a node for each copy, remains for what is simulated.
+"""
+
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from ipaddress import ip_network
+
+from clusterd.config.agent_checks import COMMON_PARAMETERS
+from clusterd.config.agent_defaults import DEFAULT_TIMEOUT
+from clusterd.model.agent import AgentName, Standard
+from clusterd.model.cib import StorageMapping
+from clusterd.model.configuration import Configuration
+from clusterd.model.names import ResourceName
+from clusterd.model.replicas import (
+    REPLICAS_MAX,
+    addresses_of,
+    replica_name,
+    replicas_of,
+)
+from clusterd.model.resource import (
+    Bundle,
+    Clone,
+    OperationSpec,
+    Primitive,
+    Release,
+    Ruled,
+)
+
+AGENT = AgentName("ocf", "clusterd", "Container")
+_STRICTER_RELEASES = ("stop", "fence")
+"""Release classes of the agent inside that killing the container does not satisfy."""
+OPERATIONS = (
+    OperationSpec(name="start", timeout=120.0),
+    OperationSpec(name="stop", timeout=60.0),
+    OperationSpec(name="monitor", interval=10.0, timeout=20.0),
+)
+"""What the agent advises."""
+
+_AGENT_PREFIX = "agent_"
+"""How the agent knows parameters of the agent in the container."""
+_HOST_NETWORK = "host"
+"""The network of a container that has no other than its node."""
+
+
+def expand_bundles(configuration: Configuration) -> Configuration:
+    """Return the configuration with every bundle that can run so as a clone."""
+    resources = tuple(
+        _clone_of(each)
+        if isinstance(each, Bundle) and not unsupported_reason(each, configuration)
+        else each
+        for each in configuration.resources
+    )
+    return replace(configuration, resources=resources)
+
+
+def unsupported_reason(bundle: Bundle, configuration: Configuration) -> str:
+    """Return why a live cluster cannot run a bundle of its; empty: it can."""
+    if bundle.child and bundle.child.agent.standard != Standard.OCF.value:
+        return f"an agent in a container that is not `ocf`: `{bundle.child.agent}`"
+    if replicas_of(bundle) > REPLICAS_MAX:
+        return f"`replicas`: more than {REPLICAS_MAX}"
+    try:
+        addresses_of(bundle)
+        _prefix(bundle)
+    except ValueError as error:
+        return f"`network`: {error}"
+    names = [
+        ResourceName(replica_name(bundle.name, n)) for n in _replica_numbers(bundle)
+    ]
+    twins = (each for each in names if configuration.top_of(each))
+    if twin := next(twins, None):
+        return f"its copy `{twin}` has the name of another resource"
+    return ""
+
+
+def _replicas_per_node(bundle: Bundle) -> int:
+    """Return how many copies may share a node (INP-71)."""
+    if bundle.child is not None and "control-port" in (bundle.network or {}):
+        return 1
+    return bundle.replicas_per_host or 1
+
+
+def _replica_numbers(bundle: Bundle) -> Sequence[int]:
+    """Return the numbers of copies of which each is somebody; none: all are alike."""
+    if (
+        addresses_of(bundle)
+        or _replicas_per_node(bundle) > 1
+        or any(_is_per_replica(each) for each in bundle.storage)
+    ):
+        return range(replicas_of(bundle))
+    return ()
+
+
+def _clone_of(bundle: Bundle) -> Clone:
+    """Return the clone in place of a bundle."""
+    numbers = _replica_numbers(bundle)
+    promoted = bundle.promoted_maximum or 0
+    clone = Clone(
+        name=bundle.name,
+        child=_replica(bundle, None),
+        meta=bundle.meta,
+        maximum=replicas_of(bundle),
+        interleave=True,
+        rules=bundle.rules,
+        copies=tuple(_replica(bundle, each) for each in numbers),
+    )
+    if numbers:
+        clone = replace(clone, maximum_per_node=_replicas_per_node(bundle))
+    if bundle.child is None:
+        return clone
+    return replace(
+        clone,
+        ordered=True,
+        notify=_meta_flag(bundle, "notify"),
+        promotable=promoted > 0,
+        promoted_maximum=promoted or None,
+        promoted_maximum_per_node=_replicas_per_node(bundle) if numbers else None,
+        rules=tuple(map(_prefix_rule_params, bundle.rules)),
+    )
+
+
+def _replica(bundle: Bundle, number: int | None) -> Primitive:
+    """Return copy `number`; None: what all of them have in common."""
+    name = f"{bundle.name}-container"
+    if number is not None:
+        name = replica_name(bundle.name, number)
+    params = dict(_params(bundle, number))
+    container = Primitive(
+        name=ResourceName(name),
+        agent=AGENT,
+        params=params,
+        operations=OPERATIONS,
+        unique=(("ip",),) if "ip" in params else (),
+        declared_release=Release.PROCESS.value,
+    )
+    if bundle.child is None:
+        return container
+    inhabited = _wrap_in_container(container, bundle.child, bundle.params)
+    return inhabited if number is None else replace(inhabited, name=container.name)
+
+
+def _meta_flag(bundle: Bundle, name: str) -> bool:
+    """Read what Pacemaker has among the meta attributes of the resource inside."""
+    metas = [bundle.meta, *([bundle.child.meta] if bundle.child else [])]
+    return any(each.extra.get(name) in ("true", "yes", "on", "1") for each in metas)
+
+
+def _wrap_in_container(
+    container: Primitive, inside: Primitive, params: Mapping[str, str]
+) -> Primitive:
+    """Return the resource inside with the container around it."""
+    agent = f"{inside.agent.provider}:{inside.agent.type}"
+    return replace(
+        inside,
+        agent=AGENT,
+        params={
+            **container.params,
+            "agent": agent,
+            **_prefix_params({**params, **inside.params}),
+        },
+        operations=tuple(_operations(inside)),
+        rules=tuple(map(_prefix_rule_params, inside.rules)),
+        reloadable=(),
+        unique=container.unique,
+        private=tuple(f"{_AGENT_PREFIX}{name}" for name in inside.private),
+        declared_release=(
+            inside.declared_release
+            if inside.declared_release in _STRICTER_RELEASES
+            else container.declared_release
+        ),
+    )
+
+
+def _prefix_params(params: Mapping[str, str]) -> dict[str, str]:
+    """Return parameters of the agent inside under the names that reach it."""
+    return {
+        name if name in COMMON_PARAMETERS else f"{_AGENT_PREFIX}{name}": value
+        for name, value in params.items()
+    }
+
+
+def _prefix_rule_params(ruled: Ruled) -> Ruled:
+    return replace(ruled, params=_prefix_params(ruled.params))
+
+
+def _operations(inside: Primitive) -> Iterator[OperationSpec]:
+    """Yield the operations of the resource inside; the container takes time, too.
+
+    There is always a monitor: else nobody would look after the container.
+    """
+    start, stop, monitor = OPERATIONS
+    for own in (start, stop):
+        asked = inside.operation(own.name) or OperationSpec(name=own.name)
+        yield replace(asked, timeout=(asked.timeout or DEFAULT_TIMEOUT) + own.timeout)
+    others = [e for e in inside.operations if e.name not in (start.name, stop.name)]
+    yield from others if inside.recurring() else (*others, monitor)
+
+
+def _params(bundle: Bundle, number: int | None) -> Iterator[tuple[str, str]]:
+    """Yield the parameters of a copy's container; None: those of every copy."""
+    ip = dict(enumerate(addresses_of(bundle))).get(-1 if number is None else number, "")
+    network = bundle.network or {}
+    params = {
+        "image": bundle.image,
+        "engine": bundle.engine,
+        "command": bundle.container.get("run-command", ""),
+        "ip": ip,
+        "prefix": _prefix(bundle) if ip else "",
+        "nic": network.get("host-interface", "") if ip else "",
+        "network": bundle.container.get("network", ""),
+        "publish": " ".join(_published(bundle, ip)),
+        "volumes": " ".join(_volumes(bundle, number)),
+        "options": " ".join(_options(bundle, number)),
+    }
+    if bundle.child is not None and number is not None:
+        several = _replicas_per_node(bundle) > 1
+        params["instance"] = bundle.child.name + (f":{number}" if several else "")
+    return ((name, value) for name, value in params.items() if value)
+
+
+def _prefix(bundle: Bundle) -> str:
+    """Return the length of the network prefix, also of a mask with dots."""
+    mask = (bundle.network or {}).get("host-netmask", "")
+    if "." in mask:
+        return str(ip_network(f"0.0.0.0/{mask}").prefixlen)
+    if mask and not mask.isdecimal():
+        raise ValueError(f"`host-netmask`: `{mask}` is none")
+    return mask
+
+
+def _published(bundle: Bundle, ip: str) -> Iterator[str]:
+    if bundle.container.get("network") == _HOST_NETWORK:
+        return  # Every port is one of the node already.
+    before = f"[{ip}]:" if ":" in ip else f"{ip}:" if ip else ""
+    for port in bundle.ports:
+        outside = port.range or port.port
+        inside = port.range or port.internal_port or port.port
+        yield f"{before}{outside}:{inside}"
+
+
+def _is_per_replica(storage: StorageMapping) -> bool:
+    return not storage.source_dir and bool(storage.source_dir_root)
+
+
+def _volumes(bundle: Bundle, number: int | None) -> Iterator[str]:
+    """Yield the folders, quoted; those of a copy alone are made for it."""
+    for each in bundle.storage:
+        source, options = each.source_dir, each.options or ""
+        if _is_per_replica(each) and number is not None:
+            source = f"{each.source_dir_root}/{replica_name(bundle.name, number)}"
+            options = f"{options},mkdir" if options else "mkdir"
+        if source and each.target_dir:
+            tail = f":{options}" if options else ""
+            yield shlex.quote(f"{source}:{each.target_dir}{tail}")
+
+
+def _options(bundle: Bundle, number: int | None) -> Iterator[str]:
+    """Yield further options of `podman run`, each quoted for a shell."""
+    network = bundle.network or {}
+    if bundle.child and "control-port" in network:
+        # Images made for Pacemaker run its executor. Nobody asks it here, but two of
+        # them on a node would want the same port.
+        yield shlex.quote(f"--env=PCMK_remote_port={network['control-port']}")
+    if number is not None and (known := addresses_of(bundle)):
+        yield shlex.quote(f"--hostname={replica_name(bundle.name, number)}")
+        if network.get("add-host", "true").lower() not in ("false", "no", "off", "0"):
+            for other, ip in enumerate(known):
+                host = replica_name(bundle.name, other)
+                yield shlex.quote(f"--add-host={host}:{ip}")
+    if options := bundle.container.get("options"):
+        yield options

@@ -1,0 +1,116 @@
+"""One question to the local daemon: a line of JSON there, a line back.
+
+The package `json` and the module `socket` cost more than the question itself; the
+halves of them that are written in C do not.
+"""
+
+import _json
+import _socket
+
+from clusterd.tools.exit_codes import (
+    DISCONNECTED,
+    ERROR,
+    MISSING,
+    NO_QUORUM,
+    TIMEOUT,
+    ToolError,
+)
+
+TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from typing import TypeAlias
+
+    Json: TypeAlias = "bool | int | float | str | list[Json] | dict[str, Json] | None"
+    Plain: TypeAlias = "bool | int | float | str | None"
+
+REQUEST_TIMEOUT = 5.0
+"""Seconds for an answer: an election may be under way."""
+TEARDOWN_TIMEOUT = 0.5
+"""Seconds for an answer after a lost lease, when the daemon may be frozen."""
+_STATUS = {
+    "E-NO-QUORUM": NO_QUORUM,
+    "E-TIMEOUT": TIMEOUT,
+    "E-NO-CLUSTER": DISCONNECTED,
+    "E-UNKNOWN-NODE": MISSING,
+    "E-UNKNOWN-RES": MISSING,
+}
+
+
+class ApiClient:
+    """The way to the daemon. `agent`: the resource on whose behalf it is asked."""
+
+    def __init__(
+        self, path: str, agent: str = "", timeout: float = REQUEST_TIMEOUT
+    ) -> None:
+        self.path = path
+        self.agent = agent
+        self.timeout = timeout
+
+    def request(self, method: str, **args: "Plain") -> "dict[str, Json]":
+        """Return what the daemon answers. Raises Failed."""
+        author = f"agent {self.agent}" if self.agent else "root"
+        request = {"verb": method, "author": author, "timeout": self.timeout}
+        line = _text({**request, "args": args})
+        response = _read(self._exchange(line.encode("ascii") + b"\n"))
+        done = response.get("done")
+        if isinstance(done, dict):
+            return done
+        error = response.get("error")
+        message = error if isinstance(error, dict) else {}
+        code = str(message.get("code", ""))
+        raise ToolError(_STATUS.get(code, ERROR), str(message.get("text", "no answer")))
+
+    def _exchange(self, line: bytes) -> bytes:
+        connection = _socket.socket(_socket.AF_UNIX, _socket.SOCK_STREAM)
+        connection.settimeout(self.timeout * 1.2)
+        try:
+            connection.connect(self.path)
+            connection.sendall(line)
+            chunks = []
+            while chunk := connection.recv(65_536):
+                chunks.append(chunk)
+                if chunk.endswith(b"\n"):
+                    break
+        except TimeoutError:
+            raise ToolError(TIMEOUT, "the cluster did not answer in time") from None
+        except OSError as error:
+            message = f"Could not connect to the cluster: {error.strerror}"
+            raise ToolError(DISCONNECTED, message) from None
+        finally:
+            connection.close()
+        return b"".join(chunks)
+
+
+class _ScannerSettings:
+    """What the scanner of `json` wants to be told."""
+
+    strict = True
+    object_hook = None
+    object_pairs_hook = None
+    parse_float = float
+    parse_int = int
+    parse_constant = float
+    memo: "dict[str, str]" = {}  # noqa: RUF012  # Of the scanner; never ours.
+
+
+def _read(line: bytes) -> "dict[str, Json]":
+    scan = _json.make_scanner(_ScannerSettings())  # type: ignore[arg-type]  # Any such object.
+    try:
+        found, _ = scan(line.decode(), 0)
+    except (ValueError, StopIteration):
+        raise ToolError(ERROR, "the daemon did not answer in full") from None
+    return found if isinstance(found, dict) else {}
+
+
+def _text(value: "Plain | Mapping[str, object] | object") -> str:
+    if value is None:
+        return "null"
+    if isinstance(value, bool):
+        return "true" if value else "false"
+    if isinstance(value, int | float):
+        return repr(value)
+    if isinstance(value, dict):
+        pairs = [f"{_text(name)}:{_text(each)}" for name, each in value.items()]
+        return "{" + ",".join(pairs) + "}"
+    return str(_json.encode_basestring_ascii(str(value)))

@@ -1,0 +1,224 @@
+"""crm_mon: as the XML that agents search, as a few lines, or as a page of HTML."""
+
+import posix
+
+from clusterd.tools.call import VERSION, Call
+from clusterd.tools.crm_node import Member, Partition, partition
+from clusterd.tools.exit_codes import ERROR, ToolError
+from clusterd.tools.options import Options
+from clusterd.tools.resource_status import Instance, instances, rows, texts
+from clusterd.tools.xml import Element, boolean, escaped
+
+TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+if TYPE_CHECKING:
+    from clusterd.tools.api_client import Json
+
+_MONITOR = Options(
+    flags="once=1,one-shot xml=X,as-xml inactive=r,inactive daemon=d,daemonize"
+    " verbose=V,verbose version=$,version quiet=Q,quiet"
+    " more=n,group-by-node,A,show-node-attributes,f,failcounts,R,show-detail,D,"
+    "neg-locations,L,t,timing-details,s,simple-status,b,brief,B,c,tickets,o,"
+    "operations,N,disable-ncurses fencing=W,watch-fencing",
+    valued="as=output-as file=output-to pid=p,pid-file interval=i,interval"
+    " html=h,as-html node=node resource=resource include=I,include exclude=U,exclude"
+    " program=E,external-agent recipient=e,external-recipient title=html-title",
+    optional="more=m,fence-history",
+)
+
+
+def crm_mon(call: Call) -> None:
+    """Show the cluster; once, unless it shall stay in the background."""
+    options = _MONITOR.read(call.arguments)
+    if "html" in options:  # An older spelling.
+        options |= {"as": "html", "file": options["html"]}
+    if "version" in options:
+        call.write_line(VERSION)
+    elif "daemon" in options:
+        # Apart: what stays needs much that would make every short look slower.
+        from clusterd.tools.standing import _run_daemon  # noqa: PLC0415
+
+        _run_daemon(call, options)
+    elif options.get("file", "-") != "-":
+        write_status_file(call, options)
+    else:
+        print_status(call, options)
+
+
+def write_status_file(call: Call, options: "dict[str, str]") -> None:
+    """Put what there is to see into the file that is asked for. Raises Failed."""
+    print_status(call, options)
+    text = "".join(f"{line}\n" for line in call.lines)
+    call.lines.clear()
+    draft = f"{options['file']}.{posix.getpid()}"
+    try:
+        with open(draft, "w", encoding="utf-8") as file:  # noqa: PTH123  # pathlib costs 9 ms.
+            file.write(text)
+        posix.rename(draft, options["file"])
+    except OSError as error:
+        words = f"could not write {options['file']}: {error.strerror}"
+        raise ToolError(ERROR, words) from None
+
+
+def print_status(call: Call, options: "dict[str, str]") -> None:
+    """Say what there is to see, in the form that is asked for."""
+    status, cluster = call.api.request("status"), partition(call)
+    if options.get("as") == "xml" or "xml" in options:
+        is_old = options.get("as") != "xml"
+        for line in _document(call, status, cluster, is_old=is_old).lines():
+            call.write_line(line)
+        return
+    _print_text(call, status, cluster)
+    if options.get("as") == "html":
+        title = escaped(options.get("title", "Cluster Status"))
+        every = escaped(options.get("interval", "5"))
+        head = f"<title>{title}</title><meta http-equiv=refresh content={every}>"
+        body = "\n".join(escaped(line) for line in call.lines)
+        call.lines[:] = [f"<!DOCTYPE html>{head}", f"<pre>{body}</pre>"]
+
+
+def _document(
+    call: Call, status: "dict[str, Json]", cluster: Partition, *, is_old: bool
+) -> Element:
+    words = " ".join(["crm_mon", *call.arguments])
+    root = Element("pacemaker-result", **{"api-version": "2.25", "request": words})
+    if is_old:
+        root = Element("crm_mon", version="2.1.5")
+    summary = root.add(Element("summary"))
+    summary.add(_coordinator(cluster))
+    count = str(len(cluster.members))
+    summary.add(Element("nodes_configured", number=count))
+    nodes = root.add(Element("nodes"))
+    running = _counts(status)
+    states = {str(each["name"]): str(each["state"]) for each in rows(status["nodes"])}
+    for member in cluster.members:
+        nodes.add(_node(member, cluster, states, running))
+    resources = root.add(Element("resources"))
+    for each in rows(status["resources"]):
+        resources.add(_resource(each, cluster))
+    attributes = root.add(Element("node_attributes"))
+    _add_attributes(call, attributes, cluster)
+    if not is_old:
+        root.add(Element("status", code="0", message="OK"))
+    return root
+
+
+def _coordinator(cluster: Partition) -> Element:
+    if not cluster.coordinator:
+        return Element("current_dc", present="false")
+    return Element(
+        "current_dc",
+        present="true",
+        version="2.1.5",
+        name=cluster.coordinator,
+        id=cluster.number_of(cluster.coordinator),
+        with_quorum=boolean(cluster.has_quorum),
+    )
+
+
+def _counts(status: "dict[str, Json]") -> "dict[str, int]":
+    found: dict[str, int] = {}
+    for resource in rows(status["resources"]):
+        for instance in instances(resource):
+            for node in instance.nodes:
+                found[node] = found.get(node, 0) + 1
+    return found
+
+
+def _node(
+    member: Member,
+    cluster: Partition,
+    states: "dict[str, str]",
+    running: "dict[str, int]",
+) -> Element:
+    state = states.get(member.name, member.state)
+    return Element(
+        "node",
+        name=member.name,
+        id=member.number,
+        online=boolean(member.is_online),
+        standby=boolean(state == "standby"),
+        standby_onfail="false",
+        maintenance=boolean(state == "maintenance"),
+        pending=boolean(member.state == "pending"),
+        unclean=boolean(member.state == "lost"),
+        health="green",
+        feature_set="3.19.7",
+        shutdown="false",
+        expected_up=boolean(member.state in ("online", "lost")),
+        is_dc=boolean(member.name == cluster.coordinator),
+        resources_running=str(running.get(member.name, 0)),
+        type="member",
+    )
+
+
+def _resource(row: "dict[str, Json]", cluster: Partition, role: str = "") -> Element:
+    role = str(row.get("role") or role)
+    if row["kind"] == "primitive":
+        return _instance(Instance(row, role), cluster)
+    members = rows(row["members"])
+    name = str(row["name"])
+    if row["kind"] == "group":
+        element = Element("group", id=name, number_resources=str(len(members)))
+    else:
+        element = Element(
+            "clone",
+            id=name,
+            multi_state=boolean(any(each.get("role") for each in members)),
+            unique="false",
+        )
+    managed = boolean(row["state"] != "unmanaged")
+    element.attributes |= {"managed": managed, "disabled": "false"}
+    if row["kind"] != "group":
+        failed = boolean(row["state"] in ("failed", "blocked"))
+        element.attributes |= {"failed": failed, "failure_ignored": "false"}
+    for each in members:
+        element.add(_resource(each, cluster, role))
+    return element
+
+
+def _instance(instance: Instance, cluster: Partition) -> Element:
+    element = Element(
+        "resource",
+        id=instance.name,
+        resource_agent=instance.agent,
+        role=instance.role,
+        active=boolean(instance.is_active),
+        orphaned="false",
+        blocked=boolean(instance.state == "blocked"),
+        managed=boolean(instance.state != "unmanaged"),
+        failed=boolean(instance.state in ("failed", "blocked")),
+        failure_ignored="false",
+        nodes_running_on=str(len(instance.nodes)),
+    )
+    for node in instance.nodes:
+        number = cluster.number_of(node)
+        element.add(Element("node", name=node, id=number, cached="true"))
+    return element
+
+
+def _add_attributes(call: Call, parent: Element, cluster: Partition) -> None:
+    found = rows(call.api.request("attributes", kind="transient")["attributes"])
+    for member in cluster.members:
+        own = [each for each in found if each["node"] == member.name]
+        if own:
+            node = parent.add(Element("node", name=member.name))
+            for each in own:
+                name, value = str(each["name"]), str(each["value"])
+                node.add(Element("attribute", name=name, value=value))
+
+
+def _print_text(call: Call, status: "dict[str, Json]", cluster: Partition) -> None:
+    here = " ".join(each.name for each in cluster.members if each.is_online)
+    gone = " ".join(each.name for each in cluster.members if not each.is_online)
+    call.write_line("Node List:")
+    call.write_line(f"  * Online: [ {here} ]")
+    if gone:
+        call.write_line(f"  * OFFLINE: [ {gone} ]")
+    call.write_line("")
+    call.write_line("Active Resources:")
+    for resource in rows(status["resources"]):
+        for instance in instances(resource):
+            where = " ".join(texts(list(instance.nodes)))
+            call.write_line(
+                f"  * {instance.name}\t({instance.agent}):\t {instance.role} {where}".rstrip()
+            )

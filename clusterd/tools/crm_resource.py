@@ -1,0 +1,189 @@
+"""crm_resource: where something runs, and what agents ask of it."""
+
+from clusterd.tools.call import VERSION, Call
+from clusterd.tools.exit_codes import MISSING, OK, UNIMPLEMENTED, USAGE, ToolError
+from clusterd.tools.options import Options
+from clusterd.tools.resource_status import Instance, instances, rows
+
+
+def _get_setting(call: Call, name: str, options: "dict[str, str]") -> None:
+    """Say the value that counts, also if it is inherited."""
+    table = call.api.request("settings", resource=name)[_setting_kind(options)]
+    value = table.get(options["get"]) if isinstance(table, dict) else None
+    if value is None:  # No failure in the field either.
+        raise ToolError(OK, f"Attribute '{options['get']}' not found for '{name}'")
+    call.write_line(str(value))
+
+
+def _change_setting(call: Call, name: str, options: "dict[str, str]") -> None:
+    """Set or delete what a resource needs of its node; nothing else is an agent's."""
+    if _setting_kind(options) != "utilization":
+        message = "the configuration is not changed by agents: clusterctl config apply"
+        raise ToolError(UNIMPLEMENTED, message)
+    what = options.get("set") or options["delete"]
+    value = options.get("value", "") if "set" in options else None
+    call.api.request(
+        "attribute-set",
+        kind="need",
+        name=f"{name}/{what}",
+        value=value,
+        agent=call.agent,
+    )
+    place = f"'{name}' option: id={name}-utilization-{what} name={what}"
+    call.write_line(
+        f"Deleted {place}" if value is None else f"Set {place} value={value}"
+    )
+
+
+def _setting_kind(options: "dict[str, str]") -> str:
+    if "capacity" in options:
+        return "utilization"
+    return "meta" if "meta" in options else "params"
+
+
+TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+if TYPE_CHECKING:
+    from clusterd.tools.api_client import Json
+
+_RESOURCE = Options(
+    flags="locate=W,locate ban=B,ban cleanup=C,cleanup,R,refresh list=l,list-raw"
+    " clear=U,clear quiet=Q,q,quiet capacity=z,utilization meta=m,meta"
+    " operations=O,list-operations force=f,force"
+    " promoted=promoted,master verbose=V,verbose version=$,version",
+    valued="resource=r,resource node=N,node,H,host-uname get=g,get-parameter"
+    " set=p,set-parameter value=v,parameter-value delete=d,delete-parameter"
+    " lifetime=u,lifetime",
+)
+
+
+def crm_resource(call: Call) -> None:
+    """Locate, list, clean up, ban or clear a resource; read and set its values."""
+    options = _RESOURCE.read(call.arguments)
+    if "version" in options:
+        call.write_line(VERSION)
+    elif "list" in options:
+        for resource in rows(call.api.request("status")["resources"]):
+            for instance in instances(resource):
+                call.write_line(instance.instance)
+    elif "operations" in options:
+        name = options.get("resource", "").partition(":")[0]
+        _list_operations(call, name, options.get("node", ""))
+    elif "cleanup" in options:
+        wanted = options.get("resource")
+        call.api.request("cleanup", resource=wanted, node=options.get("node"))
+    else:
+        _handle(call, _named(options), options)
+
+
+def _handle(call: Call, name: str, options: "dict[str, str]") -> None:
+    """Do what is about one resource."""
+    if "locate" in options:
+        _locate(call, name, is_quiet="quiet" in options)
+    elif "get" in options:
+        _get_setting(call, name, options)
+    elif "set" in options or "delete" in options:
+        _change_setting(call, name, options)
+    elif "clear" in options:
+        call.api.request("unban", resource=name, node=options.get("node"))
+    elif "ban" in options:
+        _ban(call, name, call.node(options.get("node")), options)
+    else:
+        message = "not offered to agents: clusterctl resource --help"
+        raise ToolError(UNIMPLEMENTED, message)
+
+
+def _named(options: "dict[str, str]") -> str:
+    name = options.get("resource", "").partition(":")[0]
+    if not name:
+        raise ToolError(USAGE, "Must supply a resource id with -r")
+    return name
+
+
+def _locate(call: Call, name: str, *, is_quiet: bool) -> None:
+    found = _instances_of(call.api.request("status"), name)
+    if not found:
+        message = (
+            f"Resource '{name}' not found\nError performing operation: No such object"
+        )
+        raise ToolError(MISSING, message)
+    active = [each for each in found if each.is_active]
+    for each in active:
+        role = " Promoted" if each.role == "Promoted" else ""
+        for node in each.nodes:
+            line = f"resource {name} is running on: {node}{role}"
+            call.write_line(node if is_quiet else line)
+    if not active:
+        raise ToolError(OK, "" if is_quiet else f"resource {name} is NOT running")
+
+
+def _instances_of(status: "dict[str, Json]", name: str) -> "list[Instance]":
+    return [
+        instance
+        for resource in rows(status["resources"])
+        for instance in instances(resource)
+        if name in (instance.name, resource["name"])
+    ]
+
+
+def _ban(call: Call, name: str, node: "str | None", options: "dict[str, str]") -> None:
+    """Keep a resource off a node until somebody lifts that again."""
+    message = f"asked for by the agent of {call.agent}" if call.agent else ""
+    node = node or str(call.api.request("members")["node"])
+    call.api.request("ban", resource=name, node=node, message=message)
+    if "quiet" not in options:
+        call.write_line(
+            f"{name} is kept off {node}: clusterctl status shows how to undo it"
+        )
+
+
+TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+if TYPE_CHECKING:
+    from clusterd.tools.api_client import Json
+
+
+def _list_operations(call: Call, name: str, node: str) -> None:
+    """Say a line for each operation in force; empty: of every resource, or node."""
+    histories = _histories(call.api.request("state"))
+    for resource in rows(call.api.request("status")["resources"]):
+        for instance in instances(resource):
+            for place in instance.nodes:
+                if name in ("", instance.name) and node in ("", place):
+                    _print_operations(
+                        call,
+                        instance,
+                        place,
+                        histories.get(f"{place}/{instance.name}", {}),
+                    )
+
+
+def _histories(state: "dict[str, Json]") -> "dict[str, dict[str, Json]]":
+    found = _as_object(_as_object(state.get("status")).get("history"))
+    return {key: _as_object(each) for key, each in found.items()}
+
+
+def _as_object(value: "Json") -> "dict[str, Json]":
+    return value if isinstance(value, dict) else {}
+
+
+def _print_operations(
+    call: Call, instance: Instance, node: str, history: "dict[str, Json]"
+) -> None:
+    monitors = _as_object(history.get("monitors")).values()
+    for each in (history.get("last_start"), *monitors):
+        result = _as_object(each)
+        if result:
+            done = str(result["operation"])
+            interval = round(_number(result, "interval") * 1000)
+            spent = round(_number(result, "duration") * 1000)
+            code = round(_number(result, "code"))
+            call.write_line(
+                f"{instance.name}\t({instance.agent}):\t {instance.role}:"
+                f" {instance.name}_{done}_{interval}"
+                f" (node={node}, rc={code}, exec={spent}ms): complete"
+            )
+
+
+def _number(result: "dict[str, Json]", name: str) -> float:
+    """Return a number; what is 0 is not written down."""
+    value = result.get(name, 0)
+    return value if isinstance(value, int | float) else 0.0

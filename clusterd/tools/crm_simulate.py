@@ -1,0 +1,31 @@
+"""crm_simulate -L: whether the cluster still has something to do."""
+
+from clusterd.tools.call import VERSION, Call
+from clusterd.tools.crm_mon import print_status
+from clusterd.tools.exit_codes import UNIMPLEMENTED, ToolError
+from clusterd.tools.options import Options
+from clusterd.tools.resource_status import texts
+
+_SIMULATE = Options(
+    flags="live=L,live-check scores=s,show-scores run=S,simulate,R,run"
+    " verbose=V,verbose quiet=Q,quiet version=$,version",
+    valued="",
+)
+
+
+def crm_simulate(call: Call) -> None:
+    """Say what runs where, and what the scheduler would do now."""
+    options = _SIMULATE.read(call.arguments)
+    if "version" in options:
+        call.write_line(VERSION)
+        return
+    if "live" not in options:
+        message = "only the live cluster (-L) is looked at here: clusterctl simulate"
+        raise ToolError(UNIMPLEMENTED, message)
+    planned = texts(call.api.request("plan")["summary"])
+    call.write_line("Current cluster status:")
+    print_status(call, {})
+    call.write_line("")
+    call.write_line("Transition Summary:")
+    for each in planned:
+        call.write_line(f"  * {each}")

@@ -1,0 +1,22 @@
+"""How the field's tools exit (`crm_error --exit` explains each)."""
+
+OK = 0
+ERROR = 1
+UNIMPLEMENTED = 3
+NOT_ALLOWED = 4
+USAGE = 64
+NO_HOST = 68
+NEVER_SEEN = 78
+DISCONNECTED = 102
+MISSING = 105
+NO_QUORUM = 106
+TIMEOUT = 124
+
+
+class ToolError(Exception):
+    """The tool ends with `status` after these words on stderr."""
+
+    def __init__(self, status: int, message: str = "") -> None:
+        super().__init__(message)
+        self.status = status
+        self.message = message

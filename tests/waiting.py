@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TypeVar
 
-from clusterd.host.process import started_at
+from clusterd.host.process import process_start_time
 
 TIMEOUT = 30.0
 """Seconds; only a failing test waits this long, so it is far above any real delay."""
@@ -49,7 +49,7 @@ def wait_until(
 
 def wait_for_exit(pid: int) -> None:
     """Wait until a process that need not be our child has exited."""
-    wait_until(f"exit of process {pid}", lambda: started_at(pid) is None)
+    wait_until(f"exit of process {pid}", lambda: process_start_time(pid) is None)
 
 
 def wait_for_text(file: Path) -> str:

@@ -11,8 +11,8 @@ from pathlib import Path
 from clusterd.agents.lint import Finding, Weight, lint_metadata
 from clusterd.agents.metadata import MetadataError, parse_metadata
 from clusterd.cli.agents_here import AgentHere
-from clusterd.host.lone_run import LoneRun, run_alone
 from clusterd.host.runner_client import RunnerSettings
+from clusterd.host.standalone_run import StandaloneResult, run_standalone
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import Outcome
 from clusterd.model.status import Operation
@@ -64,7 +64,7 @@ def lint_agent(
         return found
     # State of its own: what is linted is nobody's resource.
     with tempfile.TemporaryDirectory(prefix="clusterd-lint-") as folder:
-        settings = RunnerSettings(folders=agent.folders, scratch=Path(folder))
+        settings = RunnerSettings(agent_directories=agent.folders, scratch=Path(folder))
         told = _run(agent, settings, METADATA, {})
         found += _about_answer(told, METADATA)
         found += lint_metadata(told.stdout, agent.name)
@@ -118,7 +118,7 @@ def _about_interpreter(words: list[str]) -> Iterator[Finding]:
 
 
 def _about_answer(
-    done: LoneRun, step: Step, limit: float = _LIMIT
+    done: StandaloneResult, step: Step, limit: float = _LIMIT
 ) -> Iterator[Finding]:
     result = done.result
     if result.outcome is Outcome.TIMEOUT:
@@ -138,7 +138,7 @@ def _run(
     step: Step,
     params: Mapping[str, str],
     limit: float = _LIMIT,
-) -> LoneRun:
+) -> StandaloneResult:
     operation = Operation(
         operation_id="lint",
         node=NodeName(socket.gethostname()),
@@ -150,7 +150,7 @@ def _run(
         agent=str(agent.name),
         params=params,
     )
-    return run_alone(operation, settings)
+    return run_standalone(operation, settings)
 
 
 def _error(text: str) -> Finding:

@@ -5,7 +5,7 @@ from dataclasses import replace
 
 from clusterd.api.client import ApiError
 from clusterd.cli.agents_here import AgentHere, metadata_of
-from clusterd.host.lone_run import LoneRun
+from clusterd.host.standalone_run import StandaloneResult
 
 HIDDEN = "(hidden: --show-secrets)"
 _SUSPICIOUS = ("passw", "secret", "token", "credential")
@@ -26,7 +26,9 @@ def secret_names(agent: AgentHere, params: Mapping[str, str]) -> frozenset[str]:
     return frozenset((private | named) & params.keys())
 
 
-def veiled(done: LoneRun, params: Mapping[str, str], names: frozenset[str]) -> LoneRun:
+def veiled(
+    done: StandaloneResult, params: Mapping[str, str], names: frozenset[str]
+) -> StandaloneResult:
     """Return what came of a run without the values of these parameters."""
     values = sorted((params[name] for name in names), key=len, reverse=True)
     long = [each for each in values if len(each) >= _SHORT]

@@ -12,8 +12,12 @@ from pathlib import Path
 from clusterd.agents.metadata import MetadataError
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
-from clusterd.host.agent_descriptions import describe, list_all
-from clusterd.host.agent_files import SHIPPED, AgentUnreadable, find_agent
+from clusterd.host.agent_files import (
+    BUILTIN_AGENT_DIRECTORY,
+    AgentUnreadableError,
+    find_agent,
+)
+from clusterd.host.agent_metadata import list_all_agents, load_agent_metadata
 from clusterd.model.agent import AgentMetadata, AgentName
 
 _AT_ONCE = 4
@@ -54,8 +58,8 @@ def agent_called(text: str, folders: Sequence[Path]) -> Iterator[AgentHere]:
 def metadata_of(agent: AgentHere) -> AgentMetadata:
     """Return what it says of itself. Raises AnswerFault."""
     try:
-        return describe(agent.name, agent.folders)
-    except (AgentUnreadable, MetadataError) as fault:
+        return load_agent_metadata(agent.name, agent.folders)
+    except (AgentUnreadableError, MetadataError) as fault:
         raise ApiError(_fault("E-AGENT", str(fault), Exit.REFUSED)) from fault
 
 
@@ -66,8 +70,8 @@ def described(
 
     def one(name: AgentName) -> AgentMetadata:
         try:
-            return describe(name, folders, _LIST_LIMIT)
-        except (AgentUnreadable, MetadataError) as fault:
+            return load_agent_metadata(name, folders, _LIST_LIMIT)
+        except (AgentUnreadableError, MetadataError) as fault:
             return AgentMetadata(name=name, summary=f"unusable: {fault}")
 
     with ThreadPoolExecutor(_AT_ONCE) as pool:
@@ -78,7 +82,7 @@ def _installed(text: str, folders: tuple[Path, ...]) -> AgentHere:
     name = _meant(text, folders)
     file = find_agent(name, folders)
     if file is None:
-        raise ApiError(unknown_agent(text, map(str, list_all(folders))))
+        raise ApiError(unknown_agent(text, map(str, list_all_agents(folders))))
     return AgentHere(name=name, file=file, folders=folders)
 
 
@@ -88,12 +92,12 @@ def _meant(text: str, folders: Sequence[Path]) -> AgentName:
         return AgentName.parse(text)
     except ValueError:
         pass
-    known = [each for each in list_all(folders) if each.type == text]
+    known = [each for each in list_all_agents(folders) if each.type == text]
     ours = [each for each in known if each.standard in ("ocf", "fence")] or known
     if len(ours) == 1:
         return ours[0]
     if not ours:
-        raise ApiError(unknown_agent(text, map(str, list_all(folders))))
+        raise ApiError(unknown_agent(text, map(str, list_all_agents(folders))))
     names = ", ".join(map(str, ours))
     raise ApiError(_fault("E-AGENT", f"`{text}` may be {names}", Exit.USAGE))
 
@@ -109,7 +113,10 @@ def unknown_agent(name: str, known: Iterator[str]) -> Fault:
 def folders_of(given: Sequence[str]) -> tuple[Path, ...]:
     """Return the OCF path list: as given, else as the environment says, else usual."""
     path = os.environ.get("OCF_ROOT", "/usr/lib/ocf")
-    return tuple(map(Path, given)) or (SHIPPED, Path(path, "resource.d"))
+    return tuple(map(Path, given)) or (
+        BUILTIN_AGENT_DIRECTORY,
+        Path(path, "resource.d"),
+    )
 
 
 def _fault(code: str, text: str, exit_code: Exit = Exit.NOT_FOUND) -> Fault:

@@ -193,10 +193,10 @@ def complete_agents(
 ) -> list[CompletionItem]:
     """Return the agents of this machine that begin so; `ocf:` may be left out."""
     from clusterd.cli.agents_here import folders_of  # noqa: PLC0415  # Only for this.
-    from clusterd.host.agent_descriptions import list_all  # noqa: PLC0415
+    from clusterd.host.agent_metadata import list_all_agents  # noqa: PLC0415
 
     del ctx  # Files tell it; the daemon would ask each agent what it is.
-    short = [str(each).removeprefix("ocf:") for each in list_all(folders_of(()))]
+    short = [str(each).removeprefix("ocf:") for each in list_all_agents(folders_of(()))]
     return [CompletionItem(each) for each in short if each.startswith(begun)]
 
 

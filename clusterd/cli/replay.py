@@ -11,12 +11,12 @@ from clusterd.cli.durations import Calendar, stamp_text
 from clusterd.cli.picture import Cell, Ink, Picture, Span, line, table
 from clusterd.cli.scene import LiveScene
 from clusterd.host.transition_store import (
-    FOLDER,
+    TRANSITIONS_DIRECTORY,
     SavedHeader,
     SavedInput,
-    SavedInputFault,
+    SavedInputError,
     TransitionStore,
-    UnknownTransition,
+    UnknownTransitionError,
     transition_digest,
 )
 from clusterd.policy.live.transition import to_transition
@@ -66,7 +66,9 @@ def saved_documents(folder: str | None) -> tuple[list[SavedInputDocument], list[
 
     Raises AnswerFault.
     """
-    store = TransitionStore(Path(folder) if folder is not None else FOLDER)
+    store = TransitionStore(
+        Path(folder) if folder is not None else TRANSITIONS_DIRECTORY
+    )
     found: list[SavedInputDocument] = []
     faults: list[str] = []
     try:
@@ -107,10 +109,10 @@ def _row(saved: SavedInputDocument, calendar: Calendar) -> tuple[Cell, ...]:
 
 def load_saved(name: str, folder: str | None) -> SavedInput:
     """Return the saved input of a transition. Raises AnswerFault."""
-    place = Path(folder) if folder is not None else FOLDER
+    place = Path(folder) if folder is not None else TRANSITIONS_DIRECTORY
     try:
         return TransitionStore(place).load(name)
-    except UnknownTransition as fault:
+    except UnknownTransitionError as fault:
         raise ApiError(
             Fault(
                 code="E-UNKNOWN-TRANSITION",
@@ -119,18 +121,18 @@ def load_saved(name: str, folder: str | None) -> SavedInput:
                 hint=_hint(fault, place),
             )
         ) from None
-    except SavedInputFault as fault:
+    except SavedInputError as fault:
         raise ApiError(Fault(code="E-SAVED-INPUT", text=str(fault))) from None
     except OSError as error:
         raise _unreadable(error) from None
 
 
-def _hint(fault: UnknownTransition, folder: Path) -> str:
+def _hint(fault: UnknownTransitionError, folder: Path) -> str:
     """Return what may have been meant, and where else to look."""
     others = "each is kept by the node that coordinated then"
-    if not fault.near:
+    if not fault.suggestions:
         return f"nothing is saved in {folder}; {others}"
-    return f"there are {', '.join(fault.near)}; {others}"
+    return f"there are {', '.join(fault.suggestions)}; {others}"
 
 
 def _unreadable(error: OSError) -> ApiError:

@@ -6,7 +6,7 @@ from typing import Any
 
 from clusterd.api.protocol import Json
 from clusterd.config.redaction import PARAMETER_KEYS, ConfigurationText
-from clusterd.host.masking import without_secrets
+from clusterd.host.masking import mask_secrets
 from clusterd.model.agent import AgentName
 from clusterd.model.secrets import (
     HIDDEN,
@@ -41,13 +41,13 @@ class ReportMasker:
             for secret in secret_values({name: value}, self._private)
         }
         # Each node has already masked its journal up to the first blank of a value.
-        remnants = {without_secrets(f"key={each}")[4:] for each in values}
-        remnants |= {without_secrets(f"key: {each}")[5:] for each in values}
+        remnants = {mask_secrets(f"key={each}")[4:] for each in values}
+        remnants |= {mask_secrets(f"key: {each}")[5:] for each in values}
         self._masker = SecretMasker(values | remnants)
 
     def mask_text(self, text: str) -> str:
         """Return free text without known secrets and without what looks like one."""
-        return without_secrets(self._masker.mask(text))
+        return mask_secrets(self._masker.mask(text))
 
     def mask_answer(self, answer: Json) -> str:
         """Return an API answer as JSON text without secrets."""

@@ -4,8 +4,8 @@ import ipaddress
 import socket
 
 from clusterd.host.netlink import Addresses
-from clusterd.net.addresses import PEER_PORT, complete_address, join_address
-from clusterd.net.faults import NetFault
+from clusterd.net.addresses import PEER_PORT, complete_address, format_address
+from clusterd.net.errors import NetworkError
 
 
 class AddressError(Exception):
@@ -22,7 +22,7 @@ def advertised_address(asked: str, towards: str | None) -> str:
     if asked:
         try:
             return complete_address(asked)
-        except NetFault as fault:
+        except NetworkError as fault:
             raise AddressError(fault.text) from None
     target = towards.rpartition(":")[0].strip("[]") if towards else "192.0.2.1"
     family = socket.AF_INET6 if ":" in target else socket.AF_INET
@@ -34,7 +34,7 @@ def advertised_address(asked: str, towards: str | None) -> str:
         found = _only_address()
     if ipaddress.ip_address(found).is_loopback:
         raise AddressError("only a loopback address was found; give --address HOST")
-    return join_address(found, PEER_PORT)
+    return format_address(found, PEER_PORT)
 
 
 def _only_address() -> str:

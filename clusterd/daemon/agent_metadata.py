@@ -14,8 +14,8 @@ from clusterd.agents.ocf import OCF_ROOT, interpret, not_started
 from clusterd.daemon.agent_calls import AgentCalls
 from clusterd.executor.effects import RunAgent
 from clusterd.executor.inputs import AgentExited
-from clusterd.host.agent_descriptions import described_by_file
-from clusterd.host.agent_files import AgentUnreadable, find_agent, list_agents
+from clusterd.host.agent_files import AgentUnreadableError, find_agent, list_agents
+from clusterd.host.agent_metadata import metadata_from_file
 from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.names import InstanceName
 from clusterd.model.result import ExitCode
@@ -114,8 +114,8 @@ class MetadataCache:
 def _service_metadata(name: AgentName, file: Path) -> AgentMetadata | str:
     """Return what the file of a service says; nothing has to be run for it."""
     try:
-        return described_by_file(name, file)
-    except AgentUnreadable as fault:
+        return metadata_from_file(name, file)
+    except AgentUnreadableError as fault:
         return str(fault)
 
 

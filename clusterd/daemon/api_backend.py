@@ -58,7 +58,7 @@ def _link(found: LinkStatistics) -> Link:
         state="flapping" if found.is_flapping else state,
         rtt=found.rtt,
         loss=found.loss,
-        trouble=found.trouble,
+        trouble=found.last_error,
     )
 
 

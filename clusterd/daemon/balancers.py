@@ -11,11 +11,11 @@ from clusterd.model.agent import AgentName
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName, ResourceName, history_name
 from clusterd.model.status import Operation
-from clusterd.net.faults import PeerUnreachable
+from clusterd.net.errors import PeerUnreachableError
 from clusterd.state.activity import is_active
 from clusterd.state.balancers import Balancer, Server
 from clusterd.wire.codec import Codec
-from clusterd.wire.faults import DecodeFault
+from clusterd.wire.errors import DecodingError
 
 PREFIX = b"balancer "
 """How the question of another member begins."""
@@ -65,11 +65,11 @@ async def _query_node(
         return ()
     question = PREFIX + _REQUEST.encode(wanted)
     try:
-        said = await engine.network.ask(node, question, AGENT_TIMEOUT + GRACE)
+        said = await engine.network.request(node, question, AGENT_TIMEOUT + GRACE)
         return _BALANCERS.decode(said)
-    except PeerUnreachable as fault:
+    except PeerUnreachableError as fault:
         trouble = fault.cause
-    except DecodeFault:
+    except DecodingError:
         trouble = "its version cannot tell"
     names = [history_name(each.instance) for each in known]
     return tuple(Balancer(node=node, resource=n, trouble=trouble) for n in names)

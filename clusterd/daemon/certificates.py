@@ -20,14 +20,14 @@ from clusterd.host.clock import boot_time, wall_time
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.net import tls
-from clusterd.net.faults import CertificateFault, PeerUnreachable
-from clusterd.net.keyring import (
-    load_authority,
+from clusterd.net.certificate_checks import add_trusted_ca, needs_renewal, trust_only_ca
+from clusterd.net.certificate_files import (
+    load_ca,
     load_credentials,
-    save_authority_key,
+    save_ca_key,
     save_credentials,
 )
-from clusterd.net.trust import believing, believing_only, is_due
+from clusterd.net.errors import CertificateError, PeerUnreachableError
 from clusterd.wire.codec import decode, encode
 
 PREFIX = b"keys:"
@@ -37,7 +37,7 @@ STAGE_TIMEOUT = 5.0
 ROTATION_LOCKOUT = 30.0
 """Seconds in which no other exchange may begin: longer than one can take."""
 RENEWAL_CHECK_INTERVAL = 86_400.0
-RENEW_BEFORE = tls.NODE_LIFE / 2
+RENEW_BEFORE = tls.NODE_CERTIFICATE_LIFETIME / 2
 
 
 class Stage(Enum):
@@ -86,7 +86,7 @@ class CertificateManager:
             await asyncio.sleep(RENEWAL_CHECK_INTERVAL)
             try:
                 self.renew()
-            except (OSError, CertificateFault) as fault:
+            except (OSError, CertificateError) as fault:
                 text = f"the certificate is not renewed: {fault}"
                 self._log(Note(name="not-renewed", level=Level.ERROR, text=text))
 
@@ -94,13 +94,15 @@ class CertificateManager:
         """Take a new certificate if the old one ends soon, or has not begun."""
         credentials, authority = load_credentials(self._directory), self.authority
         now = wall_time()
-        if is_due(credentials, authority, now, before):
-            self._install(tls.renewed(credentials, authority, self._addresses, now))
+        if needs_renewal(credentials, authority, now, before):
+            self._install(
+                tls.renew_credentials(credentials, authority, self._addresses, now)
+            )
 
     @property
-    def authority(self) -> tls.Authority:
+    def authority(self) -> tls.CertificateAuthority:
         """The authority that signs now."""
-        return load_authority(self._directory)
+        return load_ca(self._directory)
 
     async def serve(self, sender: NodeName, question: bytes) -> bytes:
         """Do one stage that another member asks for; return DONE, or why not."""
@@ -125,17 +127,21 @@ class CertificateManager:
                         f"another exchange began less than {ROTATION_LOCKOUT:.0f} s ago"
                     )
                 self._rotation = (exchange.certificate, boot_time())
-                self._install(believing(credentials, new))
+                self._install(add_trusted_ca(credentials, new))
             case Stage.SHOW:
-                authority = tls.Authority(certificate=new, key=exchange.key.encode())
-                save_authority_key(self._directory, authority)
-                both, now = believing(credentials, new), wall_time()
-                self._install(tls.renewed(both, authority, self._addresses, now))
+                authority = tls.CertificateAuthority(
+                    certificate=new, key=exchange.key.encode()
+                )
+                save_ca_key(self._directory, authority)
+                both, now = add_trusted_ca(credentials, new), wall_time()
+                self._install(
+                    tls.renew_credentials(both, authority, self._addresses, now)
+                )
             case Stage.MEET:
                 assert self._reconnect is not None, "it came with the engine"
                 await self._reconnect()
             case Stage.FORGET:
-                self._install(believing_only(credentials, new))
+                self._install(trust_only_ca(credentials, new))
                 self._rotation = ("", 0.0)
         return ""
 
@@ -146,7 +152,7 @@ class CertificateManager:
 
     async def rotate_ca(self, engine: Engine) -> str:
         """Give the cluster a new authority; return its fingerprint."""
-        made = tls.create_authority(engine.identity.cluster, wall_time())
+        made = tls.create_ca(engine.identity.cluster, wall_time())
         for stage in Stage:
             wanted = Exchange(
                 stage=stage,
@@ -173,8 +179,8 @@ class CertificateManager:
 async def _request_stage(engine: Engine, node: NodeName, question: bytes) -> str:
     """Have a member do a stage; return why it did not, or nothing."""
     try:
-        answer = await engine.network.ask(node, question, STAGE_TIMEOUT)
-    except PeerUnreachable as fault:
+        answer = await engine.network.request(node, question, STAGE_TIMEOUT)
+    except PeerUnreachableError as fault:
         return fault.cause
     if answer == b"{}":
         return "its version cannot do that"

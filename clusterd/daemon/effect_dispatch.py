@@ -12,7 +12,7 @@ from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent, Unwat
 from clusterd.host.guard_client import GuardClient
 from clusterd.host.runner_client import RunnerClient
 from clusterd.model.note import Note
-from clusterd.net.peers import PeerNetwork
+from clusterd.net.peer_network import PeerNetwork
 from clusterd.node.effects import (
     Answer,
     CallFenceAgent,
@@ -76,7 +76,7 @@ class EffectDispatcher:
                 outside.disk.save(effect)
             case HoldLease(until=until, session=session, exclusive=exclusive):
                 asked, stops = effect.asked, effect.stops
-                outside.guard.hold_lease(until, session, exclusive, asked, stops)
+                outside.guard.send_lease(until, session, exclusive, asked, stops)
             case RunAgent() | KillAgent() | CollectedAgent() | Unwatch():
                 outside.runner.perform(effect)
             case RequestPlan():

@@ -24,20 +24,20 @@ from clusterd.executor.effects import KillAgent, RunAgent
 from clusterd.executor.inputs import AgentExited, Noticed, RunnerAttached, RunnerLost
 from clusterd.executor.inputs import Input as ExecutorInput
 from clusterd.host.clock import boot_time, wall_time
-from clusterd.host.dice import system_dice
 from clusterd.host.guard_client import GuardClient
-from clusterd.host.process import machine_start
+from clusterd.host.process import machine_boot_id
+from clusterd.host.random_source import system_rng
 from clusterd.host.reserved_addresses import ReservedAddresses
 from clusterd.host.runner_client import RunnerClient, RunnerSettings
-from clusterd.host.tool_folder import write_tool_folder
+from clusterd.host.tool_directory import write_tool_directory
 from clusterd.membership.heartbeat import LinkMessage
 from clusterd.membership.standing import Standing, standing_of
 from clusterd.model.membership import Member
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.note import Level, Note
 from clusterd.model.status import Operation
-from clusterd.net.keyring import load_credentials
-from clusterd.net.peers import PeerNetwork
+from clusterd.net.certificate_files import load_credentials
+from clusterd.net.peer_network import PeerNetwork
 from clusterd.node.effects import Answer, Stop
 from clusterd.node.inputs import (
     Asked,
@@ -101,7 +101,7 @@ class Engine:
             is_witness=identity.is_witness,
         )
         machine = NodeMachine(
-            settings, WireCodec(), store.restored, system_dice, boot_time()
+            settings, WireCodec(), store.restored, system_rng, boot_time()
         )
         own = machine.state.member(identity.name)
         self.network = PeerNetwork(
@@ -123,13 +123,13 @@ class Engine:
         self.planner = PlannerClient(paths.transitions)
         runner_settings = RunnerSettings(
             socket=paths.runner,
-            folders=paths.agents,
+            agent_directories=paths.agents,
             guard=paths.guard,
             tools=paths.tools,
             cgroup=paths.cgroup,
             secrets=paths.secrets,
         )
-        write_tool_folder(paths.tools, paths.api_socket)
+        write_tool_directory(paths.tools, paths.api_socket)
         self._runner = RunnerClient(runner_settings, self._on_runner, log)
         self._guard = GuardClient(
             paths.guard,
@@ -188,7 +188,7 @@ class Engine:
         await self.network.start()
         self.runtime.start()
         if self.identity.is_witness:
-            boot = f"{machine_start()}.{self.machine.settings.instance}"
+            boot = f"{machine_boot_id()}.{self.machine.settings.instance}"
             self.runtime.feed(RunnerAttached(boot=boot))
 
     async def stop(self) -> None:
@@ -299,8 +299,8 @@ class Engine:
 
     def stop_helpers(self) -> None:
         """Let runner and guard end: this machine is no member any more."""
-        self._runner.end_runner()
-        self._guard.end_guard()
+        self._runner.shut_down_runner()
+        self._guard.shut_down_guard()
 
     def _feed(self, what: Input) -> None:
         self.runtime.feed(what)

@@ -18,8 +18,8 @@ from clusterd.fencing.traits import AgentTraits, traits_of
 from clusterd.fencing.verdict import Answer
 from clusterd.model.agent import AgentMetadata, AgentName, Standard
 from clusterd.model.names import InstanceName, NodeName
-from clusterd.net.faults import PeerUnreachable
-from clusterd.net.peers import PeerNetwork
+from clusterd.net.errors import PeerUnreachableError
+from clusterd.net.peer_network import PeerNetwork
 from clusterd.node.effects import (
     CallFenceAgent,
     DescribeFenceAgents,
@@ -102,10 +102,10 @@ class FenceCalls:
 
     async def _call_remote(self, call: CallFenceAgent) -> Answer:
         try:
-            said = await self._network.ask(
+            said = await self._network.request(
                 call.node, PREFIX + REQUEST.encode(call), call.timeout + GRACE
             )
-        except PeerUnreachable as fault:
+        except PeerUnreachableError as fault:
             return Answer(error=str(fault))
         return RESPONSE.decode(said)
 

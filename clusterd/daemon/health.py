@@ -14,21 +14,21 @@ from clusterd.daemon.engine import Engine
 from clusterd.daemon.paths import Paths
 from clusterd.host.agent_files import find_agent
 from clusterd.host.clock import boot_time, is_synchronised, wall_time
-from clusterd.host.echo import NoEcho, lost_size
+from clusterd.host.path_mtu import PingUnavailableError, find_dropped_packet_size
 from clusterd.host.secret_files import missing_secrets
 from clusterd.host.unit_boot import enabled_units
 from clusterd.model.configuration import Configuration
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.net.addresses import links_of, split_address
-from clusterd.net.faults import PeerUnreachable
-from clusterd.net.keyring import load_credentials
+from clusterd.net.certificate_files import load_credentials
+from clusterd.net.errors import PeerUnreachableError
 from clusterd.net.statistics import PeerStatistics
 from clusterd.net.tls import load_certificate
 from clusterd.state.formats import FORMAT_2
 from clusterd.state.vitals import Vitals, VitalsResponse
 from clusterd.wire.codec import decode, encode
-from clusterd.wire.faults import DecodeFault
+from clusterd.wire.errors import DecodingError
 
 PREFIX = b"vitals"
 PEER_TIMEOUT = 1.0
@@ -134,15 +134,15 @@ async def _member_vitals(engine: Engine, paths: Paths) -> Vitals:
 def _link_error(known: PeerStatistics | None) -> str:
     if known is None:
         return "it was never dialled"
-    return "" if known.connected else known.trouble or "not connected yet"
+    return "" if known.connected else known.last_error or "not connected yet"
 
 
 async def _lost_size(address: str) -> int | None:
     """Return the size that gets lost on one of the links there; None: none does."""
     for each in links_of(address):
         host, _ = split_address(each)
-        with contextlib.suppress(NoEcho):
-            lost = await lost_size(host, ECHO_TIMEOUT)
+        with contextlib.suppress(PingUnavailableError):
+            lost = await find_dropped_packet_size(host, ECHO_TIMEOUT)
             if lost is not None:
                 return lost
     return None
@@ -154,11 +154,11 @@ async def _query_peer(engine: Engine, node: NodeName) -> VitalsResponse:
         return VitalsResponse(node=node, error=f"it is {member.state.value}")
     asked = wall_time()
     try:
-        answer = await engine.network.ask(node, PREFIX, PEER_TIMEOUT)
+        answer = await engine.network.request(node, PREFIX, PEER_TIMEOUT)
         vitals = decode(Vitals, answer)
-    except PeerUnreachable as fault:
+    except PeerUnreachableError as fault:
         return VitalsResponse(node=node, error=fault.cause)
-    except DecodeFault:
+    except DecodingError:
         return VitalsResponse(
             node=node, error="its version does not know this question"
         )

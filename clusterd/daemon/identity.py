@@ -4,7 +4,7 @@ import json
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from clusterd.host.files import write_whole
+from clusterd.host.files import write_atomically
 from clusterd.model.names import NodeName
 from clusterd.safety.timing import parse_timing
 
@@ -53,7 +53,7 @@ def load_identity(file: Path) -> NodeIdentity | None:
 def save_identity(file: Path, identity: NodeIdentity) -> None:
     """Write the file durably: afterwards this machine is a member."""
     text = json.dumps({"format": FORMAT, **asdict(identity)}, indent=2) + "\n"
-    write_whole(file, text.encode(), mode=0o600)
+    write_atomically(file, text.encode(), mode=0o600)
 
 
 def _parse(found: object) -> NodeIdentity:

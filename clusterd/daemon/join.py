@@ -10,17 +10,17 @@ from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.net import tls
 from clusterd.net.addresses import links_of
-from clusterd.net.keyring import load_authority, load_credentials
+from clusterd.net.certificate_files import load_ca, load_credentials
 from clusterd.net.token import secret_digest
 from clusterd.state.command import AddMember
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refused
-from clusterd.wire.enrol import (
-    JoinAnswer,
+from clusterd.wire.join import (
     JoinRefused,
     JoinReply,
     JoinRequest,
-    Neighbour,
+    JoinResponse,
+    MemberAddress,
 )
 
 TOKEN_WAIT = 0.5
@@ -35,7 +35,7 @@ class JoinHandler:
         self._engine = engine
         self._keys = keys
 
-    async def on_join(self, request: JoinRequest) -> JoinAnswer:
+    async def on_join(self, request: JoinRequest) -> JoinResponse:
         """Add the member, or say why not. Safe to be asked twice."""
         if self._engine.machine.facts(boot_time()).leader is None:
             # Asking the log now would let the machine in once it has given up.
@@ -63,8 +63,8 @@ class JoinHandler:
         )
         if isinstance(reply, Refused):
             return JoinRefused(reason=reply.text, hint=reply.hint)
-        authority = load_authority(self._keys)
-        certificate = tls.issue(
+        authority = load_ca(self._keys)
+        certificate = tls.issue_certificate(
             authority,
             request.request,
             request.node,
@@ -77,10 +77,10 @@ class JoinHandler:
             timing=self._engine.identity.timing,
             raft_id=reply.detail,
             certificate=certificate,
-            authority_certificate=load_credentials(self._keys).authority,
+            authority_certificate=load_credentials(self._keys).trusted_cas,
             authority_key=authority.key,
             members=tuple(
-                Neighbour(node=m.name, raft_id=m.raft_id, address=m.address)
+                MemberAddress(node=m.name, raft_id=m.raft_id, address=m.address)
                 for m in members
             ),
         )

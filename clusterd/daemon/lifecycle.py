@@ -34,23 +34,28 @@ from clusterd.daemon.peer_rpc import PeerRpcDispatcher
 from clusterd.daemon.raft_storage import create_log
 from clusterd.host.clock import wall_time
 from clusterd.host.secret_files import write_secret
-from clusterd.host.storage_fault import CorruptedLog, MissingLog
+from clusterd.host.storage_errors import CorruptedLogError, MissingLogError
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.net import tls
-from clusterd.net.addresses import enrol_address, links_of, split_address, user_address
-from clusterd.net.enrol import join
-from clusterd.net.enrol_server import EnrolServer
-from clusterd.net.faults import NetFault
-from clusterd.net.keyring import (
-    load_authority,
-    load_credentials,
-    refresh,
-    save_authority,
-    save_credentials,
-    user_context,
+from clusterd.net.addresses import (
+    join_service_address,
+    links_of,
+    remote_api_address,
+    split_address,
 )
+from clusterd.net.certificate_files import (
+    load_ca,
+    load_credentials,
+    reload_context,
+    remote_api_context,
+    save_ca,
+    save_credentials,
+)
+from clusterd.net.errors import NetworkError
+from clusterd.net.join import join
+from clusterd.net.join_server import JoinServer
 from clusterd.net.token import (
     Token,
     create_secret,
@@ -73,11 +78,14 @@ class LogLostError(Exception):
     """This node's log is damaged or gone; the text has every step of the cure."""
 
     def __init__(
-        self, fault: CorruptedLog | MissingLog, identity: NodeIdentity, data: Path
+        self,
+        fault: CorruptedLogError | MissingLogError,
+        identity: NodeIdentity,
+        data: Path,
     ) -> None:
         name = identity.name
         mount = "if its file system is only not mounted, mount it. Else, " * isinstance(
-            fault, MissingLog
+            fault, MissingLogError
         )
         super().__init__(
             f"{fault.path}: {fault.cause}; {name} may have forgotten what it promised, "
@@ -107,7 +115,7 @@ class Lifecycle:
         self._on_stop = on_stop
         self._is_realtime = is_realtime
         self._busy = asyncio.Lock()
-        self._enrol: EnrolServer | None = None
+        self._enrol: JoinServer | None = None
         self._remote: RemoteServer | None = None
         self._certificates: CertificateManager | None = None
         self._renewal: asyncio.Task[None] | None = None
@@ -127,7 +135,7 @@ class Lifecycle:
             return
         try:
             await self._start_membership(identity)
-        except (CorruptedLog, MissingLog) as fault:
+        except (CorruptedLogError, MissingLogError) as fault:
             raise LogLostError(fault, identity, self._paths.data) from fault
 
     async def stop(self) -> None:
@@ -163,9 +171,11 @@ class Lifecycle:
             timing = self._timing_profile(founding.timing)
             address = _address(founding.address, None)
             now = wall_time()
-            authority = tls.create_authority(founding.cluster, now)
-            credentials = tls.issue_to(authority, name, links_of(address), now)
-            save_authority(self._paths.keys, authority)
+            authority = tls.create_ca(founding.cluster, now)
+            credentials = tls.issue_node_credentials(
+                authority, name, links_of(address), now
+            )
+            save_ca(self._paths.keys, authority)
             save_credentials(self._paths.keys, credentials)
             command = Found(
                 cluster=founding.cluster,
@@ -195,7 +205,7 @@ class Lifecycle:
             self._require_no_cluster()
             try:
                 return await self._join(joining)
-            except NetFault as fault:
+            except NetworkError as fault:
                 raise _request_error("E-JOIN", str(fault)) from fault
 
     async def _join(self, joining: JoinOptions) -> ClusterMembership:
@@ -211,10 +221,10 @@ class Lifecycle:
             is_witness=joining.is_witness,
         )
         reply = enrolled.reply
-        authority = tls.Authority(
+        authority = tls.CertificateAuthority(
             certificate=reply.authority_certificate, key=reply.authority_key
         )
-        save_authority(self._paths.keys, authority)
+        save_ca(self._paths.keys, authority)
         save_credentials(self._paths.keys, enrolled.credentials)
         create_log(self._paths.log, None)
         identity = NodeIdentity(
@@ -318,8 +328,8 @@ class Lifecycle:
         own = engine.identity.name
         members = sorted(engine.state().members, key=lambda m: m.name != own)
         token = Token(
-            addresses=tuple(enrol_address(each.address) for each in members),
-            fingerprint=tls.fingerprint(load_authority(self._paths.keys).certificate),
+            addresses=tuple(join_service_address(each.address) for each in members),
+            fingerprint=tls.fingerprint(load_ca(self._paths.keys).certificate),
             secret=secret,
         )
         return IssuedToken(text=token_text(token), expires_wall=command.expires_wall)
@@ -328,13 +338,13 @@ class Lifecycle:
         """Make a certificate for a user; only the log makes it worth anything."""
         engine = self.engine
         assert engine is not None, "the service refuses users outside a cluster"
-        authority = load_authority(self._paths.keys)
-        made = tls.issue_to_user(authority, user, valid_for, wall_time())
+        authority = load_ca(self._paths.keys)
+        made = tls.issue_user_credentials(authority, user, valid_for, wall_time())
         return UserCredentials(
-            pem=(made.certificate + made.key + made.authority).decode(),
+            pem=(made.certificate + made.key + made.trusted_cas).decode(),
             fingerprint=tls.fingerprint(made.certificate),
             endpoints=tuple(
-                (each.name, user_address(each.address))
+                (each.name, remote_api_address(each.address))
                 for each in engine.state().members
             ),
         )
@@ -354,20 +364,20 @@ class Lifecycle:
         await engine.start()
         self.engine = engine
         welcome = JoinHandler(engine, self._paths.keys)
-        self._enrol = EnrolServer(
+        self._enrol = JoinServer(
             load_credentials(self._paths.keys),
-            enrol_address(identity.address),
+            join_service_address(identity.address),
             on_join=welcome.on_join,
             tell=self._log,
         )
         await self._enrol.start()
-        context = user_context(self._paths.keys)
-        await self._start_remote_api(user_address(identity.address), context)
+        context = remote_api_context(self._paths.keys)
+        await self._start_remote_api(remote_api_address(identity.address), context)
         own.subscribe(
-            engine.network.show,
-            self._enrol.show,
-            lambda _: refresh(context, self._paths.keys),
-            meet=engine.network.meet_anew,
+            engine.network.set_credentials,
+            self._enrol.set_credentials,
+            lambda _: reload_context(context, self._paths.keys),
+            meet=engine.network.reconnect_all,
         )
         self._renewal = asyncio.create_task(own.renew_periodically())
         self._boot_blocks = asyncio.create_task(
@@ -427,7 +437,7 @@ class Lifecycle:
     def _membership(
         self, identity: NodeIdentity, members: tuple[NodeName, ...]
     ) -> ClusterMembership:
-        authority = load_authority(self._paths.keys)
+        authority = load_ca(self._paths.keys)
         return ClusterMembership(
             cluster=identity.cluster,
             node=identity.name,

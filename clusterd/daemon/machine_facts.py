@@ -9,7 +9,7 @@ import zlib
 from clusterd.daemon.engine import Engine
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
-from clusterd.net.faults import PeerUnreachable
+from clusterd.net.errors import PeerUnreachableError
 
 PREFIX = b"report"
 PEER_TIMEOUT = 8.0
@@ -56,6 +56,6 @@ async def serve(_: Engine, __: bytes) -> bytes:
 
 async def _query_peer(engine: Engine, node: NodeName) -> bytes | Facts:
     try:
-        return await engine.network.ask(node, PREFIX, PEER_TIMEOUT)
-    except PeerUnreachable as fault:
+        return await engine.network.request(node, PREFIX, PEER_TIMEOUT)
+    except PeerUnreachableError as fault:
         return {"error.txt": f"{node} did not answer: {fault.cause}\n"}

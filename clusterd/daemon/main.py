@@ -23,13 +23,13 @@ from clusterd.daemon.lifecycle import Lifecycle, LogLostError
 from clusterd.daemon.paths import Paths
 from clusterd.daemon.reload import Reloader, wait_for_predecessor
 from clusterd.daemon.systemd import notify
-from clusterd.host.agent_files import DEFAULT_FOLDERS
-from clusterd.host.cgroups import make_cgroups
-from clusterd.host.realtime import become_punctual
-from clusterd.host.storage_fault import StorageFault, fault_of
+from clusterd.host.agent_files import DEFAULT_AGENT_DIRECTORIES
+from clusterd.host.cgroups import create_resources_cgroup
+from clusterd.host.realtime import enable_realtime
+from clusterd.host.storage_errors import StorageError, to_storage_error
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
-from clusterd.net.faults import NetFault
+from clusterd.net.errors import NetworkError
 from clusterd.node.effects import Stop
 
 
@@ -57,7 +57,7 @@ def main() -> None:
         data=options.data,
         run=options.run,
         secrets=options.secrets,
-        agents=(*options.agents, *DEFAULT_FOLDERS),
+        agents=(*options.agents, *DEFAULT_AGENT_DIRECTORIES),
         cgroup=cgroup,
         watchdog=options.watchdog,
     )
@@ -66,11 +66,11 @@ def main() -> None:
             directory.mkdir(parents=True, exist_ok=True, mode=0o700)
         sys.exit(asyncio.run(_serve(paths, options, door)))
     except (
-        *(IdentityFileError, LogLostError, StorageFault, NetFault, OSError),
+        *(IdentityFileError, LogLostError, StorageError, NetworkError, OSError),
         NotAWitnessError,
     ) as fault:
         if isinstance(fault, OSError) and fault.errno == errno.ENOSPC:
-            fault = fault_of(paths.data, fault)  # Else nobody knows which disk.
+            fault = to_storage_error(paths.data, fault)  # Else nobody knows which disk.
         journal.log(Note(name="cannot-run", level=Level.ERROR, text=str(fault)))
         sys.exit(CANNOT_RUN)
     except RequestRefusedError as refusal:  # A witness finds nobody who lets it in.
@@ -83,7 +83,7 @@ async def _serve(
 ) -> int:
     gc.freeze()  # What was imported stays for ever.
     gc.set_threshold(GC_THRESHOLD)
-    missing = become_punctual()
+    missing = enable_realtime()
     for each in missing:
         journal.log(Note(name="not-punctual", level=Level.WARNING, text=each))
     ended: asyncio.Future[int] = asyncio.get_running_loop().create_future()
@@ -153,7 +153,7 @@ def _cgroup(given: str | None) -> Path | None:
     if given is None:
         return None
     try:
-        return make_cgroups(Path(given) if given else None)
+        return create_resources_cgroup(Path(given) if given else None)
     except OSError as fault:
         text = f"resources get no cgroups: {fault}"
         journal.log(Note(name="no-cgroups", level=Level.WARNING, text=text))

@@ -3,8 +3,8 @@
 from dataclasses import dataclass
 from pathlib import Path
 
-from clusterd.host.agent_files import DEFAULT_FOLDERS
-from clusterd.host.secret_files import FOLDER
+from clusterd.host.agent_files import DEFAULT_AGENT_DIRECTORIES
+from clusterd.host.secret_files import SECRETS_DIRECTORY
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -13,13 +13,13 @@ class Paths:
 
     data: Path = Path("/var/lib/clusterd")
     run: Path = Path("/run/clusterd")
-    agents: tuple[Path, ...] = DEFAULT_FOLDERS
+    agents: tuple[Path, ...] = DEFAULT_AGENT_DIRECTORIES
     cgroup: Path | None = None
     """The cgroup in which each resource gets one of its own; None: they get none."""
     watchdog: Path | None = None
     """The device that resets this machine when its guard stands still."""
 
-    secrets: Path = FOLDER
+    secrets: Path = SECRETS_DIRECTORY
     """What parameters `secret:NAME` stand for."""
 
     @property

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from clusterd.daemon.engine import Engine
 from clusterd.model.names import NodeName
-from clusterd.net.faults import PeerUnreachable
+from clusterd.net.errors import PeerUnreachableError
 
 CAMPAIGN = b"lead"
 CANCEL = b"end "
@@ -35,8 +35,8 @@ async def send(engine: Engine, node: NodeName, order: bytes) -> None:
     if node == engine.identity.name:
         execute(engine, order)
         return
-    with contextlib.suppress(PeerUnreachable):
-        await engine.network.ask(node, order, PEER_TIMEOUT)
+    with contextlib.suppress(PeerUnreachableError):
+        await engine.network.request(node, order, PEER_TIMEOUT)
 
 
 async def broadcast(
@@ -47,8 +47,8 @@ async def broadcast(
 
     async def is_missed(node: NodeName) -> bool:
         try:
-            return await engine.network.ask(node, order, timeout) != DONE
-        except PeerUnreachable:
+            return await engine.network.request(node, order, timeout) != DONE
+        except PeerUnreachableError:
             return True
 
     missed = await asyncio.feed_batched(*map(is_missed, others))

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from clusterd.host.log_store import LogStore, Record, Save
 from clusterd.host.log_writer import LogWriter
-from clusterd.host.storage_fault import CorruptedLog, StorageFault
+from clusterd.host.storage_errors import CorruptedLogError, StorageError
 from clusterd.node.effects import Persist
 from clusterd.raft.entry import ConfState, HardState, Snapshot
 from clusterd.raft.machine import Restored
@@ -50,11 +50,11 @@ def open_log(path: Path) -> OpenLog:
     """Open the log and read all of it. Raises StorageFault."""
     store = LogStore(path, create=False)
     stored = store.load()
-    if stored.cut is not None:
+    if stored.truncated is not None:
         # What was cut may have been acknowledged: voting without it could undo
         # a commit. Whoever lost entries comes back as a new member.
-        place = f"entries {stored.cut.first} to {stored.cut.last}"
-        raise CorruptedLog(path, place, "they cannot be read")
+        place = f"entries {stored.truncated.first} to {stored.truncated.last}"
+        raise CorruptedLogError(path, place, "they cannot be read")
     snapshot = stored.snapshot
     return OpenLog(
         store=store,
@@ -131,5 +131,5 @@ def _save(
     )
 
 
-def _words(fault: StorageFault) -> str:
+def _words(fault: StorageError) -> str:
     return str(fault)

@@ -5,10 +5,10 @@ import asyncio
 from clusterd.daemon.engine import Engine
 from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
-from clusterd.net.faults import PeerUnreachable
+from clusterd.net.errors import PeerUnreachableError
 from clusterd.state.usage import Usage
 from clusterd.wire.codec import Codec
-from clusterd.wire.faults import DecodeFault
+from clusterd.wire.errors import DecodingError
 
 PREFIX = b"usage"
 PEER_TIMEOUT = 0.5
@@ -37,6 +37,8 @@ async def serve(engine: Engine, _: bytes) -> bytes:
 
 async def _query_peer(engine: Engine, node: NodeName) -> tuple[Usage, ...]:
     try:
-        return _RESPONSE.decode(await engine.network.ask(node, PREFIX, PEER_TIMEOUT))
-    except (PeerUnreachable, DecodeFault):  # The latter: its version is older.
+        return _RESPONSE.decode(
+            await engine.network.request(node, PREFIX, PEER_TIMEOUT)
+        )
+    except (PeerUnreachableError, DecodingError):  # The latter: its version is older.
         return ()

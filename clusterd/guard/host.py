@@ -5,9 +5,9 @@ import sys
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 
-from clusterd.host.belongings import Belongings
 from clusterd.host.guard_protocol import encode, stops_object
 from clusterd.host.killing import kill_pass
+from clusterd.host.owned_objects import OwnedObjects
 from clusterd.host.stop_records import StopRecords
 from clusterd.model.protection import StopStep
 
@@ -18,7 +18,7 @@ class LocalHost:
     def __init__(self, socket: Path, cgroups: Path | None) -> None:
         self._socket = socket.absolute()
         self._cgroups = cgroups
-        self._belongings = Belongings.beside(socket)
+        self._belongings = OwnedObjects.beside(socket)
         self._records = StopRecords.beside(socket)
         self._teardown: int | None = None
 

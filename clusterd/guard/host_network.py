@@ -26,7 +26,7 @@ from clusterd.guard.routes import (
     Route,
     RouteTable,
 )
-from clusterd.host.files import write_whole
+from clusterd.host.files import write_atomically
 from clusterd.host.netlink import (
     LOOPBACK,
     RTM_DELADDR,
@@ -303,7 +303,7 @@ class HostNetwork:
         encoded = json.dumps(content).encode()
         if encoded != self._saved:
             with suppress(OSError):  # The guard reports a full disk for its own file.
-                write_whole(self._path, encoded, durable=False)
+                write_atomically(self._path, encoded, durable=False)
                 self._saved = encoded
 
     def _load(self) -> list[Route]:

@@ -10,27 +10,27 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 
-from clusterd.guard.feeding import Feeding
-from clusterd.guard.grip import Grip
+from clusterd.guard.addresses import LeasedAddresses
+from clusterd.guard.enforcer import LeaseEnforcer
 from clusterd.guard.host import LocalHost
 from clusterd.guard.host_network import HostNetwork
-from clusterd.guard.memory import MemoryFile
-from clusterd.guard.server import PATIENCE, Server, listen
-from clusterd.guard.switch import Switch
+from clusterd.guard.server import IDLE_TIMEOUT, Server, listen
+from clusterd.guard.state_file import StateFile
+from clusterd.guard.watchdog import WatchdogFeeder
 from clusterd.host.clock import boot_time
 from clusterd.host.guard_protocol import Enforcement
 from clusterd.host.netlink import Addresses
 from clusterd.host.nft import LeaseFilter
-from clusterd.host.realtime import become_punctual
+from clusterd.host.realtime import enable_realtime
 from clusterd.host.watchdog import Watchdog
 
-ANOTHER_RUNS = 3
+EXIT_ALREADY_RUNNING = 3
 """Exit status when the socket is already served."""
 
 
 def main(arguments: Sequence[str]) -> int:
     """Run the guard until SIGTERM; it leaves the kernel's clocks running."""
-    options = _options(arguments)
+    options = _parse_arguments(arguments)
     path: Path = options.socket
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o755)
     lock = os.open(
@@ -41,19 +41,21 @@ def main(arguments: Sequence[str]) -> int:
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
-        _say(f"another guard serves {path}")
-        return ANOTHER_RUNS
+        _log(f"another guard serves {path}")
+        return EXIT_ALREADY_RUNNING
     stop = _stop_socket()
-    lease_filter = None if options.without_nft else _filter()
-    open_dog = partial(_watchdog, options.watchdog, options.timeout)
-    server = _assemble(path, options.cgroup, lease_filter, open_dog, options.patience)
-    for sentence in become_punctual():
-        _say(sentence)
+    lease_filter = None if options.without_nft else _open_filter()
+    open_dog = partial(_open_watchdog, options.watchdog, options.timeout)
+    server = _build_server(
+        path, options.cgroup, lease_filter, open_dog, options.patience
+    )
+    for sentence in enable_realtime():
+        _log(sentence)
     server.run(stop)
     return 0
 
 
-def _assemble(
+def _build_server(
     path: Path,
     cgroups: Path | None,
     lease_filter: LeaseFilter | None,
@@ -65,11 +67,11 @@ def _assemble(
     enforcement = (
         Enforcement.KERNEL_LIFETIME if lease_filter is None else Enforcement.NFT
     )
-    grip = Grip(Addresses(), lease_filter, boot_time, notices)
-    diary = MemoryFile(path)
-    memory = diary.recall()
-    feeding = Feeding(open_dog, boot_time, memory.watchdog)
-    switch = Switch(
+    grip = LeasedAddresses(Addresses(), lease_filter, boot_time, notices)
+    diary = StateFile(path)
+    memory = diary.load()
+    feeding = WatchdogFeeder(open_dog, boot_time, memory.watchdog)
+    switch = LeaseEnforcer(
         grip=grip,
         diary=diary,
         enforcement=enforcement,
@@ -78,7 +80,7 @@ def _assemble(
         watchdog=feeding.timeout,
     )
     switch.resume(memory)
-    feeding.keep_time(is_overdue=switch.is_overdue)
+    feeding.tick(is_overdue=switch.is_overdue)
     switch.watchdog = feeding.timeout
     return Server(
         listener=listen(path),
@@ -90,24 +92,24 @@ def _assemble(
     )
 
 
-def _watchdog(device: Path | None, timeout: int) -> Watchdog | None:
+def _open_watchdog(device: Path | None, timeout: int) -> Watchdog | None:
     """Arm the watchdog, if there shall be one and it can be had."""
     if device is None:
         return None
     try:
         return Watchdog(device, timeout)
     except OSError as error:
-        _say(f"no watchdog, nothing resets this machine: {device}: {error.strerror}")
+        _log(f"no watchdog, nothing resets this machine: {device}: {error.strerror}")
         return None
 
 
-def _filter() -> LeaseFilter | None:
+def _open_filter() -> LeaseFilter | None:
     """Return the packet filter, or None where this kernel cannot do it."""
     try:
         lease_filter = LeaseFilter()
         lease_filter.probe()
     except OSError as error:
-        _say(f"no nftables, addresses end by their lifetime only: {error.strerror}")
+        _log(f"no nftables, addresses end by their lifetime only: {error.strerror}")
         return None
     return lease_filter
 
@@ -124,7 +126,7 @@ def _stop_socket() -> socket.socket:
     return reader
 
 
-def _options(arguments: Sequence[str]) -> argparse.Namespace:
+def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="clusterd-guard",
         description="Takes exclusive resources away when this node's lease ends.",
@@ -154,12 +156,12 @@ def _options(arguments: Sequence[str]) -> argparse.Namespace:
     parser.add_argument(
         "--patience",
         type=float,
-        default=PATIENCE,
+        default=IDLE_TIMEOUT,
         help="end after so many seconds without a daemon and anything held",
     )
     return parser.parse_args(arguments)
 
 
-def _say(sentence: str) -> None:
+def _log(sentence: str) -> None:
     sys.stderr.write(f"clusterd-guard: {sentence}\n")
     sys.stderr.flush()

@@ -13,11 +13,11 @@ from typing import Protocol
 from clusterd.model.protection import GuardRule, StopStep
 from clusterd.safety.timing import BOUNDS
 
-POLL = 0.02
+POLL_INTERVAL = 0.02
 """Seconds between two checks for killed processes and for the end of the teardown."""
-RETRY = 0.5
+KILL_RETRY_INTERVAL = 0.5
 """Seconds until processes that survived SIGKILL are killed again."""
-STOP_RETRY = 2.0
+STOP_RETRY_INTERVAL = 2.0
 """Seconds until a stop that starves the watchdog is tried again."""
 TEARDOWN_MARGIN = 10.0
 """Seconds beyond its timeouts after which the teardown counts as failed."""
@@ -78,7 +78,7 @@ class SessionRelease:
         self._now = ended
         self.failed_stops: list[str] = []
         """The resources that the last teardown did not stop."""
-        self.trouble = ""
+        self.teardown_error = ""
         """Why the teardown could not be started."""
 
     def add(self, left: Unreleased, agents: Iterable[str], now: float) -> None:
@@ -113,7 +113,7 @@ class SessionRelease:
     def deadline(self) -> float | None:
         """Return when to call `advance` next; None when it is done."""
         if self._is_stopping:
-            return self._now + POLL
+            return self._now + POLL_INTERVAL
         due = min(self._kill_at if self._killing else _NEVER, self._retry_at)
         return None if due == _NEVER else due
 
@@ -162,7 +162,7 @@ class SessionRelease:
         alive = self._host.kill(tuple(self._killing))
         self._killing = {name: self._killing[name] for name in alive}
         is_hopeless = len(self.survivors) == len(self._killing)
-        self._kill_at = now + (RETRY if is_hopeless else POLL)
+        self._kill_at = now + (KILL_RETRY_INTERVAL if is_hopeless else POLL_INTERVAL)
 
     def _tear_down(self, now: float) -> None:
         """Start the teardown for stops that were not tried, or are to be retried."""
@@ -180,7 +180,7 @@ class SessionRelease:
         required = (GuardRule.STOP, GuardRule.UNKNOWN)
         self._has_failed = any(self._rules[n] in required for n in self._unstopped)
         if self._has_failed and self._has_watchdog:
-            self._retry_at = min(self._retry_at, now + STOP_RETRY)
+            self._retry_at = min(self._retry_at, now + STOP_RETRY_INTERVAL)
         else:
             self._retry_at = _NEVER
 
@@ -195,7 +195,7 @@ class SessionRelease:
                 steps, self.unreleased.ended + BOUNDS.stop_startup
             )
         except OSError as error:
-            self.trouble = f"cannot start the teardown: {error.strerror}"
+            self.teardown_error = f"cannot start the teardown: {error.strerror}"
             return False
         return True
 

@@ -13,17 +13,17 @@ import struct
 from collections.abc import Sequence
 from pathlib import Path
 
-from clusterd.guard.feeding import Feeding
-from clusterd.guard.grip import Grip
+from clusterd.guard.addresses import LeasedAddresses
+from clusterd.guard.enforcer import LeaseEnforcer
 from clusterd.guard.host_network import HostNetwork
-from clusterd.guard.switch import Switch
+from clusterd.guard.watchdog import WatchdogFeeder
 from clusterd.host.clock import boot_time
 from clusterd.host.guard_protocol import (
     Attach,
     End,
+    GuardProtocolError,
+    JsonObject,
     Lease,
-    MalformedMessage,
-    Object,
     Request,
     encode,
     parse_request,
@@ -32,10 +32,10 @@ from clusterd.host.guard_protocol import (
 )
 from clusterd.host.realtime import BootTimer
 
-PATIENCE = 600.0
+IDLE_TIMEOUT = 600.0
 """Seconds without a connection, and with nothing held, after which it ends."""
 _PEERS_MAX = 64
-_UNHEARD_MAX = 16
+_PENDING_EVENTS_MAX = 16
 _BATCH_MAX = 4096
 """More than a socket holds: a guard that stood still reads all of it before it kills
 anything. Else it would kill for each old lease, and be late for the newest."""
@@ -66,28 +66,28 @@ class Server:
         self,
         *,
         listener: socket.socket,
-        switch: Switch,
-        grip: Grip,
+        switch: LeaseEnforcer,
+        grip: LeasedAddresses,
         notices: HostNetwork,
-        feeding: Feeding,
-        patience: float = PATIENCE,
+        feeding: WatchdogFeeder,
+        patience: float = IDLE_TIMEOUT,
     ) -> None:
         self._listener = listener
-        self._switch = switch
-        self._grip = grip
-        self._notices = notices
-        self._feeding = feeding
-        self._patience = patience
-        self._forsaken_at: float | None = None
+        self._enforcer = switch
+        self._addresses = grip
+        self._network = notices
+        self._feeder = feeding
+        self._idle_timeout = patience
+        self._idle_exit_at: float | None = None
         """When it ends, if it stays without connections and holds nothing."""
         self._timer = BootTimer()
         self._peers: set[socket.socket] = set()
         self._daemon: socket.socket | None = None
-        self._former: set[socket.socket] = set()
+        self._superseded: set[socket.socket] = set()
         self._leases: dict[socket.socket, Lease] = {}
         """The last lease of each connection: the next one may refer to it."""
-        self._unheard: list[Object] = []
-        self._is_over = False
+        self._pending_events: list[JsonObject] = []
+        self._is_shutting_down = False
         self._selector = selectors.DefaultSelector()
         for each in (listener, self._timer, notices):
             self._selector.register(each, selectors.EVENT_READ)
@@ -95,38 +95,44 @@ class Server:
     def run(self, stop: socket.socket) -> None:
         """Serve until `stop` becomes readable."""
         self._selector.register(stop, selectors.EVENT_READ)
-        while (not self._is_over or self._switch.is_releasing) and self._step(stop):
+        while (
+            not self._is_shutting_down or self._enforcer.is_releasing
+        ) and self._step(stop):
             pass
-        self._feeding.end(is_holding=self._switch.is_holding or self._switch.is_overdue)
+        self._feeder.stop(
+            is_holding=self._enforcer.is_holding or self._enforcer.is_overdue
+        )
 
     def _step(self, stop: socket.socket) -> bool:
         """Wait and do what is due; False when it is time to end."""
-        self._look_around()
-        due = (self._switch.deadline(), self._feeding.deadline(), self._forsaken_at)
+        self._update_idle_timer()
+        due = (self._enforcer.deadline(), self._feeder.deadline(), self._idle_exit_at)
         self._timer.set(min((at for at in due if at is not None), default=None))
         ready = [key.fileobj for key, _ in self._selector.select()]
         if stop in ready:
             return False
         # Before any renewal: it must not bring back what somebody took away.
-        self._switch.removed(self._grip.notice(self._notices.removals()))
+        self._enforcer.report_lost(
+            self._addresses.handle_removals(self._network.removals())
+        )
         for source in ready:
             if source is self._listener:
                 self._accept()
             elif isinstance(source, socket.socket):
-                self._hear(source)
-        self._switch.keep_time()
-        self._feeding.keep_time(is_overdue=self._switch.is_overdue)
-        self._switch.watchdog = self._feeding.timeout
-        self._tell_daemon()
-        return self._forsaken_at is None or boot_time() < self._forsaken_at
+                self._handle_readable(source)
+        self._enforcer.tick()
+        self._feeder.tick(is_overdue=self._enforcer.is_overdue)
+        self._enforcer.watchdog = self._feeder.timeout
+        self._send_events()
+        return self._idle_exit_at is None or boot_time() < self._idle_exit_at
 
-    def _look_around(self) -> None:
+    def _update_idle_timer(self) -> None:
         """Begin to count when nobody needs this guard; a daemon starts another one."""
-        is_leased = self._switch.deadline() is not None
-        if self._peers or is_leased or self._switch.is_overdue:
-            self._forsaken_at = None
-        elif self._forsaken_at is None:
-            self._forsaken_at = boot_time() + self._patience
+        is_leased = self._enforcer.deadline() is not None
+        if self._peers or is_leased or self._enforcer.is_overdue:
+            self._idle_exit_at = None
+        elif self._idle_exit_at is None:
+            self._idle_exit_at = boot_time() + self._idle_timeout
 
     def _accept(self) -> None:
         try:
@@ -141,7 +147,7 @@ class Server:
             return
         self._peers.add(peer)
         self._selector.register(peer, selectors.EVENT_READ)
-        self._hear(peer)
+        self._handle_readable(peer)
 
     def _refusal(self, peer: socket.socket) -> str:
         """Return why `peer` may not speak here; empty when it may."""
@@ -151,18 +157,18 @@ class Server:
             return f"{_PEERS_MAX} connections are open already"
         return ""
 
-    def _hear(self, peer: socket.socket) -> None:
+    def _handle_readable(self, peer: socket.socket) -> None:
         """Read all that `peer` has sent so far, and answer."""
         lease: Lease | None = None
         for datagram in self._read(peer):
             try:
                 request = parse_request(datagram, self._leases.get(peer))
-            except MalformedMessage as error:
+            except GuardProtocolError as error:
                 _send(peer, {"ok": False, "reason": str(error)})
                 continue
             if isinstance(request, Lease):
                 if lease is not None:
-                    self._switch.heed(lease)
+                    self._enforcer.track_lease(lease)
                 lease = self._leases[peer] = request
                 continue
             self._renew(peer, lease)
@@ -174,30 +180,30 @@ class Server:
 
     def _serve(self, peer: socket.socket, request: Request) -> None:
         if isinstance(request, Attach):
-            self._become_daemon(peer)
+            self._attach_daemon(peer)
             return
-        answer = self._switch.answer(request)
+        answer = self._enforcer.handle(request)
         if answer is not None:
             _send(peer, answer)
-        self._is_over = self._is_over or isinstance(request, End)
+        self._is_shutting_down = self._is_shutting_down or isinstance(request, End)
 
     def _renew(self, peer: socket.socket, lease: Lease | None) -> None:
         if lease is None:
             return
-        if peer in self._former:
+        if peer in self._superseded:
             _send(peer, {"event": "superseded"})
             return
         if peer is not self._daemon and peer in self._peers:
-            self._become_daemon(peer)
-        self._switch.answer(lease)
+            self._attach_daemon(peer)
+        self._enforcer.handle(lease)
         _send(peer, {"event": "heard"})
 
-    def _become_daemon(self, peer: socket.socket) -> None:
+    def _attach_daemon(self, peer: socket.socket) -> None:
         if self._daemon is not None and self._daemon is not peer:
-            self._former.add(self._daemon)
-        self._former.discard(peer)
+            self._superseded.add(self._daemon)
+        self._superseded.discard(peer)
         self._daemon = peer
-        _send(peer, self._switch.introduce())
+        _send(peer, self._enforcer.attached_event())
 
     def _read(self, peer: socket.socket) -> Sequence[bytes]:
         found: list[bytes] = []
@@ -219,23 +225,23 @@ class Server:
             return
         self._selector.unregister(peer)
         self._peers.discard(peer)
-        self._former.discard(peer)
+        self._superseded.discard(peer)
         if peer is self._daemon:
             self._daemon = None
         peer.close()
 
-    def _tell_daemon(self) -> None:
+    def _send_events(self) -> None:
         """Pass on what happened; what nobody hears now is told to the next daemon."""
-        self._unheard += self._switch.events
-        self._switch.events.clear()
-        while self._daemon is not None and self._unheard:
-            if not _send(self._daemon, self._unheard[0]):
+        self._pending_events += self._enforcer.events
+        self._enforcer.events.clear()
+        while self._daemon is not None and self._pending_events:
+            if not _send(self._daemon, self._pending_events[0]):
                 break
-            del self._unheard[0]
-        del self._unheard[:-_UNHEARD_MAX]
+            del self._pending_events[0]
+        del self._pending_events[:-_PENDING_EVENTS_MAX]
 
 
-def _send(peer: socket.socket, message: Object) -> bool:
+def _send(peer: socket.socket, message: JsonObject) -> bool:
     """Send without waiting; False when the peer does not read or is gone."""
     try:
         send_message(peer, encode(message))

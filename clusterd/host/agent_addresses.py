@@ -49,7 +49,7 @@ def configured_address(
     return AgentAddress(ip=ip, nic=nic, parameter=name, is_third_party=not is_vip)
 
 
-def address_in(environment: Mapping[str, str]) -> AgentAddress | None:
+def address_from_environment(environment: Mapping[str, str]) -> AgentAddress | None:
     """Return the address that an agent call with this environment manages."""
     parameters = {
         name.removeprefix(_PARAMETER_PREFIX): value
@@ -61,12 +61,12 @@ def address_in(environment: Mapping[str, str]) -> AgentAddress | None:
     return configured_address(provider, agent_type, parameters)
 
 
-def address_of(environment: Mapping[str, str]) -> str:
+def third_party_address_record(environment: Mapping[str, str]) -> str:
     """Return a one-line record of the address a third-party agent manages, or "".
 
     Only `remove_address` interprets the record.
     """
-    address = address_in(environment)
+    address = address_from_environment(environment)
     return address.record if address and address.is_third_party else ""
 
 

@@ -12,26 +12,26 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from clusterd.agents import fence, lsb
-from clusterd.host.process import is_python_on
+from clusterd.host.process import is_python_script_using
 from clusterd.host.unit_files import find_unit, is_systemd_running, unit_of_script
 from clusterd.model.agent import AgentName, Standard
 
 UNIT_PROGRAM = "clusterd.runner.unit"
 """Module that carries out actions on systemd units, as an init script would."""
 
-SHIPPED = Path(sys.prefix, "lib/ocf/resource.d")
+BUILTIN_AGENT_DIRECTORY = Path(sys.prefix, "lib/ocf/resource.d")
 """Where the installation of this program puts its own agents."""
 
-DEFAULT_FOLDERS = (SHIPPED, Path("/usr/lib/ocf/resource.d"))
+DEFAULT_AGENT_DIRECTORIES = (BUILTIN_AGENT_DIRECTORY, Path("/usr/lib/ocf/resource.d"))
 """The OCF path list: what this package ships, then what the host has."""
 
-METADATA_LIMIT = 20.0
+METADATA_TIMEOUT = 20.0
 """Seconds; the slowest of 154 agents needs one."""
 
-_FIRST_LINES = 64 << 10
+_SCRIPT_HEAD_BYTES = 64 << 10
 
 
-class AgentUnreadable(Exception):
+class AgentUnreadableError(Exception):
     """An agent does not say what it is: missing, not executable, hanging or failing."""
 
     def __init__(self, name: AgentName, why: str) -> None:
@@ -44,7 +44,7 @@ def find_agent(name: AgentName, folders: Sequence[Path]) -> Path | None:
 
     `folders` are for `ocf` agents; the file of a systemd unit is the unit's own.
     """
-    if not _is_plain(name.provider, name.type):
+    if not _is_safe_file_name(name.provider, name.type):
         return None
     if name.standard == "systemd":
         return find_unit(name.type)
@@ -52,11 +52,11 @@ def find_agent(name: AgentName, folders: Sequence[Path]) -> Path | None:
         # The unit where systemd runs and has one, else the init script.
         script = Path(lsb.DIRECTORY, name.type)
         return find_unit(name.type) or (script if script.exists() else None)
-    places = agent_places(name, folders)
+    places = candidate_paths(name, folders)
     return next((file for file in places if file.exists()), None)
 
 
-def agent_places(name: AgentName, folders: Sequence[Path]) -> list[Path]:
+def candidate_paths(name: AgentName, folders: Sequence[Path]) -> list[Path]:
     """Return where the agent's file may be, the best place first."""
     match name.standard:
         case "ocf":
@@ -73,7 +73,7 @@ def agent_places(name: AgentName, folders: Sequence[Path]) -> list[Path]:
             return []
 
 
-def missing(name: AgentName, folders: Sequence[Path]) -> str:
+def not_found_message(name: AgentName, folders: Sequence[Path]) -> str:
     """Say where an agent was looked for in vain: `not found in ...`."""
     if name.standard in ("systemd", "service"):
         if not is_systemd_running():
@@ -81,11 +81,11 @@ def missing(name: AgentName, folders: Sequence[Path]) -> str:
         return "not found: systemd has no unit of this name"
     if name.standard == "ocf":
         return f"not found in {', '.join(map(str, folders))}"
-    places = [str(each.parent) for each in agent_places(name, folders)]
+    places = [str(each.parent) for each in candidate_paths(name, folders)]
     return f"not found in {', '.join(places)}"
 
 
-def argv(
+def agent_argv(
     name: AgentName, folders: Sequence[Path], action: str
 ) -> tuple[str, ...] | None:
     """Return what to execute for an action; None if the agent is not here."""
@@ -122,23 +122,23 @@ def command_line(file: Path, action: str) -> tuple[str, ...]:
 
     One that is written on our kit gets the interpreter that has the kit.
     """
-    if uses_kit(file):
+    if uses_sdk(file):
         return (sys.executable, str(file), action)
     return (str(file), action)
 
 
-def uses_kit(file: Path) -> bool:
+def uses_sdk(file: Path) -> bool:
     """Tell whether the agent is a Python program that imports `clusterd.ocf`."""
     try:
         with file.open("rb") as text:
-            start = text.read(_FIRST_LINES)
+            start = text.read(_SCRIPT_HEAD_BYTES)
     except OSError:
         return False
-    return is_python_on("clusterd.ocf", start)
+    return is_python_script_using("clusterd.ocf", start)
 
 
 def read_metadata(
-    name: AgentName, folders: Sequence[Path], limit: float = METADATA_LIMIT
+    name: AgentName, folders: Sequence[Path], limit: float = METADATA_TIMEOUT
 ) -> str:
     """Run `meta-data` of an agent and return its XML; raises AgentUnreadable.
 
@@ -147,20 +147,22 @@ def read_metadata(
     """
     file = find_agent(name, folders)
     if file is None:
-        raise AgentUnreadable(name, missing(name, folders))
+        raise AgentUnreadableError(name, not_found_message(name, folders))
     if not os.access(file, os.X_OK):
-        raise AgentUnreadable(name, f"{file} is not executable")
+        raise AgentUnreadableError(name, f"{file} is not executable")
     is_fence = name.standard == "fence"
     command = (str(file),) if is_fence else command_line(file, "meta-data")
     try:
-        return _run(
+        return _run_metadata_action(
             name, command, limit, fence.METADATA_REQUEST.encode() if is_fence else b""
         )
     except OSError as fault:
-        raise AgentUnreadable(name, f"{file}: {fault.strerror}") from fault
+        raise AgentUnreadableError(name, f"{file}: {fault.strerror}") from fault
 
 
-def _run(name: AgentName, argv: Sequence[str], limit: float, stdin: bytes) -> str:
+def _run_metadata_action(
+    name: AgentName, argv: Sequence[str], limit: float, stdin: bytes
+) -> str:
     environment = {
         "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
         "LC_ALL": "C",
@@ -185,13 +187,13 @@ def _run(name: AgentName, argv: Sequence[str], limit: float, stdin: bytes) -> st
         except subprocess.TimeoutExpired:
             os.killpg(agent.pid, signal.SIGKILL)
             why = f"`meta-data` took longer than {limit:g} s"
-            raise AgentUnreadable(name, why) from None
+            raise AgentUnreadableError(name, why) from None
     if agent.returncode != 0:
         lines = complaint.decode(errors="replace").strip().splitlines() or ["no reason"]
         why = f"`meta-data` failed with {agent.returncode}: {lines[-1]}"
-        raise AgentUnreadable(name, why)
+        raise AgentUnreadableError(name, why)
     return xml.decode(errors="replace")
 
 
-def _is_plain(*names: str) -> bool:
+def _is_safe_file_name(*names: str) -> bool:
     return not any("/" in each or each.startswith(".") for each in names)

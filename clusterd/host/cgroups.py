@@ -13,12 +13,12 @@ from pathlib import Path
 RESOURCES = "resources"
 
 
-def make_cgroups(parent: Path | None) -> Path:
+def create_resources_cgroup(parent: Path | None) -> Path:
     """Make the folder for those of all resources: in `parent`, or in our own cgroup.
 
     Raises OSError with a sentence if there is none that we may divide.
     """
-    chosen = parent or own_cgroup(mounted())
+    chosen = parent or own_cgroup(cgroup_mount_point())
     if not (chosen / "cgroup.procs").exists():
         raise OSError(f"{chosen} is no cgroup (v2)")
     folder = chosen / RESOURCES
@@ -33,7 +33,7 @@ def enter_cgroup(folder: Path, pid: int = 0) -> None:
 
 
 @contextlib.contextmanager
-def visit_cgroup(folder: Path) -> Iterator[None]:
+def temporarily_in_cgroup(folder: Path) -> Iterator[None]:
     """Be in `folder` for a moment, so that a child that begins now is born there."""
     home = own_cgroup(folder)
     enter_cgroup(folder)
@@ -84,7 +84,7 @@ def own_cgroup(other: Path) -> Path:
     return root / name.lstrip("/")
 
 
-def mounted() -> Path:
+def cgroup_mount_point() -> Path:
     """Return where this machine has its cgroups (v2). Raises OSError."""
     for line in Path("/proc/self/mounts").read_text(encoding="utf-8").splitlines():
         _, folder, kind, *_ = line.split()

@@ -5,7 +5,7 @@ import tempfile
 from pathlib import Path
 
 
-def write_whole(
+def write_atomically(
     path: Path, content: bytes, *, mode: int = 0o600, durable: bool = True
 ) -> None:
     """Replace `path` by `content`; `durable`: on return it survives a power cut.
@@ -27,7 +27,7 @@ def write_whole(
         temporary.unlink(missing_ok=True)
         raise
     if durable:
-        sync_folder(path.parent)
+        sync_directory(path.parent)
 
 
 def make_private(path: Path, *, create: bool = False) -> None:
@@ -48,10 +48,10 @@ def make_private(path: Path, *, create: bool = False) -> None:
 def remove_file(path: Path) -> None:
     """Remove `path` durably; one that is not there is fine."""
     path.unlink(missing_ok=True)
-    sync_folder(path.parent)
+    sync_directory(path.parent)
 
 
-def sync_folder(path: Path) -> None:
+def sync_directory(path: Path) -> None:
     """Make the names in this folder durable: created, renamed and removed ones."""
     descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
     try:

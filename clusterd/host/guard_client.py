@@ -21,9 +21,9 @@ from clusterd.host.clock import boot_time
 from clusterd.host.guard_protocol import (
     PROTOCOL,
     Enforcement,
+    GuardProtocolError,
+    JsonObject,
     Lease,
-    MalformedMessage,
-    Object,
     encode,
     lease_datagram,
     parse_object,
@@ -34,10 +34,10 @@ from clusterd.model.names import InstanceName, ResourceName
 from clusterd.model.note import Level, Note
 from clusterd.model.protection import GuardRule, StopStep
 
-CONNECT_EVERY = 0.05
+CONNECT_INTERVAL = 0.05
 """Seconds between attempts to connect while there is no connection."""
 
-SPAWN_EVERY = 1.0
+SPAWN_INTERVAL = 1.0
 """Seconds between attempts to start a guard: one needs 0.1 s to listen."""
 
 
@@ -79,7 +79,7 @@ class GuardClient:
         self._on_released = on_released
         self._on_stalled = on_stalled
         self._on_note = on_note
-        self._patience = patience
+        self._stall_timeout = patience
         self._unanswered_since: float | None = None
         self._is_stalled = False
         self._arguments = tuple(arguments)
@@ -111,9 +111,9 @@ class GuardClient:
 
     async def close(self) -> None:
         """Hang up. The guard goes on, and lets go when the lease ends."""
-        self._hang_up()
+        self._disconnect()
 
-    def end_guard(self) -> None:
+    def shut_down_guard(self) -> None:
         """Let the guard release everything and end: this is no member any more.
 
         The connection is over with it; call `close` afterwards.
@@ -122,9 +122,9 @@ class GuardClient:
         if self._socket is not None:
             with contextlib.suppress(OSError):
                 self._socket.send(encode({"verb": "end"}))
-        self._hang_up()
+        self._disconnect()
 
-    def hold_lease(
+    def send_lease(
         self,
         until: float,
         session: int,
@@ -144,24 +144,24 @@ class GuardClient:
             stops=cast("Mapping[str, StopStep]", stops or {}),
         )
         self._flush()
-        self._watch_silence()
+        self._check_stall()
 
-    def _watch_silence(self) -> None:
+    def _check_stall(self) -> None:
         self._unanswered_since = self._unanswered_since or boot_time()
-        if self._silence() > self._patience:
-            self._hear()  # It may have been us who stood still.
-        silence = self._silence()
-        if silence > self._patience and not self._is_stalled:
+        if self._unanswered_seconds() > self._stall_timeout:
+            self._on_readable()  # It may have been us who stood still.
+        silence = self._unanswered_seconds()
+        if silence > self._stall_timeout and not self._is_stalled:
             self._is_stalled = True
             text = f"the guard has not answered for {silence:.1f} s"
-            self._say(Level.ERROR, "guard-stalled", text)
+            self._log(Level.ERROR, "guard-stalled", text)
             self._on_stalled()
 
-    def _silence(self) -> float:
+    def _unanswered_seconds(self) -> float:
         since = self._unanswered_since
         return 0.0 if since is None else boot_time() - since
 
-    def _hang_up(self) -> None:
+    def _disconnect(self) -> None:
         if self._retry is not None:
             self._retry.cancel()
             self._retry = None
@@ -180,10 +180,10 @@ class GuardClient:
         except OSError:
             connection.close()
             self._spawn()
-            self._connect_later(CONNECT_EVERY)
+            self._connect_later(CONNECT_INTERVAL)
             return
         self._socket = connection
-        asyncio.get_running_loop().add_reader(connection, self._hear)
+        asyncio.get_running_loop().add_reader(connection, self._on_readable)
         self._send(encode({"verb": "attach"}))
 
     def _connect_later(self, delay: float) -> None:
@@ -200,7 +200,7 @@ class GuardClient:
         now = boot_time()
         if now < self._spawn_not_before:
             return
-        self._spawn_not_before = now + SPAWN_EVERY
+        self._spawn_not_before = now + SPAWN_INTERVAL
         command = [sys.executable, "-m", "clusterd.guard", "--socket", str(self._path)]
         null = (os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDWR, 0)
         try:
@@ -213,9 +213,9 @@ class GuardClient:
                 setsigmask=(),
             )
         except OSError as error:
-            self._say(Level.ERROR, "guard-not-started", str(error))
+            self._log(Level.ERROR, "guard-not-started", str(error))
         else:
-            self._say(Level.INFO, "guard-started", f"process {self._process}")
+            self._log(Level.INFO, "guard-started", f"process {self._process}")
 
     def _reap(self) -> None:
         """Collect the exit status of a guard of ours that has ended."""
@@ -228,7 +228,7 @@ class GuardClient:
         if ended:
             self._process = None
             code = os.waitstatus_to_exitcode(status)
-            self._say(Level.WARNING, "guard-ended", f"the guard ended ({code})")
+            self._log(Level.WARNING, "guard-ended", f"the guard ended ({code})")
 
     def _flush(self) -> None:
         """Send the newest lease, if the guard reads; the next one comes soon."""
@@ -249,11 +249,11 @@ class GuardClient:
             # Frozen with a full buffer. The next renewal is the next attempt.
             return False
         except OSError:
-            self._lose()
+            self._on_connection_lost()
             return False
         return True
 
-    def _hear(self) -> None:
+    def _on_readable(self) -> None:
         while self._socket is not None:
             try:
                 datagram = receive_message(self._socket)
@@ -262,14 +262,14 @@ class GuardClient:
             except OSError:
                 datagram = b""
             if not datagram:
-                self._lose()
+                self._on_connection_lost()
                 return
             try:
-                self._take(parse_object(datagram))
-            except (MalformedMessage, ValueError) as error:
-                self._say(Level.ERROR, "guard-misunderstood", str(error))
+                self._handle_event(parse_object(datagram))
+            except (GuardProtocolError, ValueError) as error:
+                self._log(Level.ERROR, "guard-misunderstood", str(error))
 
-    def _take(self, heard: Object) -> None:
+    def _handle_event(self, heard: JsonObject) -> None:
         self._unanswered_since = None
         self._is_stalled = False
         match heard:
@@ -291,24 +291,24 @@ class GuardClient:
                 )
             case {"event": "stuck", "resources": resources}:
                 self.unreleased = _names(resources)
-                self._say(Level.ERROR, "guard-stuck", f"cannot end {resources}")
+                self._log(Level.ERROR, "guard-stuck", f"cannot end {resources}")
             case {"event": "lost", "resource": name, "address": ip}:
-                self._say(Level.WARNING, "address-lost", f"{ip} of `{name}` vanished")
+                self._log(Level.WARNING, "address-lost", f"{ip} of `{name}` vanished")
             case {"event": "trouble", "text": str() as text}:
-                self._say(Level.WARNING, "guard-trouble", text)
+                self._log(Level.WARNING, "guard-trouble", text)
             case {"event": "superseded"}:
-                self._say(Level.ERROR, "guard-taken", "another daemon leads the guard")
+                self._log(Level.ERROR, "guard-taken", "another daemon leads the guard")
             case _:
-                self._say(Level.WARNING, "guard-answer", f"not understood: {heard}")
+                self._log(Level.WARNING, "guard-answer", f"not understood: {heard}")
 
-    def _lose(self) -> None:
+    def _on_connection_lost(self) -> None:
         """Drop the connection and look for the guard again."""
-        self._hang_up()
-        self._say(Level.WARNING, "guard-lost", "the connection to the guard ended")
+        self._disconnect()
+        self._log(Level.WARNING, "guard-lost", "the connection to the guard ended")
         # Not at once: a guard that is ending still accepts, and would again.
         self._connect_later(0.0)
 
-    def _say(self, level: Level, name: str, text: str) -> None:
+    def _log(self, level: Level, name: str, text: str) -> None:
         self._on_note(Note(name=name, level=level, text=text))
 
 

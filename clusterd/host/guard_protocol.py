@@ -32,12 +32,12 @@ from typing import TypeAlias
 from clusterd.host.netlink import Address, canonical
 from clusterd.model.protection import StopStep
 
-LARGEST = 60_000
+MAX_DATAGRAM_BYTES = 60_000
 """Bytes of one datagram."""
 
 PROTOCOL = 2
 
-Object: TypeAlias = Mapping[str, object]
+JsonObject: TypeAlias = Mapping[str, object]
 
 
 class Enforcement(Enum):
@@ -49,7 +49,7 @@ class Enforcement(Enum):
     """Only the address's lifetime, in whole seconds: gone within 1.25 s."""
 
 
-class MalformedMessage(ValueError):
+class GuardProtocolError(ValueError):
     """A datagram is not one of the messages; the sentence says where and why."""
 
 
@@ -119,19 +119,19 @@ class End:
 
 
 @dataclass(frozen=True, slots=True)
-class AskStatus:
+class StatusRequest:
     """From anybody: what is held, until when, how punctual is the guard."""
 
     resource: str = ""
     """Limit the answer to this instance."""
 
 
-Request: TypeAlias = Attach | Lease | End | Hold | Expect | Release | AskStatus
+Request: TypeAlias = Attach | Lease | End | Hold | Expect | Release | StatusRequest
 
 
 def send_message(connection: socket.socket, message: bytes) -> None:
     """Send a message of any size as one datagram. Raises OSError."""
-    if len(message) <= LARGEST:
+    if len(message) <= MAX_DATAGRAM_BYTES:
         connection.send(message)
         return
     with os.fdopen(os.memfd_create("message"), "wb") as file:
@@ -142,7 +142,7 @@ def send_message(connection: socket.socket, message: bytes) -> None:
 
 def receive_message(connection: socket.socket) -> bytes:
     """Return the next message; empty when the peer has hung up. Raises OSError."""
-    datagram, descriptors, _, _ = socket.recv_fds(connection, LARGEST, 1)
+    datagram, descriptors, _, _ = socket.recv_fds(connection, MAX_DATAGRAM_BYTES, 1)
     if not descriptors:
         return datagram
     try:
@@ -164,26 +164,28 @@ def parse_request(datagram: bytes, previous: Lease | None = None) -> Request:
         case "end":
             return End()
         case "lease":
-            return _lease(found, previous)
+            return _parse_lease(found, previous)
         case "hold" | "expect" | "release":
-            return _about_address(found)
+            return _parse_address_request(found)
         case "status":
-            return AskStatus(_text(found, "resource") if "resource" in found else "")
+            return StatusRequest(
+                _parse_string(found, "resource") if "resource" in found else ""
+            )
         case _:
-            raise MalformedMessage(
+            raise GuardProtocolError(
                 f"unknown verb {json.dumps(verb)};"
                 " use attach, lease, end, hold, expect, release or status"
             )
 
 
-def parse_object(datagram: bytes) -> Object:
+def parse_object(datagram: bytes) -> JsonObject:
     """Return the JSON object in `datagram`; raises MalformedMessage."""
     try:
         found = json.loads(datagram)
     except (ValueError, RecursionError) as error:
-        raise MalformedMessage(f"not JSON: {error}") from None
+        raise GuardProtocolError(f"not JSON: {error}") from None
     if not isinstance(found, dict):
-        raise MalformedMessage("not a JSON object")
+        raise GuardProtocolError("not a JSON object")
     return found
 
 
@@ -205,7 +207,7 @@ def has_same_resources(one: Lease, other: Lease) -> bool:
     return (one.exclusive, one.stops) == (other.exclusive, other.stops)
 
 
-def stops_object(stops: Mapping[str, StopStep]) -> Object:
+def stops_object(stops: Mapping[str, StopStep]) -> JsonObject:
     """Return the JSON object that `parse_stops` reads as `stops`."""
     return {
         name: [each.level, each.stop_timeout, each.demote_timeout, each.within]
@@ -218,19 +220,19 @@ def parse_stops(found: object) -> dict[str, StopStep]:
     if not isinstance(found, dict) or not all(
         isinstance(each, list) and len(each) >= 4 for each in found.values()
     ):
-        raise MalformedMessage("`stops` is not an object of lists of four numbers")
+        raise GuardProtocolError("`stops` is not an object of lists of four numbers")
     return {
         name: StopStep(
-            level=_whole(level, "stops"),
-            stop_timeout=_seconds(stop, "stops"),
-            demote_timeout=_seconds(demote, "stops"),
-            within=_seconds(within, "stops"),
+            level=_parse_integer(level, "stops"),
+            stop_timeout=_parse_seconds(stop, "stops"),
+            demote_timeout=_parse_seconds(demote, "stops"),
+            within=_parse_seconds(within, "stops"),
         )
         for name, (level, stop, demote, within, *_) in found.items()
     }
 
 
-def hold_object(hold: Hold) -> Object:
+def hold_object(hold: Hold) -> JsonObject:
     """Return the message that `parse_request` reads as `hold`, once it is encoded."""
     address = hold.address
     return {
@@ -248,96 +250,98 @@ def hold_object(hold: Hold) -> Object:
     }
 
 
-def encode(message: Object) -> bytes:
+def encode(message: JsonObject) -> bytes:
     """Return `message` as a datagram."""
     return json.dumps(message, separators=(",", ":")).encode()
 
 
-def _about_address(found: Object) -> Hold | Expect | Release:
-    resource = _text(found, "resource")
-    nic = _text(found, "nic") if found.get("nic") else ""
+def _parse_address_request(found: JsonObject) -> Hold | Expect | Release:
+    resource = _parse_string(found, "resource")
+    nic = _parse_string(found, "nic") if found.get("nic") else ""
     if found["verb"] == "release":
-        return Release(resource=resource, ip=_ip(found), nic=nic)
-    session = _whole(found["session"], "session") if "session" in found else None
+        return Release(resource=resource, ip=_parse_ip(found), nic=nic)
+    session = (
+        _parse_integer(found["session"], "session") if "session" in found else None
+    )
     if found["verb"] == "expect":
-        return Expect(resource=resource, ip=_ip(found), session=session, nic=nic)
-    return Hold(resource=resource, address=_address(found), session=session)
+        return Expect(resource=resource, ip=_parse_ip(found), session=session, nic=nic)
+    return Hold(resource=resource, address=_parse_address(found), session=session)
 
 
-def _lease(found: Object, previous: Lease | None) -> Lease:
+def _parse_lease(found: JsonObject, previous: Lease | None) -> Lease:
     if found.get("unchanged") is not True:
-        exclusive = _rules(found.get("exclusive", {}))
+        exclusive = _parse_rules(found.get("exclusive", {}))
         stops: Mapping[str, StopStep] = parse_stops(found.get("stops", {}))
     elif previous is None:
-        raise MalformedMessage("`unchanged` in the first lease of a connection")
+        raise GuardProtocolError("`unchanged` in the first lease of a connection")
     else:
         exclusive, stops = previous.exclusive, previous.stops
     sent = found.get("sent")
     return Lease(
-        until=_seconds(found.get("until"), "until"),
-        session=_whole(found.get("session"), "session"),
+        until=_parse_seconds(found.get("until"), "until"),
+        session=_parse_integer(found.get("session"), "session"),
         exclusive=exclusive,
-        sent=None if sent is None else _seconds(sent, "sent"),
-        asked=_seconds(found.get("asked", 0.0), "asked"),
+        sent=None if sent is None else _parse_seconds(sent, "sent"),
+        asked=_parse_seconds(found.get("asked", 0.0), "asked"),
         stops=stops,
     )
 
 
-def _rules(found: object) -> Mapping[str, str]:
+def _parse_rules(found: object) -> Mapping[str, str]:
     if not isinstance(found, dict) or not all(
         isinstance(each, str) for each in found.values()
     ):
-        raise MalformedMessage("`exclusive` is not an object of strings")
+        raise GuardProtocolError("`exclusive` is not an object of strings")
     return found
 
 
-def _seconds(value: object, name: str) -> float:
+def _parse_seconds(value: object, name: str) -> float:
     is_number = isinstance(value, int | float) and not isinstance(value, bool)
     # A NaN would compare false with every clock, so never end.
     if not is_number or not abs(value) < 1e12:  # type: ignore[arg-type]
-        raise MalformedMessage(f"`{name}` is not a number of seconds")
+        raise GuardProtocolError(f"`{name}` is not a number of seconds")
     return float(value)  # type: ignore[arg-type]
 
 
-def _whole(value: object, name: str, maximum: float = float("inf")) -> int:
+def _parse_integer(value: object, name: str, maximum: float = float("inf")) -> int:
     if (
         not isinstance(value, int)
         or isinstance(value, bool)
         or not 0 <= value <= maximum
     ):
         upper = "" if maximum == float("inf") else f" to {maximum}"
-        raise MalformedMessage(f"`{name}` is not a whole number from 0{upper}")
+        raise GuardProtocolError(f"`{name}` is not a whole number from 0{upper}")
     return value
 
 
-def _text(found: Object, name: str) -> str:
+def _parse_string(found: JsonObject, name: str) -> str:
     value = found.get(name)
     if not isinstance(value, str) or not value or "\0" in value:
-        raise MalformedMessage(f"`{name}` is missing or not a text")
+        raise GuardProtocolError(f"`{name}` is missing or not a text")
     return value
 
 
-def _ip(found: Object) -> str:
-    ip = _text(found, "address")
+def _parse_ip(found: JsonObject) -> str:
+    ip = _parse_string(found, "address")
     try:
         return canonical(ip)
     except ValueError as error:
-        raise MalformedMessage(f"`address`: {error}") from None
+        raise GuardProtocolError(f"`address`: {error}") from None
 
 
-def _address(found: Object) -> Address:
-    ip = _ip(found)
+def _parse_address(found: JsonObject) -> Address:
+    ip = _parse_ip(found)
     bits = 128 if ":" in ip else 32
     label = found.get("label") or ""
     if not isinstance(label, str) or len(label.encode()) > 15:
-        raise MalformedMessage("`label` is not a text of at most 15 bytes")
+        raise GuardProtocolError("`label` is not a text of at most 15 bytes")
     return Address(
         ip=ip,
-        prefix=_whole(found.get("prefix"), "prefix", bits),
-        nic=_text(found, "nic"),
+        prefix=_parse_integer(found.get("prefix"), "prefix", bits),
+        nic=_parse_string(found, "nic"),
         label=label,
-        scope=_whole(found.get("scope", 0), "scope", 255),
-        metric=_whole(found.get("metric", 0), "metric", 0xFFFFFFFF),
+        scope=_parse_integer(found.get("scope", 0), "scope", 255),
+        metric=_parse_integer(found.get("metric", 0), "metric", 0xFFFFFFFF),
         preferred=found.get("preferred") is not False,
         noprefixroute=found.get("noprefixroute") is True,
     )

@@ -14,17 +14,17 @@ from collections.abc import Collection, Iterable
 from pathlib import Path
 
 from clusterd.host import procfs
-from clusterd.host.belongings import Belongings
 from clusterd.host.cgroups import is_populated, kill_cgroup
-from clusterd.host.descent import Owners
+from clusterd.host.owned_objects import OwnedObjects
 from clusterd.host.process import file_name
+from clusterd.host.process_tracking import ProcessOwners
 
 _MAX_LISTINGS = 4
 """Listings of /proc per pass; each after the first only yields new processes."""
 
 
 def kill_pass(
-    instances: Iterable[str], cgroups: Path | None, belongings: Belongings
+    instances: Iterable[str], cgroups: Path | None, belongings: OwnedObjects
 ) -> tuple[str, ...]:
     """Kill everything these instances have; return those that still had something.
 
@@ -39,15 +39,15 @@ def kill_pass(
     groups = {name: cgroups / file_name(name) for name in names} if cgroups else {}
     for group in groups.values():
         kill_cgroup(group)
-    remaining = belongings.end_all(names)
+    remaining = belongings.remove_all(names)
     remaining |= _kill_processes(names, belongings)
     remaining |= {name for name, group in groups.items() if is_populated(group)}
     return tuple(name for name in names if name in remaining)
 
 
-def _kill_processes(instances: Collection[str], belongings: Belongings) -> set[str]:
+def _kill_processes(instances: Collection[str], belongings: OwnedObjects) -> set[str]:
     """Kill by marker and timer slack; return the instances that had a process."""
-    owners = Owners(instances, belongings.descent)
+    owners = ProcessOwners(instances, belongings.timer_slacks)
     found: set[str] = set()
     seen = {os.getpid()}
     # A process that forks and exits during the scan leaves a child that the listing
@@ -58,12 +58,12 @@ def _kill_processes(instances: Collection[str], belongings: Belongings) -> set[s
             break
         seen.update(new)
         for pid in new:
-            if (instance := owners.of(pid)) and _kill(pid, instance, owners):
+            if (instance := owners.instance_of(pid)) and _kill(pid, instance, owners):
                 found.add(instance)
     return found
 
 
-def _kill(pid: int, instance: str, owners: Owners) -> bool:
+def _kill(pid: int, instance: str, owners: ProcessOwners) -> bool:
     """Send SIGKILL; return False if the process is known to have exited already."""
     try:
         pidfd = os.pidfd_open(pid)
@@ -75,7 +75,9 @@ def _kill(pid: int, instance: str, owners: Owners) -> bool:
         poller.register(pidfd, select.POLLIN)
         if poller.poll(0):
             return False
-        if owners.of(pid) == instance:  # The pid may have been reused meanwhile.
+        if (
+            owners.instance_of(pid) == instance
+        ):  # The pid may have been reused meanwhile.
             with contextlib.suppress(ProcessLookupError, PermissionError):
                 signal.pidfd_send_signal(pidfd, signal.SIGKILL)
     finally:

@@ -23,13 +23,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TypeAlias
 
-from clusterd.host.files import make_private, sync_folder
-from clusterd.host.storage_fault import (
-    CorruptedLog,
-    MissingLog,
-    NotADatabase,
-    UnknownFormat,
-    fault_of,
+from clusterd.host.files import make_private, sync_directory
+from clusterd.host.storage_errors import (
+    CorruptedLogError,
+    MissingLogError,
+    NotADatabaseError,
+    UnknownFormatError,
+    to_storage_error,
 )
 
 FORMAT = 1
@@ -84,7 +84,7 @@ class Save:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class CutTail:
+class TruncatedTail:
     """Entries at the very end that were unreadable, with nothing valid after them.
 
     They may have been acknowledged: whoever loads them must not vote before it
@@ -96,7 +96,7 @@ class CutTail:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Stored:
+class StoredLog:
     """What was on disk. `entries` begin right after the snapshot (or at 1).
 
     `hard_state` and `identity` are None until they were first saved.
@@ -106,7 +106,7 @@ class Stored:
     snapshot: Record | None = None
     entries: tuple[Record, ...] = ()
     identity: bytes | None = None
-    cut: CutTail | None = None
+    truncated: TruncatedTail | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -142,9 +142,9 @@ class LogStore:
         """Open `path`; with `create` a missing one is made, else `MissingLog`."""
         self._path = path
         self._head = _Head()
-        with self._faults():
+        with self._translate_errors():
             if not create and not (path.exists() and path.stat().st_size):
-                raise MissingLog(path, "there is no log here")
+                raise MissingLogError(path, "there is no log here")
             # The log holds agent parameters. SQLite gives new companion files the
             # mode of the database; those of an earlier run are corrected here.
             make_private(path, create=True)
@@ -154,7 +154,7 @@ class LogStore:
                 path, timeout=0, isolation_level=None, check_same_thread=False
             )
         try:
-            with self._faults():
+            with self._translate_errors():
                 self._prepare()
         except BaseException:
             self._database.close()
@@ -169,26 +169,26 @@ class LogStore:
         """Close the file; everything saved is in it."""
         self._database.close()
 
-    def load(self) -> Stored:
+    def load(self) -> StoredLog:
         """Return what is stored, every record verified.
 
         Unreadable entries at the end, with nothing valid after them, are cut off
         and told (`Stored.cut`). Anything else that is wrong is `CorruptedLog`:
         never is something returned that was not saved.
         """
-        with self._faults():
+        with self._translate_errors():
             self._check_structure()
             self._head = self._read_head()
             snapshot = self._read_snapshot()
             entries = tuple(self._read_entries())
             begin = max(self._head.compacted, self._head.snapshot)
-            cut = self._cut(begin + len(entries))
-            return Stored(
+            cut = self._truncate_unreadable_tail(begin + len(entries))
+            return StoredLog(
                 hard_state=self._head.hard_state,
                 snapshot=snapshot,
                 entries=entries,
                 identity=self._read_identity(),
-                cut=cut,
+                truncated=cut,
             )
 
     def save(self, save: Save) -> None:
@@ -198,7 +198,7 @@ class LogStore:
     def save_all(self, saves: Sequence[Save]) -> None:
         """Make several saves durable, in order, in one transaction and one sync."""
         head = self._head
-        with self._faults(), self._transaction():
+        with self._translate_errors(), self._transaction():
             for each in saves:
                 head = self._apply(head, each)
             self._put("head", 1, head.pack())
@@ -206,7 +206,7 @@ class LogStore:
 
     def save_identity(self, identity: bytes) -> None:
         """Remember who this node is."""
-        with self._faults(), self._transaction():
+        with self._translate_errors(), self._transaction():
             self._put("identity", 1, identity)
 
     # How a save changes the tables.
@@ -257,34 +257,38 @@ class LogStore:
         """Let SQLite look for damage between the records."""
         said = self._database.execute("PRAGMA quick_check(1)").fetchone()
         if said != ("ok",):
-            raise CorruptedLog(self._path, "database", str(said[0] if said else said))
+            raise CorruptedLogError(
+                self._path, "database", str(said[0] if said else said)
+            )
 
     def _read_head(self) -> _Head:
-        data = self._single("head", 1)
+        data = self._read_row("head", 1)
         if data is None:
-            raise CorruptedLog(self._path, "head", "the row is missing")
+            raise CorruptedLogError(self._path, "head", "the row is missing")
         return _Head.unpack(data)
 
     def _read_snapshot(self) -> Record | None:
         index = self._head.snapshot
         if not index:
             return None
-        data = self._single("snapshot", index)
+        data = self._read_row("snapshot", index)
         if data is None:
-            raise CorruptedLog(self._path, f"snapshot {index}", "the row is missing")
+            raise CorruptedLogError(
+                self._path, f"snapshot {index}", "the row is missing"
+            )
         return Record(index=index, data=data)
 
     def _read_identity(self) -> bytes | None:
-        return self._single("identity", 1)
+        return self._read_row("identity", 1)
 
-    def _single(self, table: str, index: int) -> bytes | None:
+    def _read_row(self, table: str, index: int) -> bytes | None:
         row = self._database.execute(_GET[table], (index - 1, index)).fetchone()
         if row is None:
             return None
-        record = _verified(table, row)
+        record = _verify_row(table, row)
         if record is None or record.index != index:
             place = table if table in {"head", "identity"} else f"{table} {index}"
-            raise CorruptedLog(self._path, place, "the checksum does not match")
+            raise CorruptedLogError(self._path, place, "the checksum does not match")
         return record.data
 
     def _read_entries(self) -> Iterator[Record]:
@@ -296,11 +300,11 @@ class LogStore:
         expected = begin + 1
         broken = False
         for row in self._database.execute(_GET["entries"], (begin, self._head.last)):
-            record = _verified("entries", row)
+            record = _verify_row("entries", row)
             if record is None or (not broken and record.index != expected):
                 broken = True
             if record is not None and broken:
-                raise CorruptedLog(
+                raise CorruptedLogError(
                     self._path,
                     f"entry {expected}",
                     f"it is damaged or missing, and entry {record.index} is valid",
@@ -309,11 +313,11 @@ class LogStore:
                 yield record
                 expected += 1
 
-    def _cut(self, last: int) -> CutTail | None:
+    def _truncate_unreadable_tail(self, last: int) -> TruncatedTail | None:
         """Drop what the head promises beyond `last` and cannot be read."""
         if last >= self._head.last:
             return None
-        cut = CutTail(first=last + 1, last=self._head.last)
+        cut = TruncatedTail(first=last + 1, last=self._head.last)
         head = _Head(
             hard_state=self._head.hard_state,
             snapshot=self._head.snapshot,
@@ -347,9 +351,9 @@ class LogStore:
                 self._create()
                 return
         if application != _APPLICATION:
-            raise NotADatabase(self._path, "a database, but not one of clusterd")
+            raise NotADatabaseError(self._path, "a database, but not one of clusterd")
         if found != FORMAT:
-            raise UnknownFormat(
+            raise UnknownFormatError(
                 self._path, f"format {found}; this program knows format {FORMAT}"
             )
         self._head = self._read_head()
@@ -360,7 +364,7 @@ class LogStore:
         self._database.execute(f"PRAGMA application_id = {_APPLICATION}")
         self._database.execute(f"PRAGMA user_version = {FORMAT}")
         self._put("head", 1, self._head.pack())
-        sync_folder(self._path.parent)
+        sync_directory(self._path.parent)
 
     @contextlib.contextmanager
     def _transaction(self) -> Iterator[None]:
@@ -375,12 +379,12 @@ class LogStore:
             raise
 
     @contextlib.contextmanager
-    def _faults(self) -> Iterator[None]:
+    def _translate_errors(self) -> Iterator[None]:
         try:
             yield
         except (sqlite3.Error, OSError, struct.error, UnicodeError) as error:
             # UnicodeError: SQLite quotes from a damaged schema in its own words.
-            raise fault_of(self._path, error) from error
+            raise to_storage_error(self._path, error) from error
 
 
 def _checksum(table: str, index: int, data: bytes) -> int:
@@ -388,7 +392,7 @@ def _checksum(table: str, index: int, data: bytes) -> int:
     return zlib.crc32(data, zlib.crc32(f"{table} {index} ".encode()))
 
 
-def _verified(table: str, row: _Row) -> Record | None:
+def _verify_row(table: str, row: _Row) -> Record | None:
     """Return the record of a row; None when it is not what was written."""
     index, data, checksum = row
     if not isinstance(index, int) or not isinstance(data, bytes):

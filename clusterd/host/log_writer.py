@@ -15,7 +15,7 @@ from functools import partial
 from typing import TypeAlias
 
 from clusterd.host.log_store import LogStore, Save
-from clusterd.host.storage_fault import StorageBroken, StorageFault
+from clusterd.host.storage_errors import StorageError, StorageIOError
 
 _Job: TypeAlias = tuple[int, Save]
 
@@ -34,7 +34,7 @@ class LogWriter:
         self,
         store: LogStore,
         on_saved: Callable[[tuple[int, ...]], None],
-        on_failed: Callable[[StorageFault], None],
+        on_failed: Callable[[StorageError], None],
     ) -> None:
         self._store = store
         self._on_saved = on_saved
@@ -59,15 +59,15 @@ class LogWriter:
         try:
             while self._write_batch(self._next_batch()):
                 pass
-        except StorageFault as fault:
-            self._tell(partial(self._on_failed, fault))
+        except StorageError as fault:
+            self._call_in_loop(partial(self._on_failed, fault))
         except BaseException as error:
             # A bug of ours: it must end the process as well, not hang it.
-            bug = StorageBroken(self._store.path, repr(error), hint="report this")
-            self._tell(partial(self._on_failed, bug))
+            bug = StorageIOError(self._store.path, repr(error), hint="report this")
+            self._call_in_loop(partial(self._on_failed, bug))
             raise
         finally:
-            with contextlib.suppress(StorageFault):
+            with contextlib.suppress(StorageError):
                 self._store.close()
 
     def _next_batch(self) -> list[_Job | None]:
@@ -84,9 +84,9 @@ class LogWriter:
         if jobs:
             self._store.save_all([save for _, save in jobs])
             tickets = tuple(ticket for ticket, _ in jobs)
-            self._tell(partial(self._on_saved, tickets))
+            self._call_in_loop(partial(self._on_saved, tickets))
         return len(jobs) == len(batch)
 
-    def _tell(self, call: Callable[[], None]) -> None:
+    def _call_in_loop(self, call: Callable[[], None]) -> None:
         with contextlib.suppress(RuntimeError):  # The loop is closed: nobody asks.
             self._loop.call_soon_threadsafe(call)

@@ -11,11 +11,11 @@ import shutil
 import subprocess
 import sys
 
-from clusterd.host.masking import without_secrets
+from clusterd.host.masking import mask_secrets
 
-SECONDS = 5.0
+COMMAND_TIMEOUT = 5.0
 """For each program; all of them run at once."""
-CHARACTERS = 1_000_000
+MAX_OUTPUT_CHARACTERS = 1_000_000
 """Of each text: its end, where the newest stands."""
 _JOURNAL = "journalctl --unit=clusterd --lines=5000 --no-pager --output=short-iso"
 _PROGRAMS = (
@@ -36,14 +36,14 @@ _PROGRAMS = (
 def machine_facts() -> dict[str, str]:
     """Return what each program that is here printed, by the name of a file."""
     started = {
-        _name(words): _start(words)
+        _file_name(words): _start(words)
         for words in map(str.split, _PROGRAMS)
         if shutil.which(words[0]) is not None
     }
-    return {name: without_secrets(_end(each)) for name, each in started.items()}
+    return {name: mask_secrets(_collect_output(each)) for name, each in started.items()}
 
 
-def _name(words: list[str]) -> str:
+def _file_name(words: list[str]) -> str:
     return "-".join(each.strip("-") for each in words[:2]) + ".txt"
 
 
@@ -58,14 +58,14 @@ def _start(words: list[str]) -> subprocess.Popen[str]:
     )
 
 
-def _end(program: subprocess.Popen[str]) -> str:
+def _collect_output(program: subprocess.Popen[str]) -> str:
     try:
-        said, _ = program.communicate(timeout=SECONDS)
+        said, _ = program.communicate(timeout=COMMAND_TIMEOUT)
     except subprocess.TimeoutExpired:
         program.kill()
         said, _ = program.communicate()
-        said += f"\n(stopped after {SECONDS:g} s)\n"
-    return said[-CHARACTERS:]
+        said += f"\n(stopped after {COMMAND_TIMEOUT:g} s)\n"
+    return said[-MAX_OUTPUT_CHARACTERS:]
 
 
 def main() -> None:

@@ -16,7 +16,7 @@ _SECRETS = (
 )
 
 
-def without_secrets(text: str) -> str:
+def mask_secrets(text: str) -> str:
     """Return `text` with the values of secret-looking keys replaced by `***`."""
     for pattern in _SECRETS:
         text = pattern.sub(rf"\g<1>{HIDDEN}", text)

@@ -18,9 +18,9 @@ from typing import NoReturn
 UMASK = 0o026
 """What agents find under Pacemaker; some rely on it."""
 
-_FAULT_MAX = 256
+_MAX_ERROR_BYTES = 256
 
-_TO_DEFAULT = (
+_SIGNALS_TO_RESET = (
     *(signal.SIGPIPE, signal.SIGXFSZ, signal.SIGHUP),
     *(signal.SIGINT, signal.SIGTERM, signal.SIGCHLD),
 )
@@ -39,11 +39,11 @@ class Child:
     pidfd: int
     stdout: int
     stderr: int
-    fault: int | None = None
+    error_pipe: int | None = None
 
 
 @dataclass(frozen=True, slots=True)
-class Ending:
+class ExitStatus:
     """How a process ended: exactly one of the two is set."""
 
     status: int | None
@@ -63,7 +63,9 @@ def launch(
     try:
         opened += os.pipe()
         opened += os.pipe()
-        opened.append(_memory(stdin) if stdin else os.open(os.devnull, os.O_RDONLY))
+        opened.append(
+            _stdin_memfd(stdin) if stdin else os.open(os.devnull, os.O_RDONLY)
+        )
         stdout, their_stdout, stderr, their_stderr, their_stdin = opened
         started = subprocess.Popen(  # noqa: S603  # No shell is the point.
             argv,
@@ -76,7 +78,7 @@ def launch(
             process_group=0,
         )
         started.returncode = 0  # Else `subprocess` would reap it before us.
-        pidfd = _open_child(started.pid)
+        pidfd = _open_pidfd(started.pid)
     except OSError:
         for each in opened:
             os.close(each)
@@ -103,8 +105,8 @@ def fork(
         stdout, stderr, fault = pipes
         pid = os.fork()
         if pid == 0:
-            _become((stdout[1], stderr[1], fault[1]), prepare, keep, body)
-        pidfd = _open_child(pid)
+            _run_child((stdout[1], stderr[1], fault[1]), prepare, keep, body)
+        pidfd = _open_pidfd(pid)
     except OSError:
         for end in (end for pipe in pipes for end in pipe):
             os.close(end)
@@ -117,21 +119,21 @@ def fork(
     return Child(pid, pidfd, stdout[0], stderr[0], fault[0])
 
 
-def reap(child: Child) -> Ending:
+def reap(child: Child) -> ExitStatus:
     """Return how it ended; to be called once, when `pidfd` is readable."""
     seen = os.waitid(os.P_PIDFD, child.pidfd, os.WEXITED)
     assert seen is not None, "without WNOHANG there is always an answer"
     if seen.si_code == os.CLD_EXITED:
-        return Ending(seen.si_status, None)
-    return Ending(None, seen.si_status)
+        return ExitStatus(seen.si_status, None)
+    return ExitStatus(None, seen.si_status)
 
 
-def read_fault(child: Child) -> OSError | None:
+def read_startup_error(child: Child) -> OSError | None:
     """Return why it could not begin; None if it did."""
-    if child.fault is None:
+    if child.error_pipe is None:
         return None
     try:
-        told = os.read(child.fault, _FAULT_MAX).decode(errors="replace")
+        told = os.read(child.error_pipe, _MAX_ERROR_BYTES).decode(errors="replace")
     except BlockingIOError:  # A descendant still holds the other end: it did run.
         return None
     number, _, text = told.partition(" ")
@@ -151,7 +153,7 @@ def file_name(instance: str) -> str:
     return instance
 
 
-def started_at(pid: int) -> int | None:
+def process_start_time(pid: int) -> int | None:
     """Return when the process started, in clock ticks since boot; None if it is gone.
 
     A pid together with this names one process for ever.
@@ -165,7 +167,7 @@ def started_at(pid: int) -> int | None:
     return None if words[0] in ("Z", "X") else int(words[19])
 
 
-def is_python_on(package: str, program: bytes) -> bool:
+def is_python_script_using(package: str, program: bytes) -> bool:
     """Tell whether a program's text is for plain `python3` and names `package`."""
     first, _, rest = program.partition(b"\n")
     words = first.removeprefix(b"#!").split()
@@ -173,7 +175,7 @@ def is_python_on(package: str, program: bytes) -> bool:
     return first.startswith(b"#!") and named == b"python3" and package.encode() in rest
 
 
-def _open_child(pid: int) -> int:
+def _open_pidfd(pid: int) -> int:
     try:
         return os.pidfd_open(pid)
     except OSError:  # No descriptor left: better no agent than one nobody watches.
@@ -182,7 +184,7 @@ def _open_child(pid: int) -> int:
         raise
 
 
-def _become(
+def _run_child(
     pipes: tuple[int, int, int],
     prepare: Callable[[], None],
     keep: int,
@@ -190,20 +192,20 @@ def _become(
 ) -> NoReturn:
     stdout, stderr, fault = pipes
     try:
-        _settle(stdout, stderr)
+        _set_up_child(stdout, stderr)
         prepare()
         highest = max(map(int, os.listdir("/proc/self/fd")))  # noqa: PTH208  # Each start.
         os.closerange(3, keep)
         os.closerange(max(3, keep + 1), highest + 1)
         body()
     except OSError as problem:
-        told = f"{problem.errno} {problem.strerror}".encode()[:_FAULT_MAX]
+        told = f"{problem.errno} {problem.strerror}".encode()[:_MAX_ERROR_BYTES]
         os.write(fault, told)
     finally:  # This copy of the caller must never go on as if it were the caller.
         os._exit(127)
 
 
-def _memory(text: str) -> int:
+def _stdin_memfd(text: str) -> int:
     """Return a descriptor to read `text` from.
 
     Memory of this process alone: no file, no argument, and unlike a pipe nobody has to
@@ -215,10 +217,10 @@ def _memory(text: str) -> int:
     return descriptor
 
 
-def _settle(stdout: int, stderr: int) -> None:
+def _set_up_child(stdout: int, stderr: int) -> None:
     os.setpgid(0, 0)
     signal.set_wakeup_fd(-1)
-    for number in _TO_DEFAULT:
+    for number in _SIGNALS_TO_RESET:
         signal.signal(number, signal.SIG_DFL)
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
     os.umask(UMASK)
@@ -229,7 +231,7 @@ def _settle(stdout: int, stderr: int) -> None:
     os.dup2(stderr, 2)
 
 
-def machine_start() -> str:
+def machine_boot_id() -> str:
     """Return a word that changes when everything that runs here has started anew.
 
     The kernel's boot, and the start of process 1: in a container that is what ends

@@ -24,16 +24,16 @@ _ITIMERSPEC = struct.Struct("@4l")  # Interval and first time: s, ns.
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
-def become_punctual() -> tuple[str, ...]:
+def enable_realtime() -> tuple[str, ...]:
     """Take real-time priority, lock all memory, and be the last one killed.
 
     Returns a sentence for each thing that was not permitted.
     """
     missing = []
     for attempt, name in (
-        (_schedule, "real-time priority"),
+        (_set_realtime_priority, "real-time priority"),
         (_lock_memory, "locked memory"),
-        (_survive_memory_shortage, "protection from the out-of-memory killer"),
+        (_disable_oom_kill, "protection from the out-of-memory killer"),
     ):
         try:
             attempt()
@@ -79,20 +79,20 @@ class BootTimer:
             raise _error("timerfd_settime")
 
 
-def _schedule() -> None:
+def _set_realtime_priority() -> None:
     os.sched_setscheduler(0, os.SCHED_RR, os.sched_param(PRIORITY))
 
 
 def _lock_memory() -> None:
     flags = _MCL_CURRENT
-    if _unlimited_lock():
+    if _lift_memlock_limit():
         # Under a limit, memory beyond it would be refused to us, not unlocked.
         flags |= _MCL_FUTURE
     if _libc.mlockall(flags):
         raise _error("mlockall")
 
 
-def _unlimited_lock() -> bool:
+def _lift_memlock_limit() -> bool:
     without = resource.RLIM_INFINITY
     try:
         resource.setrlimit(resource.RLIMIT_MEMLOCK, (without, without))
@@ -101,7 +101,7 @@ def _unlimited_lock() -> bool:
     return True
 
 
-def _survive_memory_shortage() -> None:
+def _disable_oom_kill() -> None:
     Path("/proc/self/oom_score_adj").write_text("-1000", encoding="ascii")
 
 

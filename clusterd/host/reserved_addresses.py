@@ -7,7 +7,7 @@ the runner and the `VIP` agent read it, so the rule also holds while the daemon 
 from collections.abc import Iterable
 from pathlib import Path
 
-from clusterd.host.files import write_whole
+from clusterd.host.files import write_atomically
 
 
 class ReservedAddresses:
@@ -30,7 +30,7 @@ class ReservedAddresses:
         """Replace the list; addresses are in canonical form. Raises OSError."""
         content = "".join(f"{ip}\n" for ip in sorted(ips))
         self._path.parent.mkdir(mode=0o755, parents=True, exist_ok=True)
-        write_whole(self._path, content.encode(), mode=0o644, durable=False)
+        write_atomically(self._path, content.encode(), mode=0o644, durable=False)
 
 
 def reserved_reason(ip: str) -> str:

@@ -26,7 +26,11 @@ from clusterd.executor.inputs import (
     RunnerLost,
 )
 from clusterd.host import runner_protocol as lines
-from clusterd.host.agent_files import DEFAULT_FOLDERS, argv, missing
+from clusterd.host.agent_files import (
+    DEFAULT_AGENT_DIRECTORIES,
+    agent_argv,
+    not_found_message,
+)
 from clusterd.host.clock import wall_time
 from clusterd.model.agent import AgentName
 from clusterd.model.names import InstanceName
@@ -39,8 +43,8 @@ UNSENT_MAX = 16 << 20
 """Bytes waiting for a runner that does not read; then the connection is given up."""
 
 _BACK_OFF_MIN, _BACK_OFF_MAX = 0.02, 0.2
-_MEASURE_PATIENCE = 0.4
-_SPAWN_EVERY = 1.0
+_MEASURE_TIMEOUT = 0.4
+_SPAWN_INTERVAL = 1.0
 """Seconds between two attempts to start a runner: one needs 0.1 s to listen."""
 
 
@@ -53,7 +57,7 @@ class RunnerSettings:
     """
 
     socket: Path = Path("/run/clusterd/runner.sock")
-    folders: Sequence[Path] = DEFAULT_FOLDERS
+    agent_directories: Sequence[Path] = DEFAULT_AGENT_DIRECTORIES
     guard: Path | None = None
     cgroup: Path | None = None
     scratch: Path | None = None
@@ -61,7 +65,7 @@ class RunnerSettings:
     tools: Path | None = None
     secrets: Path | None = None
     stderr: Path | None = None
-    lone: bool = False
+    standalone: bool = False
 
     def command(self) -> list[str]:
         """Return the command line of a runner with these settings."""
@@ -78,7 +82,7 @@ class RunnerSettings:
         for name, value in given.items():
             if value is not None:
                 words += [name, str(value)]
-        return [*words, "--lone"] if self.lone else words
+        return [*words, "--lone"] if self.standalone else words
 
 
 class RunnerClient:
@@ -97,7 +101,7 @@ class RunnerClient:
         self._task: asyncio.Task[None] | None = None
         self._pid: int | None = None
         self._spawn_not_before = 0.0
-        self._is_ending = False
+        self._is_shutting_down = False
         self.is_outdated = False
         """The runner is of a version that neither inspects nor records resources."""
         self._used: list[lines.Used] = []
@@ -119,19 +123,19 @@ class RunnerClient:
             with contextlib.suppress(asyncio.CancelledError):
                 await self._task
 
-    def end_runner(self) -> None:
+    def shut_down_runner(self) -> None:
         """Let the runner leave once nothing is under way (this node is stopping)."""
-        self._is_ending = True
-        self._say(lines.End())
+        self._is_shutting_down = True
+        self._send(lines.End())
 
     async def measure(self) -> tuple[lines.Used, ...]:
         """Return what each resource uses now; nothing if the runner does not say."""
         if self._measured is None:
             self._measured = asyncio.get_running_loop().create_future()
             self._used = []
-            self._say(lines.Measure())
+            self._send(lines.Measure())
         try:
-            async with asyncio.timeout(_MEASURE_PATIENCE):
+            async with asyncio.timeout(_MEASURE_TIMEOUT):
                 return await asyncio.shield(self._measured)
         except TimeoutError:
             self._measured = None
@@ -143,24 +147,24 @@ class RunnerClient:
             case RunAgent():
                 self._run(effect)
             case KillAgent(run=run):
-                self._say(lines.Kill(run=run))
+                self._send(lines.Kill(run=run))
             case CollectedAgent(run=run):
-                self._say(lines.Collected(run=run))
+                self._send(lines.Collected(run=run))
             case Unwatch(instance=instance):
-                self._say(lines.Unwatch(instance=instance))
+                self._send(lines.Unwatch(instance=instance))
             case _:
                 assert_never(effect)
 
     def _run(self, effect: RunAgent) -> None:
-        folders = self._settings.folders
+        folders = self._settings.agent_directories
         try:
             name = AgentName.parse(effect.agent)
         except ValueError as fault:
             self._fail(effect.run, str(fault))
             return
-        words = argv(name, folders, effect.action)
+        words = agent_argv(name, folders, effect.action)
         if words is None:
-            self._fail(effect.run, f"agent `{name}` {missing(name, folders)}")
+            self._fail(effect.run, f"agent `{name}` {not_found_message(name, folders)}")
             return
         order = lines.Run(
             run=effect.run,
@@ -175,19 +179,19 @@ class RunnerClient:
             stdin=effect.stdin,
             inspect=effect.inspect,
         )
-        self._say(order)
+        self._send(order)
 
     def _fail(self, run: str, why: str) -> None:
         exited = AgentExited(run=run, errno=ENOENT, error=why, wall=wall_time())
         # Not from inside `perform`: the caller is in the middle of its effects.
         asyncio.get_running_loop().call_soon(self._on_input, exited)
 
-    def _say(self, order: lines.Order) -> None:
+    def _send(self, order: lines.Request) -> None:
         if self._writer is None:
             return
         self._writer.write(lines.encode(order))
         if self._writer.transport.get_write_buffer_size() > UNSENT_MAX:
-            self._note("runner-deaf", Level.ERROR, "the runner does not read")
+            self._log("runner-deaf", Level.ERROR, "the runner does not read")
             self._writer.transport.abort()
 
     async def _stay_connected(self) -> None:
@@ -205,13 +209,13 @@ class RunnerClient:
             back_off = _BACK_OFF_MIN
             self._writer = writer
             try:
-                await self._listen(reader)
+                await self._read_messages(reader)
             finally:
                 self._writer = None
                 writer.close()
             self._on_input(RunnerLost())
 
-    async def _listen(self, reader: asyncio.StreamReader) -> None:
+    async def _read_messages(self, reader: asyncio.StreamReader) -> None:
         while True:
             try:
                 line = await reader.readline()
@@ -220,12 +224,12 @@ class RunnerClient:
             if not line.endswith(b"\n"):
                 return
             try:
-                self._hear(lines.decode(line))
-            except lines.Garbled as fault:
-                self._note("runner-garbled", Level.ERROR, str(fault))
+                self._handle_message(lines.decode(line))
+            except lines.RunnerProtocolError as fault:
+                self._log("runner-garbled", Level.ERROR, str(fault))
                 return
 
-    def _hear(self, message: lines.Message) -> None:
+    def _handle_message(self, message: lines.Message) -> None:
         match message:
             case lines.Hello():
                 self.is_outdated = message.version < lines.VERSION
@@ -247,27 +251,27 @@ class RunnerClient:
                     self._measured.set_result(tuple(self._used))
                     self._measured = None
             case lines.Trouble(text=text):
-                self._note("runner-trouble", Level.WARNING, text)
+                self._log("runner-trouble", Level.WARNING, text)
             case _:
-                raise lines.Garbled(f"an order from the runner: {message}")
+                raise lines.RunnerProtocolError(f"an order from the runner: {message}")
 
     def _spawn(self) -> None:
-        if self._is_ending:
+        if self._is_shutting_down:
             return
-        self._bury()
+        self._reap()
         now = asyncio.get_running_loop().time()
         if self._pid is not None or now < self._spawn_not_before:
             return
-        self._spawn_not_before = now + _SPAWN_EVERY
+        self._spawn_not_before = now + _SPAWN_INTERVAL
         try:
             self._pid = _start_runner(self._settings)
         except OSError as fault:
             text = f"cannot start the runner: {fault}"
-            self._note("runner-unstarted", Level.ERROR, text)
+            self._log("runner-unstarted", Level.ERROR, text)
             return
-        self._note("runner-started", Level.INFO, f"pid {self._pid}")
+        self._log("runner-started", Level.INFO, f"pid {self._pid}")
 
-    def _bury(self) -> None:
+    def _reap(self) -> None:
         """Take note of the end of the runner that we started, if it has ended."""
         if self._pid is None:
             return
@@ -279,9 +283,9 @@ class RunnerClient:
         if pid:
             self._pid = None
             ended = os.waitstatus_to_exitcode(status)
-            self._note("runner-died", Level.ERROR, f"the runner ended with {ended}")
+            self._log("runner-died", Level.ERROR, f"the runner ended with {ended}")
 
-    def _note(self, name: str, level: Level, text: str) -> None:
+    def _log(self, name: str, level: Level, text: str) -> None:
         self._on_note(Note(name=name, level=level, text=text))
 
 

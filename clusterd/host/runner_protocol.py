@@ -144,9 +144,9 @@ class Trouble:
     text: str
 
 
-Order: TypeAlias = Run | Kill | Collected | Unwatch | List | Measure | End
-Answer: TypeAlias = Hello | Exited | Noticed | Used | Measured | Trouble
-Message: TypeAlias = Order | Answer
+Request: TypeAlias = Run | Kill | Collected | Unwatch | List | Measure | End
+Response: TypeAlias = Hello | Exited | Noticed | Used | Measured | Trouble
+Message: TypeAlias = Request | Response
 
 _TYPES: dict[str, type[Message]] = {
     each.__name__.lower(): each
@@ -157,7 +157,7 @@ _TYPES: dict[str, type[Message]] = {
 }
 
 
-_SHAPES: dict[object, Callable[[object], bool]] = {
+_VALIDATORS: dict[object, Callable[[object], bool]] = {
     str: lambda value: isinstance(value, str),
     bool: lambda value: isinstance(value, bool),
     int: lambda value: isinstance(value, int),
@@ -177,7 +177,7 @@ _SHAPES: dict[object, Callable[[object], bool]] = {
 }
 
 
-class Garbled(ValueError):
+class RunnerProtocolError(ValueError):
     """A line is not a message of this protocol."""
 
 
@@ -194,9 +194,9 @@ def decode(line: bytes) -> Message:
     try:
         words = json.loads(line)
     except ValueError as fault:
-        raise Garbled(f"not JSON: {fault}") from fault
+        raise RunnerProtocolError(f"not JSON: {fault}") from fault
     if not isinstance(words, dict) or str(words.get("is")) not in _TYPES:
-        raise Garbled(f"no message I know: {line[:80]!r}")
+        raise RunnerProtocolError(f"no message I know: {line[:80]!r}")
     kind = _TYPES[words["is"]]
     given: dict[str, Any] = {}
     for each in fields(kind):
@@ -204,9 +204,11 @@ def decode(line: bytes) -> Message:
             continue
         value = words[each.name]
         given[each.name] = tuple(value) if isinstance(value, list) else value
-        if not _SHAPES[each.type](given[each.name]):
-            raise Garbled(f"`{each.name}` of `{words['is']}` cannot be {value!r:.80}")
+        if not _VALIDATORS[each.type](given[each.name]):
+            raise RunnerProtocolError(
+                f"`{each.name}` of `{words['is']}` cannot be {value!r:.80}"
+            )
     try:
         return kind(**given)
     except TypeError as fault:
-        raise Garbled(f"`{words['is']}` is incomplete: {fault}") from fault
+        raise RunnerProtocolError(f"`{words['is']}` is incomplete: {fault}") from fault

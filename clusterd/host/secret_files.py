@@ -6,13 +6,13 @@ A parameter `secret:NAME` stands for what the file NAME says.
 from collections.abc import Iterable
 from pathlib import Path
 
-from clusterd.host.files import write_whole
+from clusterd.host.files import write_atomically
 
-FOLDER = Path("/etc/clusterd/secrets")
+SECRETS_DIRECTORY = Path("/etc/clusterd/secrets")
 PREFIX = "secret:"
 
 
-class NoSecret(Exception):
+class SecretUnavailableError(Exception):
     """A secret cannot be read; the text says why."""
 
 
@@ -21,11 +21,15 @@ def read_secret(folder: Path, name: str) -> str:
     file = _file(folder, name)
     try:
         if file.stat().st_mode & 0o077:
-            raise NoSecret(f"{file} can be read by others: chmod 600 {file}")
+            raise SecretUnavailableError(
+                f"{file} can be read by others: chmod 600 {file}"
+            )
         return file.read_text(encoding="utf-8").rstrip("\n")
     except (OSError, UnicodeDecodeError) as fault:
         why = fault.strerror if isinstance(fault, OSError) else "no text"
-        raise NoSecret(f"no secret `{name}` on this node: {file}: {why}") from None
+        raise SecretUnavailableError(
+            f"no secret `{name}` on this node: {file}: {why}"
+        ) from None
 
 
 def write_secret(folder: Path, name: str, value: str | None) -> None:
@@ -35,7 +39,7 @@ def write_secret(folder: Path, name: str, value: str | None) -> None:
         file.unlink(missing_ok=True)
         return
     folder.mkdir(mode=0o700, parents=True, exist_ok=True)
-    write_whole(file, value.encode(), mode=0o600)
+    write_atomically(file, value.encode(), mode=0o600)
 
 
 def missing_secrets(folder: Path, values: Iterable[str]) -> tuple[str, ...]:
@@ -47,12 +51,12 @@ def missing_secrets(folder: Path, values: Iterable[str]) -> tuple[str, ...]:
 def _has(folder: Path, name: str) -> bool:
     try:
         read_secret(folder, name)
-    except NoSecret:
+    except SecretUnavailableError:
         return False
     return True
 
 
 def _file(folder: Path, name: str) -> Path:
     if not name or "/" in name or name.startswith("."):
-        raise NoSecret(f"`{name}` cannot be the name of a secret")
+        raise SecretUnavailableError(f"`{name}` cannot be the name of a secret")
     return folder / name

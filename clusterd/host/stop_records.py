@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from clusterd.host.files import write_whole
+from clusterd.host.files import write_atomically
 from clusterd.host.process import file_name
 
 
@@ -42,7 +42,7 @@ class StopRecords:
         """Create or replace a record. Raises OSError."""
         self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         content = json.dumps(asdict(record)).encode()
-        write_whole(self._path(record.instance), content, durable=False)
+        write_atomically(self._path(record.instance), content, durable=False)
 
     def read(self, name: str) -> StopRecord | None:
         """Return the record of a resource or instance; None if none is readable."""

@@ -14,13 +14,13 @@ from difflib import get_close_matches
 from pathlib import Path
 
 from clusterd import __version__
-from clusterd.host.files import sync_folder, write_whole
+from clusterd.host.files import sync_directory, write_atomically
 from clusterd.model.cluster import ClusterState
 from clusterd.model.transition import Transition
 from clusterd.wire.codec import Codec, decode, encode
-from clusterd.wire.faults import DecodeFault, ForeignVersion, WireFault
+from clusterd.wire.errors import DecodingError, UnsupportedVersionError, WireError
 
-FOLDER = Path("/var/lib/clusterd/transitions")
+TRANSITIONS_DIRECTORY = Path("/var/lib/clusterd/transitions")
 """Where the daemon keeps them, unless its data is elsewhere."""
 FORMAT = 1
 COUNT_MAX = 200
@@ -57,20 +57,20 @@ class SavedInput:
     state: ClusterState
 
 
-class SavedInputFault(Exception):
+class SavedInputError(Exception):
     """A saved input cannot be had."""
 
 
-class UnknownTransition(SavedInputFault):
+class UnknownTransitionError(SavedInputError):
     """None is saved under that name; `near` are names it may have meant."""
 
     def __init__(self, name: str, near: tuple[str, ...]) -> None:
         super().__init__(f'no input of a transition "{name}" is saved here')
         self.name = name
-        self.near = near
+        self.suggestions = near
 
 
-class TornInput(SavedInputFault):
+class CorruptInputError(SavedInputError):
     """The file is damaged, or not one of ours."""
 
     def __init__(self, path: Path, cause: str) -> None:
@@ -79,7 +79,7 @@ class TornInput(SavedInputFault):
         self.cause = cause
 
 
-class OtherProgram(SavedInputFault):
+class IncompatibleInputError(SavedInputError):
     """Another version wrote it, in a form that this one does not read."""
 
 
@@ -88,7 +88,7 @@ class TransitionStore:
 
     def __init__(
         self,
-        folder: Path = FOLDER,
+        folder: Path = TRANSITIONS_DIRECTORY,
         *,
         count_max: int = COUNT_MAX,
         bytes_max: int = BYTES_MAX,
@@ -128,22 +128,22 @@ class TransitionStore:
         self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
         # A sync would hold up those of the log; what a power cut tears is noticed.
         whole = encode(header, SavedHeader) + b"\n" + payload
-        write_whole(path, whole, durable=False)
+        write_atomically(path, whole, durable=False)
         self._trim()
 
     def names(self) -> tuple[str, ...]:
         """Return what is saved, the newest first."""
         return tuple(path.stem for path in self._files())
 
-    def headers(self) -> Iterator[SavedHeader | SavedInputFault]:
+    def headers(self) -> Iterator[SavedHeader | SavedInputError]:
         """Yield what is known of each without reading it all, the newest first."""
         for path in self._files():
             try:
                 with path.open("rb") as file:
-                    yield _header(path, file.readline(_HEADER_MAX))
+                    yield _parse_header(path, file.readline(_HEADER_MAX))
             except FileNotFoundError:
                 continue  # Trimmed just now.
-            except SavedInputFault as fault:
+            except SavedInputError as fault:
                 yield fault
 
     def load(self, name: str) -> SavedInput:
@@ -154,10 +154,10 @@ class TransitionStore:
         except FileNotFoundError:
             content = None
         if path is None or content is None:
-            raise UnknownTransition(name, self._near(name))
+            raise UnknownTransitionError(name, self._suggest_names(name))
         line, _, payload = content.partition(b"\n")
-        header = _header(path, line)
-        return SavedInput(header=header, state=_state(path, header, payload))
+        header = _parse_header(path, line)
+        return SavedInput(header=header, state=_parse_state(path, header, payload))
 
     def _path(self, name: str) -> Path | None:
         found = _NAME.fullmatch(name)
@@ -165,10 +165,10 @@ class TransitionStore:
 
     def _files(self) -> list[Path]:
         """Return the files, that of the newest transition first."""
-        found = [each for each in self._folder.glob("*.input") if _order(each)]
-        return sorted(found, key=_order, reverse=True)
+        found = [each for each in self._folder.glob("*.input") if _sort_key(each)]
+        return sorted(found, key=_sort_key, reverse=True)
 
-    def _near(self, name: str) -> tuple[str, ...]:
+    def _suggest_names(self, name: str) -> tuple[str, ...]:
         names = self.names()
         return tuple(get_close_matches(name, names, n=3)) or names[:3]
 
@@ -184,7 +184,7 @@ class TransitionStore:
                 path.unlink(missing_ok=True)
                 removed = True
         if removed:
-            sync_folder(self._folder)
+            sync_directory(self._folder)
 
 
 def transition_digest(transition: Transition) -> str:
@@ -195,36 +195,40 @@ def transition_digest(transition: Transition) -> str:
 _TRANSITIONS = Codec[Transition](Transition)
 
 
-def _order(path: Path) -> tuple[int, int] | tuple[()]:
+def _sort_key(path: Path) -> tuple[int, int] | tuple[()]:
     """Return the numbers of term and plan; they only ever grow."""
     found = _NAME.fullmatch(path.stem)
     return (int(found[1]), int(found[2])) if found is not None else ()
 
 
-def _header(path: Path, line: bytes) -> SavedHeader:
+def _parse_header(path: Path, line: bytes) -> SavedHeader:
     try:
         data = json.loads(line)
         format_ = data["format"]
     except (ValueError, TypeError, KeyError) as error:
-        raise TornInput(path, f"it does not begin as a saved input: {error}") from None
+        raise CorruptInputError(
+            path, f"it does not begin as a saved input: {error}"
+        ) from None
     if format_ != FORMAT:
-        raise OtherProgram(str(ForeignVersion(str(path), str(format_), str(FORMAT))))
+        raise IncompatibleInputError(
+            str(UnsupportedVersionError(str(path), str(format_), str(FORMAT)))
+        )
     try:
         return decode(SavedHeader, line)
-    except DecodeFault as fault:
-        raise TornInput(path, f"its first line is damaged: {fault}") from None
+    except DecodingError as fault:
+        raise CorruptInputError(path, f"its first line is damaged: {fault}") from None
 
 
-def _state(path: Path, header: SavedHeader, payload: bytes) -> ClusterState:
+def _parse_state(path: Path, header: SavedHeader, payload: bytes) -> ClusterState:
     if len(payload) != header.size:
         cause = f"{header.size} bytes should follow its first line, {len(payload)} do"
-        raise TornInput(path, cause)
+        raise CorruptInputError(path, cause)
     if hashlib.sha256(payload).hexdigest() != header.checksum:
-        raise TornInput(path, "its checksum is wrong")
+        raise CorruptInputError(path, "its checksum is wrong")
     try:
         return decode(ClusterState, zlib.decompress(payload))
-    except WireFault as fault:
-        raise OtherProgram(
+    except WireError as fault:
+        raise IncompatibleInputError(
             f"{path}: written by version {header.program}, and this is {__version__}:"
             f" {fault}"
         ) from None

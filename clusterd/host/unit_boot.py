@@ -12,13 +12,13 @@ from contextlib import suppress
 from pathlib import Path
 
 from clusterd.agents.unit_name import full_name, template
-from clusterd.host.agent_files import argv
-from clusterd.host.files import write_whole
+from clusterd.host.agent_files import agent_argv
+from clusterd.host.files import write_atomically
 from clusterd.host.unit_drop_ins import DROP_IN, drop_in_text
 from clusterd.host.unit_files import (
-    FOLDERS,
-    RUNNING,
+    RUNTIME_UNIT_DIRECTORY,
     TRIGGER_KINDS,
+    UNIT_DIRECTORIES,
     find_unit,
     is_systemd_running,
     real_name,
@@ -52,7 +52,7 @@ def exclusive_units(configuration: Configuration) -> dict[ResourceName, str]:
                 "OCF_RESOURCE_TYPE": each.agent.type,
                 "OCF_RESKEY_unit": each.params.get("unit", ""),
             }
-            if unit := unit_of(argv(each.agent, (), "start") or (), environment):
+            if unit := unit_of(agent_argv(each.agent, (), "start") or (), environment):
                 found[each.name] = unit
     return found
 
@@ -101,8 +101,13 @@ def boot_blocks(configuration: Configuration) -> dict[Path, str]:
             text = drop_in_text(
                 name, lease.block_file, is_worker=index > 0, ordered=False
             )
-            (workers if index else resources)[RUNNING / f"{name}.d" / DROP_IN] = text
-    return {path.relative_to(RUNNING): e for path, e in (workers | resources).items()}
+            (workers if index else resources)[
+                RUNTIME_UNIT_DIRECTORY / f"{name}.d" / DROP_IN
+            ] = text
+    return {
+        path.relative_to(RUNTIME_UNIT_DIRECTORY): e
+        for path, e in (workers | resources).items()
+    }
 
 
 def save_boot_blocks(directory: Path, files: Mapping[Path, str]) -> None:
@@ -118,12 +123,12 @@ def save_boot_blocks(directory: Path, files: Mapping[Path, str]) -> None:
         file = directory / path
         if not file.exists() or file.read_bytes() != text.encode():
             file.parent.mkdir(parents=True, exist_ok=True)
-            write_whole(file, text.encode(), mode=0o644)
+            write_atomically(file, text.encode(), mode=0o644)
 
 
 def _enabling_links() -> Iterator[tuple[str, str]]:
     """Yield who wants a unit, and that unit, for each link that is not the vendor's."""
-    for folder in FOLDERS:
+    for folder in UNIT_DIRECTORIES:
         if folder.is_relative_to("/etc") or folder.is_relative_to("/run"):
             for kind in ("wants", "requires", "upholds"):
                 for link in folder.glob(f"*.{kind}/*"):
@@ -138,7 +143,7 @@ def _activated_by(trigger: str) -> Iterable[str]:
         return ()
     drop_ins = {
         each.name: each
-        for folder in reversed(FOLDERS)
+        for folder in reversed(UNIT_DIRECTORIES)
         for name in filter(None, (template(trigger), trigger))
         for each in folder.glob(f"{name}.d/*.conf")
     }

@@ -9,7 +9,7 @@ file, because from systemd 254 on an automatic restart does not check assertions
 from collections.abc import Iterable
 from pathlib import Path
 
-from clusterd.host.unit_files import drop_ins
+from clusterd.host.unit_files import drop_in_directory
 
 DROP_IN = "~~~~clusterd.conf"
 DAEMON_UNIT = "clusterd.service"
@@ -45,7 +45,7 @@ def write_drop_in(unit: str, text: str, loaded: Iterable[str]) -> bool:
 
     Returns whether anything changed, in which case systemd must reload.
     """
-    directory = drop_ins(unit)
+    directory = drop_in_directory(unit)
     others = [
         path.name
         for path in map(Path, loaded)
@@ -84,5 +84,5 @@ def is_resource(unit: str) -> bool:
 
 
 def _own_files(unit: str) -> list[Path]:
-    files = drop_ins(unit).glob("*clusterd.conf")
+    files = drop_in_directory(unit).glob("*clusterd.conf")
     return [e for e in files if e.name == _LEGACY or e.name.endswith(_SUFFIX)]

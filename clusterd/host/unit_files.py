@@ -6,12 +6,12 @@ from pathlib import Path
 
 from clusterd.agents.unit_name import SUFFIXES, full_name, template
 
-RUNNING = Path("/run/systemd/system")
+RUNTIME_UNIT_DIRECTORY = Path("/run/systemd/system")
 """Exists exactly where systemd is process 1. Source: sd_booted(3)."""
 
-FOLDERS = (
+UNIT_DIRECTORIES = (
     Path("/etc/systemd/system"),
-    RUNNING,
+    RUNTIME_UNIT_DIRECTORY,
     Path("/run/systemd/generator"),
     Path("/usr/local/lib/systemd/system"),
     Path("/usr/lib/systemd/system"),
@@ -33,16 +33,16 @@ _USES_SYSTEMCTL = re.compile(
 
 def is_systemd_running() -> bool:
     """Tell whether systemd is process 1."""
-    return RUNNING.is_dir()
+    return RUNTIME_UNIT_DIRECTORY.is_dir()
 
 
-def find_unit(name: str, running: Path = RUNNING) -> Path | None:
+def find_unit(name: str, running: Path = RUNTIME_UNIT_DIRECTORY) -> Path | None:
     """Return the file of a unit; None where there is none or no systemd runs."""
     unit = full_name(name)
     if unit is None or not running.is_dir():
         return None
     names = [each for each in (unit, template(unit)) if each is not None]
-    places = (folder / each for each in names for folder in FOLDERS)
+    places = (folder / each for each in names for folder in UNIT_DIRECTORIES)
     return next((file for file in places if file.exists()), None)
 
 
@@ -65,9 +65,9 @@ def unit_of_script(script: Path) -> str:
     return full_name(f"{script.name.removesuffix('.sh')}.service") or ""
 
 
-def drop_ins(unit: str) -> Path:
+def drop_in_directory(unit: str) -> Path:
     """Return the folder of what overrides a unit until the next boot."""
-    return RUNNING / f"{unit}.d"
+    return RUNTIME_UNIT_DIRECTORY / f"{unit}.d"
 
 
 def real_name(unit: str) -> str:
@@ -79,13 +79,13 @@ def real_name(unit: str) -> str:
     return file.resolve().name.replace("@.", f"@{instance}.")
 
 
-def list_units(running: Path = RUNNING) -> tuple[str, ...]:
+def list_units(running: Path = RUNTIME_UNIT_DIRECTORY) -> tuple[str, ...]:
     """Return the services and sockets that can be resources, sorted."""
     if not running.is_dir():
         return ()
     found = {
         file.name.removesuffix(".service")
-        for folder in FOLDERS
+        for folder in UNIT_DIRECTORIES
         if folder.is_dir()
         for file in folder.iterdir()
         if file.name.endswith(SUFFIXES[:2]) and not file.is_dir()

@@ -25,8 +25,8 @@ from pathlib import Path
 
 from clusterd.agents.unit_name import full_name, template
 from clusterd.host.agent_files import UNIT_PROGRAM
-from clusterd.host.cgroups import mounted
-from clusterd.host.unit_files import drop_ins, real_name
+from clusterd.host.cgroups import cgroup_mount_point
+from clusterd.host.unit_files import drop_in_directory, real_name
 
 _BLOCK_FILE = "clusterd-called-off-its-start"
 _ARMED_FILE = "clusterd-starts-it"
@@ -73,7 +73,7 @@ class UnitLease:
 
     def __init__(self, unit: str) -> None:
         self.unit = unit
-        self._directory = drop_ins(unit)
+        self._directory = drop_in_directory(unit)
         self.block_file = self._directory / _BLOCK_FILE
         self._armed = self._directory / _ARMED_FILE
         self._record = self._directory / _RECORD_FILE
@@ -265,7 +265,7 @@ def _pids(group: Path) -> Iterator[int]:
 @lru_cache(maxsize=1)
 def _slices(_second: int) -> tuple[Path, ...]:
     """Return the cgroups of all slices; cached so that one walk serves many units."""
-    found = [mounted()]
+    found = [cgroup_mount_point()]
     for parent in found:
         with suppress(FileNotFoundError), os.scandir(parent) as entries:
             found += [Path(e.path) for e in entries if e.name.endswith(".slice")]

@@ -35,7 +35,7 @@ class Watchdog:
         try:
             if stat.S_ISCHR(os.fstat(self._device).st_mode):
                 self._require_magic_close()
-                self.timeout = self._agree(timeout)
+                self.timeout = self._negotiate_timeout(timeout)
             self.feed()
         except OSError:
             self.disarm()
@@ -70,7 +70,7 @@ class Watchdog:
         except OSError:
             return False
 
-    def _agree(self, timeout: int) -> int:
+    def _negotiate_timeout(self, timeout: int) -> int:
         with contextlib.suppress(OSError):  # What counts is what it says next.
             fcntl.ioctl(self._device, _SET_TIMEOUT, _INT.pack(timeout))
         (found,) = _INT.unpack(fcntl.ioctl(self._device, _GET_TIMEOUT, _INT.pack(0)))

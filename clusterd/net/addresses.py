@@ -6,14 +6,14 @@ most wanted first.
 
 import ipaddress
 
-from clusterd.net.faults import NetFault
+from clusterd.net.errors import NetworkError
 
 PEER_PORT = 7447
 """Members listen here; the port after it lets new ones in."""
 
-ENROL_OFFSET = 1
+JOIN_PORT_OFFSET = 1
 """The enrol port is the one after the peers' port: nothing more to configure."""
-USER_OFFSET = 2
+API_PORT_OFFSET = 2
 """And the next one is for users who ask from elsewhere."""
 
 
@@ -22,13 +22,13 @@ def split_address(address: str) -> tuple[str, int]:
     host, colon, port = address.rpartition(":")
     host = host.removeprefix("[").removesuffix("]")
     if not colon or not host or not port.isdecimal() or not int(port) < 65536:
-        raise NetFault(
+        raise NetworkError(
             f"`{address}` is not an address", "write HOST:PORT, or [IPV6]:PORT"
         )
     return host, int(port)
 
 
-def join_address(host: str, port: int) -> str:
+def format_address(host: str, port: int) -> str:
     """Return `host:port`, with brackets for IPv6."""
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
@@ -42,20 +42,22 @@ def complete_address(asked: str) -> str:
     found = [_complete(each.strip()) for each in asked.split(",")]
     twice = next((each for each in found if found.count(each) > 1), None)
     if twice is not None:
-        raise NetFault(f"{twice} is given twice", "each link has an address of its own")
+        raise NetworkError(
+            f"{twice} is given twice", "each link has an address of its own"
+        )
     return ",".join(found)
 
 
 def _complete(asked: str) -> str:
     try:
-        return join_address(str(ipaddress.ip_address(asked.strip("[]"))), PEER_PORT)
+        return format_address(str(ipaddress.ip_address(asked.strip("[]"))), PEER_PORT)
     except ValueError:
         pass  # Not a bare address: a name, or something with a port.
     host, colon, port = asked.rpartition(":")
     if asked and not colon:
         return f"{asked}:{PEER_PORT}"
     if not host or not port.isdecimal() or not 0 < int(port) < 65535:
-        raise NetFault(f'"{asked}" is not HOST or HOST:PORT (port below 65535)', "")
+        raise NetworkError(f'"{asked}" is not HOST or HOST:PORT (port below 65535)', "")
     return f"{host}:{port}"
 
 
@@ -69,13 +71,13 @@ def hosts_of(address: str) -> tuple[str, ...]:
     return tuple(each.rpartition(":")[0].strip("[]") for each in links_of(address))
 
 
-def enrol_address(peer_address: str) -> str:
+def join_service_address(peer_address: str) -> str:
     """Return where the member that others reach at `peer_address` enrols."""
     host, port = split_address(links_of(peer_address)[0])
-    return join_address(host, port + ENROL_OFFSET)
+    return format_address(host, port + JOIN_PORT_OFFSET)
 
 
-def user_address(peer_address: str) -> str:
+def remote_api_address(peer_address: str) -> str:
     """Return where the member that others reach at `peer_address` answers users."""
     host, port = split_address(links_of(peer_address)[0])
-    return join_address(host, port + USER_OFFSET)
+    return format_address(host, port + API_PORT_OFFSET)

@@ -5,24 +5,24 @@ import asyncio
 import grpc
 
 from clusterd.net.channels import open_channel
-from clusterd.net.diagnosis import cause_of
-from clusterd.net.local import Local
-from clusterd.net.quality import Target
-from clusterd.net.statistics import Tally
+from clusterd.net.grpc_errors import describe_rpc_error
+from clusterd.net.link_quality import LinkTarget
+from clusterd.net.local_node import LocalNode
+from clusterd.net.statistics import TrafficCounters
 from clusterd.net.streams import SERVICE, Stream
 from clusterd.raft.message import Message
-from clusterd.wire.bulk import Assembly, chunks
+from clusterd.wire.bulk import ChunkAssembler, chunks
 
-STALLED = 30.0
+TRANSFER_TIMEOUT = 30.0
 """Seconds after which a transfer that does not end is given up; Raft sends again."""
 
 
-async def gather(stream: Stream) -> tuple[Message, int]:
+async def receive_bulk_message(stream: Stream) -> tuple[Message, int]:
     """Return the message somebody sends in pieces, and its size in bytes.
 
     Raises DecodeFault.
     """
-    assembly = Assembly()
+    assembly = ChunkAssembler()
     while isinstance(data := await stream.read(), bytes):
         assembly.add(data)
     return assembly.message(), assembly.size
@@ -31,7 +31,9 @@ async def gather(stream: Stream) -> tuple[Message, int]:
 class BulkSender:
     """Sends large messages to one peer, one at a time."""
 
-    def __init__(self, local: Local, target: Target, tally: Tally) -> None:
+    def __init__(
+        self, local: LocalNode, target: LinkTarget, tally: TrafficCounters
+    ) -> None:
         self._local = local
         self._peer = target.peer
         self._address = target.address
@@ -54,14 +56,16 @@ class BulkSender:
 
     async def _send(self, message: Message) -> None:
         try:
-            async with asyncio.timeout(STALLED):
+            async with asyncio.timeout(TRANSFER_TIMEOUT):
                 await self._transfer(message)
         except grpc.aio.AioRpcError as error:
             self._tally.dropped += 1
-            self._quality.trouble = cause_of(error, self._address, self._local)
+            self._quality.last_error = describe_rpc_error(
+                error, self._address, self._local
+            )
         except (TimeoutError, asyncio.InvalidStateError):
             self._tally.dropped += 1
-            self._quality.trouble = f"{self._address}: a large message got stuck"
+            self._quality.last_error = f"{self._address}: a large message got stuck"
 
     async def _transfer(self, message: Message) -> None:
         channel = open_channel(self._address, self._peer, self._local.credentials)

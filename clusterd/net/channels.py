@@ -36,7 +36,7 @@ def open_channel(
     Whoever answers at `address` must show a certificate for `peer`.
     """
     shown = grpc.ssl_channel_credentials(
-        root_certificates=credentials.authority,
+        root_certificates=credentials.trusted_cas,
         private_key=credentials.key,
         certificate_chain=credentials.certificate,
     )
@@ -83,7 +83,7 @@ def server_credentials(
 
 def _server_side(shown: Credentials) -> grpc.ServerCertificateConfiguration:
     return grpc.ssl_server_certificate_configuration(
-        [(shown.key, shown.certificate)], root_certificates=shown.authority
+        [(shown.key, shown.certificate)], root_certificates=shown.trusted_cas
     )
 
 

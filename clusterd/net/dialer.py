@@ -12,20 +12,20 @@ from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.net.channels import CONNECT_DEADLINE, open_channel
-from clusterd.net.diagnosis import cause_of, is_refusal, is_removal
-from clusterd.net.local import Local
-from clusterd.net.quality import Target
-from clusterd.net.statistics import Tally
+from clusterd.net.grpc_errors import describe_rpc_error, is_refusal, is_removal
+from clusterd.net.link_quality import LinkTarget
+from clusterd.net.local_node import LocalNode
+from clusterd.net.statistics import TrafficCounters
 from clusterd.net.streams import (
     Outgoing,
-    Purpose,
+    StreamKind,
     await_silence,
+    create_queue,
     drain,
     first_of,
-    mailbox_for,
-    silence_on,
+    silence_timeout_for,
 )
-from clusterd.wire.faults import WireFault
+from clusterd.wire.errors import WireError
 from clusterd.wire.frame import (
     Frame,
     Hello,
@@ -40,10 +40,10 @@ BACK_OFF = (0.2, 1.0)
 """Seconds between attempts, drawn at random: not everybody at the same time."""
 
 _PINGS_PER_SILENCE = 3
-_RTT_EVERY = 5.0
+_RTT_INTERVAL = 5.0
 """Seconds between measurements of the round trip."""
 
-_PROMPT = 0.3
+_HANDSHAKE_GRACE = 0.3
 """Seconds within which a healthy peer has answered our greeting."""
 
 _CALL_ENDED = (grpc.aio.UsageError, asyncio.InvalidStateError)
@@ -51,11 +51,11 @@ _CALL_ENDED = (grpc.aio.UsageError, asyncio.InvalidStateError)
 Call: TypeAlias = "grpc.aio.StreamStreamCall[bytes, bytes]"
 
 
-class StreamLost(Exception):
+class StreamLostError(Exception):
     """The stream is not, or no longer, there; the text says why."""
 
 
-class _Overtaken(StreamLost):
+class _RedialNowError(StreamLostError):
     """The peer was heard meanwhile: a fresh attempt will be quicker."""
 
 
@@ -64,10 +64,10 @@ class Dialer:
 
     def __init__(
         self,
-        local: Local,
-        target: Target,
-        purpose: Purpose,
-        tally: Tally,
+        local: LocalNode,
+        target: LinkTarget,
+        purpose: StreamKind,
+        tally: TrafficCounters,
         on_frame: Callable[[NodeName, Frame], None],
     ) -> None:
         self._local = local
@@ -77,35 +77,35 @@ class Dialer:
         self._purpose = purpose
         self._tally = tally
         self._on_frame = on_frame
-        self._box = mailbox_for(purpose)
-        self._hurry = asyncio.Event()
+        self._queue = create_queue(purpose)
+        self._redial_now = asyncio.Event()
         self._reset = asyncio.Event()
-        self._when_lost: Callable[[], None] = _nothing
-        self.heard_at = self._sent_at = 0.0
-        self._told = ""
+        self._on_lost: Callable[[], None] = _nothing
+        self.received_at = self._sent_at = 0.0
+        self._logged_cause = ""
         self.connected = False
         self.up = asyncio.Event()
         """It has been up once."""
 
     def send(self, item: Outgoing, weight: int) -> None:
         """Send it soon, or lose it; never wait."""
-        self._tally.dropped += self._box.put(item, weight)
+        self._tally.dropped += self._queue.put(item, weight)
         self._sent_at = asyncio.get_running_loop().time()
         if isinstance(item, Renew) and self.connected:
-            self._quality.asked(item.sequence, self._sent_at)
+            self._quality.record_renewal(item.sequence, self._sent_at)
 
-    def when_lost(self, call: Callable[[], None]) -> None:
+    def set_on_lost(self, call: Callable[[], None]) -> None:
         """Call this each time the stream is lost after it was up."""
-        self._when_lost = call
+        self._on_lost = call
 
-    def hurry(self) -> None:
+    def skip_backoff(self) -> None:
         """Cut the back-off short: the peer was just heard."""
-        self._hurry.set()
+        self._redial_now.set()
 
     async def run(self) -> None:
         """Connect, and connect again, until cancelled."""
         retrying = AsyncRetrying(
-            retry=retry_if_exception_type(StreamLost),
+            retry=retry_if_exception_type(StreamLostError),
             wait=wait_random(*BACK_OFF),
             sleep=self._pause,
         )
@@ -116,50 +116,50 @@ class Dialer:
     async def _pause(self, seconds: float) -> None:
         try:
             async with asyncio.timeout(seconds):
-                await self._hurry.wait()
+                await self._redial_now.wait()
         except TimeoutError:
             return
-        self._hurry.clear()
+        self._redial_now.clear()
 
     async def _attempt(self) -> None:
         try:
-            await self._converse()
-        except _Overtaken:
+            await self._run_stream()
+        except _RedialNowError:
             raise
         except grpc.aio.AioRpcError as error:
             if is_removal(error):
                 self._local.on_removed(self._peer)
-            cause = cause_of(error, self._address, self._local)
+            cause = describe_rpc_error(error, self._address, self._local)
             raise self._lost(cause, is_refusal=is_refusal(error)) from None
-        except (TimeoutError, WireFault, StreamLost, *_CALL_ENDED) as error:
+        except (TimeoutError, WireError, StreamLostError, *_CALL_ENDED) as error:
             raise self._lost(str(error) or f"{self._address}: no answer") from None
 
-    def _lost(self, cause: str, *, is_refusal: bool = False) -> StreamLost:
-        self._tally.dropped += self._box.clear()
-        if self._purpose is Purpose.LINK:
-            self._quality.trouble = cause
-            self._tell_trouble(cause, is_refusal=is_refusal)
-        return StreamLost(cause)
+    def _lost(self, cause: str, *, is_refusal: bool = False) -> StreamLostError:
+        self._tally.dropped += self._queue.clear()
+        if self._purpose is StreamKind.LINK:
+            self._quality.last_error = cause
+            self._log_failure(cause, is_refusal=is_refusal)
+        return StreamLostError(cause)
 
-    async def _converse(self) -> None:
+    async def _run_stream(self) -> None:
         channel = open_channel(self._address, self._peer, self._local.credentials)
         async with channel:
             start = channel.stream_stream(self._purpose.method, None, None)
             call: Call = start(None, metadata=self._local.metadata)
             async with asyncio.timeout(CONNECT_DEADLINE):
-                await first_of(self._greet(call), self._overtaken())
+                await first_of(self._handshake(call), self._abort_on_peer_contact())
             self._set_connected(is_up=True)
             try:
                 await first_of(
                     self._read(call),
-                    drain(self._box, call, self._tally),
+                    drain(self._queue, call, self._tally),
                     self._await_silence(),
                     self._ping(),
                     self._await_reset(),
                 )
             finally:
                 self._set_connected(is_up=False)
-                self._when_lost()
+                self._on_lost()
 
     def reset(self) -> None:
         """Give up the stream as it is, and dial again."""
@@ -168,46 +168,46 @@ class Dialer:
     async def _await_reset(self) -> None:
         self._reset.clear()
         await self._reset.wait()
-        raise StreamLost(f"{self._address}: heartbeats were lost")
+        raise StreamLostError(f"{self._address}: heartbeats were lost")
 
-    async def _overtaken(self) -> None:
+    async def _abort_on_peer_contact(self) -> None:
         # After a cut, an attempt may wait for a packet sent before it healed.
         # The peer reached us, so a fresh attempt will be quicker than this one.
-        await asyncio.sleep(_PROMPT)
-        self._hurry.clear()
-        await self._hurry.wait()
-        raise _Overtaken(self._address)
+        await asyncio.sleep(_HANDSHAKE_GRACE)
+        self._redial_now.clear()
+        await self._redial_now.wait()
+        raise _RedialNowError(self._address)
 
-    async def _greet(self, call: Call) -> None:
+    async def _handshake(self, call: Call) -> None:
         hello = Hello(node=self._local.node, instance=self._local.instance)
         await call.write(frame_to_bytes(hello))
-        answer = frame_from_bytes(await _next(call))
+        answer = frame_from_bytes(await _read_bytes(call))
         if not isinstance(answer, Welcome):
-            raise StreamLost(f"{self._address}: no welcome, but {answer}")
+            raise StreamLostError(f"{self._address}: no welcome, but {answer}")
 
     async def _read(self, call: Call) -> None:
         clock = asyncio.get_running_loop()
         while True:
-            data = await _next(call)
-            self.heard_at = clock.time()
-            self._take(data)
+            data = await _read_bytes(call)
+            self.received_at = clock.time()
+            self._handle_frame(data)
 
     async def _await_silence(self) -> None:
-        self.heard_at = asyncio.get_running_loop().time()
-        silence = silence_on(self._purpose, self._local)
-        await await_silence(lambda: self.heard_at, silence)
-        raise StreamLost(f"{self._address}: silent for {silence:.1f} s")
+        self.received_at = asyncio.get_running_loop().time()
+        silence = silence_timeout_for(self._purpose, self._local)
+        await await_silence(lambda: self.received_at, silence)
+        raise StreamLostError(f"{self._address}: silent for {silence:.1f} s")
 
-    def _take(self, data: bytes) -> None:
+    def _handle_frame(self, data: bytes) -> None:
         frame = frame_from_bytes(data)
         self._tally.count_received(len(data))
         match frame:
             case Pong(stamp):
-                if self._purpose is Purpose.LINK:
-                    self._quality.rtt = self.heard_at - stamp
+                if self._purpose is StreamKind.LINK:
+                    self._quality.rtt = self.received_at - stamp
             case _:
                 if isinstance(frame, RenewAck):
-                    self._quality.answered(frame.sequence, self.heard_at)
+                    self._quality.record_ack(frame.sequence, self.received_at)
                 self._on_frame(self._peer, frame)
 
     async def _ping(self) -> None:
@@ -215,46 +215,46 @@ class Dialer:
         # then only the round trip is asked for. On a quiet stream pings tell a
         # quiet cluster from a dead wire, at both ends.
         clock = asyncio.get_running_loop()
-        step = silence_on(self._purpose, self._local) / _PINGS_PER_SILENCE
-        asked_at = -_RTT_EVERY
+        step = silence_timeout_for(self._purpose, self._local) / _PINGS_PER_SILENCE
+        asked_at = -_RTT_INTERVAL
         while True:
             now = clock.time()
-            quiet_since = min(self.heard_at, self._sent_at)
-            if now - quiet_since > step or now - asked_at > _RTT_EVERY:
+            quiet_since = min(self.received_at, self._sent_at)
+            if now - quiet_since > step or now - asked_at > _RTT_INTERVAL:
                 asked_at = self._sent_at = now
-                self._box.put(Ping(now))
+                self._queue.put(Ping(now))
             await asyncio.sleep(step)
 
     def _set_connected(self, *, is_up: bool) -> None:
         self.connected = is_up
         if is_up:
             self.up.set()
-        if self._purpose is Purpose.LINK:
+        if self._purpose is StreamKind.LINK:
             self._quality.set_connected(asyncio.get_running_loop().time(), is_up=is_up)
-        if is_up and self._purpose is Purpose.LINK:
-            self._told = ""
+        if is_up and self._purpose is StreamKind.LINK:
+            self._logged_cause = ""
             text = f"connected to `{self._peer}` at {self._address}"
-            self._tell("peer-connected", Level.INFO, text)
+            self._log("peer-connected", Level.INFO, text)
 
-    def _tell_trouble(self, cause: str, *, is_refusal: bool) -> None:
+    def _log_failure(self, cause: str, *, is_refusal: bool) -> None:
         # Once per cause: a peer that stays away must not fill the log.
-        if cause != self._told:
-            self._told = cause
+        if cause != self._logged_cause:
+            self._logged_cause = cause
             level = Level.ERROR if is_refusal else Level.WARNING
             name = "peer-refuses" if is_refusal else "peer-unreachable"
-            self._tell(name, level, f"no stream to `{self._peer}`: {cause}")
+            self._log(name, level, f"no stream to `{self._peer}`: {cause}")
 
-    def _tell(self, name: str, level: Level, text: str) -> None:
+    def _log(self, name: str, level: Level, text: str) -> None:
         fields = {"peer": self._peer, "address": self._address}
-        self._local.tell(Note(name=name, level=level, text=text, fields=fields))
+        self._local.log(Note(name=name, level=level, text=text, fields=fields))
 
 
 def _nothing() -> None:
     pass
 
 
-async def _next(call: Call) -> bytes:
+async def _read_bytes(call: Call) -> bytes:
     data = await call.read()
     if isinstance(data, bytes):
         return data
-    raise StreamLost("the peer closed the stream")
+    raise StreamLostError("the peer closed the stream")

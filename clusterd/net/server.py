@@ -14,7 +14,8 @@ from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.net.authorization import Authorizer, Caller
-from clusterd.net.bulk import gather
+from clusterd.net.bulk import receive_bulk_message
+from clusterd.net.certificate_checks import is_trusted
 from clusterd.net.channels import (
     CONNECT_DEADLINE,
     INSTANCE_KEY,
@@ -22,27 +23,26 @@ from clusterd.net.channels import (
     server_credentials,
     server_options,
 )
-from clusterd.net.diagnosis import impostor
-from clusterd.net.faults import NetFault
-from clusterd.net.guests import Guests, Visit
-from clusterd.net.local import Local
-from clusterd.net.statistics import Tally
+from clusterd.net.errors import NetworkError
+from clusterd.net.grpc_errors import sender_mismatch_message
+from clusterd.net.inbound import InboundStream, InboundStreams
+from clusterd.net.local_node import LocalNode
+from clusterd.net.statistics import TrafficCounters
 from clusterd.net.streams import (
     SERVICE,
-    Purpose,
-    Visitor,
+    ServerContext,
+    StreamKind,
     await_silence,
+    create_queue,
     drain,
     first_of,
-    mailbox_for,
     messages_in,
-    silence_on,
+    silence_timeout_for,
 )
 from clusterd.net.tls import USER_PREFIX
-from clusterd.net.trust import is_believed
 from clusterd.raft.message import Message
-from clusterd.wire.bulk import RECEIPT, answer_to_bytes, question_from_bytes
-from clusterd.wire.faults import WireFault
+from clusterd.wire.bulk import RECEIPT, request_from_bytes, response_to_bytes
+from clusterd.wire.errors import WireError
 from clusterd.wire.frame import (
     PROTOCOL_MAX,
     PROTOCOL_MIN,
@@ -63,29 +63,33 @@ _RAFT_ID_DIGITS = 20
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Doors:
+class PeerHandlers:
     """Where what comes in goes. `on_guest`: this node has just dialled us."""
 
     on_frame: Callable[[NodeName, Frame], None]
     on_large: Callable[[NodeName, Message], None]
-    on_ask: Callable[[NodeName, bytes], Awaitable[bytes]]
-    on_guest: Callable[[NodeName], None]
-    tally: Callable[[NodeName], Tally]
+    on_request: Callable[[NodeName, bytes], Awaitable[bytes]]
+    on_connect: Callable[[NodeName], None]
+    counters: Callable[[NodeName], TrafficCounters]
 
 
 class PeerServer:
     """Listens for members; tells them apart by their certificates."""
 
     def __init__(
-        self, local: Local, guests: Guests, authorizer: Authorizer, doors: Doors
+        self,
+        local: LocalNode,
+        guests: InboundStreams,
+        authorizer: Authorizer,
+        doors: PeerHandlers,
     ) -> None:
         self._local = local
-        self._guests = guests
+        self._inbound = guests
         self._authorizer = authorizer
         self._doors = doors
         self._logged_at: dict[str, float] = {}
         self._server = grpc.aio.server(options=server_options())
-        self._server.add_generic_rpc_handlers((self._handlers(),))
+        self._server.add_generic_rpc_handlers((self._rpc_handlers(),))
 
     def listen(self, bind: str) -> int:
         """Take the port; return it. Raises NetFault if it cannot be had."""
@@ -95,7 +99,7 @@ class PeerServer:
         try:
             return self._server.add_secure_port(bind, shown)
         except RuntimeError as error:
-            raise NetFault(
+            raise NetworkError(
                 f"cannot listen on {bind}: {error}",
                 "another daemon may run here, or the address is not this machine's",
             ) from None
@@ -108,7 +112,7 @@ class PeerServer:
         """Finish requests for at most `grace` seconds, then hang up."""
         await self._server.stop(grace)
 
-    def _handlers(self) -> "grpc.GenericRpcHandler[bytes, bytes]":
+    def _rpc_handlers(self) -> "grpc.GenericRpcHandler[bytes, bytes]":
         methods = {
             "Link": grpc.stream_stream_rpc_method_handler(self._link),
             "Raft": grpc.stream_stream_rpc_method_handler(self._raft),
@@ -118,45 +122,45 @@ class PeerServer:
         }
         return grpc.method_handlers_generic_handler(SERVICE, methods)
 
-    async def _link(self, _: object, context: Visitor) -> None:
-        await self._serve(context, Purpose.LINK)
+    async def _link(self, _: object, context: ServerContext) -> None:
+        await self._serve(context, StreamKind.LINK)
 
-    async def _raft(self, _: object, context: Visitor) -> None:
-        await self._serve(context, Purpose.RAFT)
+    async def _raft(self, _: object, context: ServerContext) -> None:
+        await self._serve(context, StreamKind.RAFT)
 
-    async def _serve(self, context: Visitor, purpose: Purpose) -> None:
+    async def _serve(self, context: ServerContext, purpose: StreamKind) -> None:
         try:
-            await self._visit(context, purpose)
-        except WireFault as fault:
+            await self._run_stream(context, purpose)
+        except WireError as fault:
             await self._refuse(context, str(fault), grpc.StatusCode.INVALID_ARGUMENT)
         except TimeoutError:
             await context.abort(grpc.StatusCode.ABORTED, "nothing heard for too long")
 
-    async def _visit(self, context: Visitor, purpose: Purpose) -> None:
-        caller = await self._greet(context)
+    async def _run_stream(self, context: ServerContext, purpose: StreamKind) -> None:
+        caller = await self._handshake(context)
         node = caller.node
         now, ended = self._now(), asyncio.Event()
-        visit = Visit(
+        visit = InboundStream(
             purpose,
             context.peer(),
-            mailbox_for(purpose),
+            create_queue(purpose),
             now,
-            certificate=_shown_by(context),
-            hang_up=ended.set,
+            certificate=_client_certificate(context),
+            close=ended.set,
         )
-        self._guests.enter(node, caller.instance, visit, now)
+        self._inbound.add(node, caller.instance, visit, now)
         try:
-            self._doors.on_guest(node)
+            self._doors.on_connect(node)
             await first_of(
                 self._read(context, caller, visit),
-                drain(visit.box, context, self._doors.tally(node)),
+                drain(visit.queue, context, self._doors.counters(node)),
                 self._await_silence(visit),
                 _until(ended),
             )
         finally:
-            self._guests.leave(node, visit)
+            self._inbound.remove(node, visit)
 
-    async def _greet(self, context: Visitor) -> Caller:
+    async def _handshake(self, context: ServerContext) -> Caller:
         async with asyncio.timeout(CONNECT_DEADLINE):
             data = await context.read()
         hello = frame_from_bytes(data) if isinstance(data, bytes) else None
@@ -165,70 +169,72 @@ class PeerServer:
         caller = await self._authorize(context, hello, is_replication=True)
         protocol = common_protocol(hello)
         if protocol is None:
-            await self._refuse(context, _no_protocol(hello))
+            await self._refuse(context, _protocol_mismatch_message(hello))
         welcome = Welcome(
             node=self._local.node, instance=self._local.instance, protocol=protocol
         )
         await context.write(frame_to_bytes(welcome))
         return caller
 
-    async def _read(self, context: Visitor, caller: Caller, visit: Visit) -> None:
+    async def _read(
+        self, context: ServerContext, caller: Caller, visit: InboundStream
+    ) -> None:
         node = caller.node
-        tally = self._doors.tally(node)
+        tally = self._doors.counters(node)
         while isinstance(data := await context.read(), bytes):
-            visit.heard_at = self._now()
-            if not self._guests.heard(node, visit, visit.heard_at):
+            visit.received_at = self._now()
+            if not self._inbound.record_activity(node, visit, visit.received_at):
                 return
             frame = frame_from_bytes(data)
             tally.count_received(len(data), messages_in(frame))
-            await self._refuse_impostor(context, frame, node)
+            await self._check_sender(context, frame, node)
             self._authorizer.learn(caller, frame)
             if refusal := self._authorizer.stream_refusal(caller):
                 await self._refuse(context, refusal)  # Removed since it connected.
-            self._take(node, visit, frame)
+            self._handle_frame(node, visit, frame)
 
-    async def _await_silence(self, visit: Visit) -> None:
-        silence = silence_on(visit.purpose, self._local)
-        await await_silence(lambda: visit.heard_at, silence)
+    async def _await_silence(self, visit: InboundStream) -> None:
+        silence = silence_timeout_for(visit.purpose, self._local)
+        await await_silence(lambda: visit.received_at, silence)
         raise TimeoutError
 
-    def _take(self, node: NodeName, visit: Visit, frame: Frame) -> None:
+    def _handle_frame(self, node: NodeName, visit: InboundStream, frame: Frame) -> None:
         match frame:
             case Ping(stamp):
-                visit.box.put(Pong(stamp))
+                visit.queue.put(Pong(stamp))
             case _:
                 if isinstance(frame, Renew):
-                    visit.asked = frame.sequence
+                    visit.pending_renewal = frame.sequence
                 self._doors.on_frame(node, frame)
 
-    async def _bulk(self, _: AsyncIterator[bytes], context: Visitor) -> bytes:
+    async def _bulk(self, _: AsyncIterator[bytes], context: ServerContext) -> bytes:
         node = (await self._authorize(context, is_replication=True)).node
         try:
-            message, size = await gather(context)
-        except WireFault as fault:
+            message, size = await receive_bulk_message(context)
+        except WireError as fault:
             await self._refuse(context, str(fault), grpc.StatusCode.INVALID_ARGUMENT)
-        self._doors.tally(node).count_received(size)
+        self._doors.counters(node).count_received(size)
         self._doors.on_large(node, message)
         return RECEIPT
 
-    async def _ask(self, _: AsyncIterator[bytes], context: Visitor) -> bytes:
+    async def _ask(self, _: AsyncIterator[bytes], context: ServerContext) -> bytes:
         node = (await self._authorize(context)).node
         data = await context.read()
         if not isinstance(data, bytes):
             await self._refuse(context, "no request", grpc.StatusCode.INVALID_ARGUMENT)
         try:
-            body = question_from_bytes(data)
-        except WireFault as fault:
+            body = request_from_bytes(data)
+        except WireError as fault:
             await self._refuse(context, str(fault), grpc.StatusCode.INVALID_ARGUMENT)
-        tally = self._doors.tally(node)
+        tally = self._doors.counters(node)
         tally.count_received(len(data))
-        answer = answer_to_bytes(await self._doors.on_ask(node, body))
+        answer = response_to_bytes(await self._doors.on_request(node, body))
         tally.count_sent(len(answer))
         return answer
 
     async def _authorize(
         self,
-        context: Visitor,
+        context: ServerContext,
         hello: Hello | None = None,
         *,
         is_replication: bool = False,
@@ -237,9 +243,9 @@ class PeerServer:
 
         `is_replication`: the call carries only heartbeats or Raft messages.
         """
-        node = await self._proven_node(context)
+        node = await self._authenticate(context)
         if hello is not None and hello.node != node:
-            await self._refuse(context, impostor(hello.node, node))
+            await self._refuse(context, sender_mismatch_message(hello.node, node))
         metadata = dict(context.invocation_metadata() or ())
         instance = hello.instance if hello else str(metadata.get(INSTANCE_KEY, ""))
         stated = str(metadata.get(RAFT_ID_KEY, ""))[:_RAFT_ID_DIGITS]
@@ -253,27 +259,29 @@ class PeerServer:
         await self._refuse_duplicate(context, node, instance)
         return caller
 
-    async def _proven_node(self, context: Visitor) -> NodeName:
+    async def _authenticate(self, context: ServerContext) -> NodeName:
         # TLS has checked the certificate when the connection began; since then the
         # authority may have been exchanged.
-        if not is_believed(_shown_by(context), self._local.credentials.authority):
+        if not is_trusted(
+            _client_certificate(context), self._local.credentials.trusted_cas
+        ):
             await self._refuse(context, "its certificate is of an old authority")
         (name,) = context.auth_context()["x509_common_name"]
         if name.startswith(USER_PREFIX.encode()):
             await self._refuse(context, f"`{name.decode()}` is a user, not a node")
         return NodeName(name.decode())
 
-    async def _refuse_impostor(
-        self, context: Visitor, frame: Frame, node: NodeName
+    async def _check_sender(
+        self, context: ServerContext, frame: Frame, node: NodeName
     ) -> None:
         match frame:
             case Renew(sender=claimed) | RenewAck(sender=claimed) if claimed != node:
-                await self._refuse(context, impostor(claimed, node))
+                await self._refuse(context, sender_mismatch_message(claimed, node))
 
     async def _refuse_duplicate(
-        self, context: Visitor, node: NodeName, instance: str
+        self, context: ServerContext, node: NodeName, instance: str
     ) -> None:
-        refusal = self._guests.refusal(node, instance, self._now())
+        refusal = self._inbound.duplicate_reason(node, instance, self._now())
         if node == self._local.node and instance != self._local.instance:
             refusal = f"this is `{node}` itself; two machines must not share a name"
         if refusal:
@@ -281,7 +289,7 @@ class PeerServer:
 
     async def _refuse(
         self,
-        context: Visitor,
+        context: ServerContext,
         reason: str,
         code: grpc.StatusCode = grpc.StatusCode.PERMISSION_DENIED,
     ) -> NoReturn:
@@ -297,7 +305,7 @@ class PeerServer:
         self._logged_at[reason] = now
         fields = {"address": address, "reason": reason}
         text = f"refused {address}: {reason}"
-        self._local.tell(
+        self._local.log(
             Note(name="peer-refused", level=Level.ERROR, text=text, fields=fields)
         )
 
@@ -305,7 +313,7 @@ class PeerServer:
         return asyncio.get_running_loop().time()
 
 
-def _shown_by(context: Visitor) -> bytes:
+def _client_certificate(context: ServerContext) -> bytes:
     (certificate,) = context.auth_context()["x509_pem_cert"]
     return certificate
 
@@ -314,7 +322,7 @@ async def _until(ended: asyncio.Event) -> None:
     await ended.wait()
 
 
-def _no_protocol(hello: Hello) -> str:
+def _protocol_mismatch_message(hello: Hello) -> str:
     return (
         f"no common protocol: `{hello.node}` speaks {hello.protocol_min} to "
         f"{hello.protocol_max}, this node {PROTOCOL_MIN} to {PROTOCOL_MAX}; upgrade "

@@ -20,7 +20,7 @@ class PeerStatistics:
     bytes_sent: int = 0
     bytes_received: int = 0
     rtt: float | None = None
-    trouble: str = ""
+    last_error: str = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -38,10 +38,10 @@ class LinkStatistics:
     is_flapping: bool
     rtt: float | None
     loss: float
-    trouble: str = ""
+    last_error: str = ""
 
 
-class Tally:
+class TrafficCounters:
     """What passed, while it is being counted."""
 
     def __init__(self) -> None:

@@ -7,26 +7,26 @@ from typing import NoReturn, Protocol, TypeAlias
 
 import grpc
 
-from clusterd.net.local import Local
-from clusterd.net.mailbox import Mailbox, Overflow
-from clusterd.net.statistics import Tally
+from clusterd.net.local_node import LocalNode
+from clusterd.net.send_queue import Overflow, SendQueue
+from clusterd.net.statistics import TrafficCounters
 from clusterd.raft.message import Message
 from clusterd.wire.frame import Frame, RaftBatch, frame_to_bytes
 
 SERVICE = "clusterd.wire.v1.Peers"
 
 Outgoing: TypeAlias = Frame | Message
-Box: TypeAlias = Mailbox[Outgoing]
+StreamQueue: TypeAlias = SendQueue[Outgoing]
 
 _BATCH_BYTES = 256 * 1024
 _LINK_ITEMS = 16
 _RAFT_ITEMS = 4096
-_RAFT_PATIENCE = 3
+_RAFT_TIMEOUT_FACTOR = 3
 _TICKS_PER_SILENCE = 5
 _RAFT_BYTES = 64 * 1024 * 1024
 
 
-class Purpose(Enum):
+class StreamKind(Enum):
     """What a stream is for; the value is the name of the method."""
 
     LINK = "Link"
@@ -38,17 +38,17 @@ class Purpose(Enum):
         return f"/{SERVICE}/{self.value}"
 
 
-def silence_on(purpose: Purpose, local: Local) -> float:
+def silence_timeout_for(purpose: StreamKind, local: LocalNode) -> float:
     """Return for how many seconds nothing may come on a stream.
 
     A consensus stream falls with the heartbeat stream to the same peer, and asks
     for itself only now and then: pings cost as much as heartbeats.
     """
     match purpose:
-        case Purpose.LINK:
-            return local.silence
-        case Purpose.RAFT:
-            return _RAFT_PATIENCE * local.silence
+        case StreamKind.LINK:
+            return local.silence_timeout
+        case StreamKind.RAFT:
+            return _RAFT_TIMEOUT_FACTOR * local.silence_timeout
 
 
 class Stream(Protocol):
@@ -61,7 +61,7 @@ class Stream(Protocol):
         """Send bytes; wait while flow control says so."""
 
 
-class Visitor(Stream, Protocol):
+class ServerContext(Stream, Protocol):
     """The server's end: who called, and a way to refuse. Source: grpc.aio."""
 
     async def abort(self, code: grpc.StatusCode, details: str) -> NoReturn:
@@ -77,20 +77,20 @@ class Visitor(Stream, Protocol):
         """Return the metadata the caller sent."""
 
 
-def mailbox_for(purpose: Purpose) -> Box:
+def create_queue(purpose: StreamKind) -> StreamQueue:
     """Return the right kind of mailbox for a stream."""
     match purpose:
-        case Purpose.LINK:
-            return Mailbox(
+        case StreamKind.LINK:
+            return SendQueue(
                 items=_LINK_ITEMS, weight=_BATCH_BYTES, overflow=Overflow.OLDEST
             )
-        case Purpose.RAFT:
-            return Mailbox(
+        case StreamKind.RAFT:
+            return SendQueue(
                 items=_RAFT_ITEMS, weight=_RAFT_BYTES, overflow=Overflow.NEWEST
             )
 
 
-async def drain(box: Box, stream: Stream, tally: Tally) -> None:
+async def drain(box: StreamQueue, stream: Stream, tally: TrafficCounters) -> None:
     """Send what comes into the box, for ever."""
     while True:
         for frame in frames_of(await box.take(_BATCH_BYTES)):

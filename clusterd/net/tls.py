@@ -16,10 +16,10 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from clusterd.model.names import NodeName
-from clusterd.net.faults import CertificateFault
+from clusterd.net.errors import CertificateError
 
-AUTHORITY_LIFE = datetime.timedelta(days=3653)
-NODE_LIFE = datetime.timedelta(days=730)
+CA_LIFETIME = datetime.timedelta(days=3653)
+NODE_CERTIFICATE_LIFETIME = datetime.timedelta(days=730)
 USER_PREFIX = "user:"
 """Begins the common name of a user's certificate: no node's name has a colon."""
 BACKDATE = datetime.timedelta(hours=1)
@@ -27,7 +27,7 @@ BACKDATE = datetime.timedelta(hours=1)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Authority:
+class CertificateAuthority:
     """The cluster's certificate authority: PEM certificate and PEM key."""
 
     certificate: bytes
@@ -43,20 +43,20 @@ class Credentials:
 
     certificate: bytes
     key: bytes
-    authority: bytes
+    trusted_cas: bytes
 
 
-def create_authority(cluster: str, now_wall: float) -> Authority:
+def create_ca(cluster: str, now_wall: float) -> CertificateAuthority:
     """Make the authority of a new cluster. It lives for ten years."""
     key = ec.generate_private_key(ec.SECP256R1())
-    name = _named(f"{cluster} cluster authority")
+    name = _x509_name(f"{cluster} cluster authority")
     certificate = (
-        _builder(name, name, key.public_key(), now_wall, AUTHORITY_LIFE)
+        _builder(name, name, key.public_key(), now_wall, CA_LIFETIME)
         .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
         .add_extension(_usage(is_authority=True), critical=True)
         .sign(key, hashes.SHA256())
     )
-    return Authority(certificate=_pem(certificate), key=_key_pem(key))
+    return CertificateAuthority(certificate=_pem(certificate), key=_key_pem(key))
 
 
 def create_key() -> bytes:
@@ -66,14 +66,14 @@ def create_key() -> bytes:
 
 def signing_request(key: bytes, node: NodeName) -> bytes:
     """Return a PEM request that asks for a certificate for `key` as `node`."""
-    builder = x509.CertificateSigningRequestBuilder().subject_name(_named(node))
+    builder = x509.CertificateSigningRequestBuilder().subject_name(_x509_name(node))
     return builder.sign(_load_key(key), hashes.SHA256()).public_bytes(
         serialization.Encoding.PEM
     )
 
 
-def issue(
-    authority: Authority,
+def issue_certificate(
+    authority: CertificateAuthority,
     request: bytes,
     node: NodeName,
     addresses: Sequence[str],
@@ -87,44 +87,49 @@ def issue(
     try:
         asked = x509.load_pem_x509_csr(request)
     except ValueError as error:
-        raise CertificateFault(f"unusable signing request: {error}") from None
+        raise CertificateError(f"unusable signing request: {error}") from None
     if not asked.is_signature_valid:
-        raise CertificateFault("the signing request is not signed by its own key")
+        raise CertificateError("the signing request is not signed by its own key")
     public = asked.public_key()
     if not isinstance(public, ec.EllipticCurvePublicKey):
-        raise CertificateFault("the signing request's key is not an EC key")
+        raise CertificateError("the signing request's key is not an EC key")
     names = x509.SubjectAlternativeName(_alternative_names(node, addresses))
     usages = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
-    builder = _leaf(authority, _named(node), public, now_wall, NODE_LIFE)
-    return _signed(authority, builder.add_extension(names, critical=False), usages)
+    builder = _leaf(
+        authority, _x509_name(node), public, now_wall, NODE_CERTIFICATE_LIFETIME
+    )
+    return _sign(authority, builder.add_extension(names, critical=False), usages)
 
 
-def issue_to(
-    authority: Authority, node: NodeName, addresses: Sequence[str], now_wall: float
+def issue_node_credentials(
+    authority: CertificateAuthority,
+    node: NodeName,
+    addresses: Sequence[str],
+    now_wall: float,
 ) -> Credentials:
     """Make a key and its certificate at once: for the founder of a cluster."""
     key = create_key()
     request = signing_request(key, node)
-    certificate = issue(authority, request, node, addresses, now_wall)
+    certificate = issue_certificate(authority, request, node, addresses, now_wall)
     return Credentials(
-        certificate=certificate, key=key, authority=authority.certificate
+        certificate=certificate, key=key, trusted_cas=authority.certificate
     )
 
 
-def issue_to_user(
-    authority: Authority, user: str, life: float, now_wall: float
+def issue_user_credentials(
+    authority: CertificateAuthority, user: str, life: float, now_wall: float
 ) -> Credentials:
     """Make a key and a certificate with which a person may ask for `life` seconds.
 
     It is good for clients only, and never taken for a node's.
     """
     key = ec.generate_private_key(ec.SECP256R1())
-    subject, lasting = _named(USER_PREFIX + user), datetime.timedelta(seconds=life)
+    subject, lasting = _x509_name(USER_PREFIX + user), datetime.timedelta(seconds=life)
     builder = _leaf(authority, subject, key.public_key(), now_wall, lasting)
     return Credentials(
-        certificate=_signed(authority, builder, [ExtendedKeyUsageOID.CLIENT_AUTH]),
+        certificate=_sign(authority, builder, [ExtendedKeyUsageOID.CLIENT_AUTH]),
         key=_key_pem(key),
-        authority=authority.certificate,
+        trusted_cas=authority.certificate,
     )
 
 
@@ -138,7 +143,7 @@ def common_name(certificate: bytes) -> NodeName:
     subject = load_certificate(certificate).subject
     found = subject.get_attributes_for_oid(NameOID.COMMON_NAME)
     if not found:
-        raise CertificateFault("the certificate names nobody")
+        raise CertificateError("the certificate names nobody")
     return NodeName(str(found[0].value))
 
 
@@ -147,44 +152,44 @@ def load_certificate(pem: bytes) -> x509.Certificate:
     try:
         return x509.load_pem_x509_certificate(pem)
     except ValueError as error:
-        raise CertificateFault(f"unreadable certificate: {error}") from None
+        raise CertificateError(f"unreadable certificate: {error}") from None
 
 
-def load_authorities(pem: bytes) -> list[x509.Certificate]:
+def load_certificates(pem: bytes) -> list[x509.Certificate]:
     """Return all certificates in this PEM. Raises CertificateFault."""
     try:
         return x509.load_pem_x509_certificates(pem)
     except ValueError as error:
-        raise CertificateFault(f"unreadable certificate: {error}") from None
+        raise CertificateError(f"unreadable certificate: {error}") from None
 
 
-def authority_of(believed: bytes, key: bytes) -> Authority:
+def find_ca_for_key(believed: bytes, key: bytes) -> CertificateAuthority:
     """Return the authority with this key, which is one of those that are believed."""
     public = _load_key(key).public_key()
-    for each in load_authorities(believed):
+    for each in load_certificates(believed):
         if each.public_key() == public:
-            return Authority(certificate=_pem(each), key=key)
-    raise CertificateFault(
+            return CertificateAuthority(certificate=_pem(each), key=key)
+    raise CertificateError(
         "the authority's key does not belong to its certificate",
         "on another node: clusterctl cluster key rotate",
     )
 
 
-def renewed(
+def renew_credentials(
     credentials: Credentials,
-    authority: Authority,
+    authority: CertificateAuthority,
     addresses: Sequence[str],
     now_wall: float,
 ) -> Credentials:
     """Return these credentials with a new certificate for the same node and key."""
     node = common_name(credentials.certificate)
     request = signing_request(credentials.key, node)
-    certificate = issue(authority, request, node, addresses, now_wall)
+    certificate = issue_certificate(authority, request, node, addresses, now_wall)
     return replace(credentials, certificate=certificate)
 
 
 def _leaf(
-    authority: Authority,
+    authority: CertificateAuthority,
     subject: x509.Name,
     key: ec.EllipticCurvePublicKey,
     now_wall: float,
@@ -200,8 +205,8 @@ def _leaf(
     )
 
 
-def _signed(
-    authority: Authority,
+def _sign(
+    authority: CertificateAuthority,
     builder: x509.CertificateBuilder,
     usages: list[x509.ObjectIdentifier],
 ) -> bytes:
@@ -262,11 +267,11 @@ def _alternative_names(
     return names
 
 
-def _named(name: str) -> x509.Name:
+def _x509_name(name: str) -> x509.Name:
     try:
         return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
     except ValueError:
-        raise CertificateFault(
+        raise CertificateError(
             f"`{name}` cannot be the name in a certificate", "use 1 to 64 characters"
         ) from None
 
@@ -287,7 +292,7 @@ def _load_key(pem: bytes) -> ec.EllipticCurvePrivateKey:
     try:
         key = serialization.load_pem_private_key(pem, password=None)
     except (ValueError, TypeError) as error:
-        raise CertificateFault(f"unreadable private key: {error}") from None
+        raise CertificateError(f"unreadable private key: {error}") from None
     if not isinstance(key, ec.EllipticCurvePrivateKey):
-        raise CertificateFault("the private key is not an EC key")
+        raise CertificateError("the private key is not an EC key")
     return key

@@ -12,7 +12,7 @@ import secrets
 import zlib
 from dataclasses import dataclass, field
 
-from clusterd.net.faults import BadToken
+from clusterd.net.errors import InvalidTokenError
 
 PREFIX = "cluster1-"
 """Names the format; a new one gets a new number."""
@@ -68,11 +68,11 @@ def parse_token(text: str) -> Token:
     """
     pasted = "".join(text.split())
     if not pasted.startswith(PREFIX):
-        raise BadToken("this is not a join token of this version", _HINT)
-    packed = _unarmour(pasted.removeprefix(PREFIX))
+        raise InvalidTokenError("this is not a join token of this version", _HINT)
+    packed = _decode_base64(pasted.removeprefix(PREFIX))
     checksum, body = packed[:_CHECKSUM], packed[_CHECKSUM:]
     if len(body) <= _FINGERPRINT + _SECRET or _checksum(body) != checksum:
-        raise BadToken("the token is cut off or was altered", _HINT)
+        raise InvalidTokenError("the token is cut off or was altered", _HINT)
     addresses = body[_FINGERPRINT + _SECRET :].decode()
     return Token(
         addresses=tuple(addresses.split(",")),
@@ -81,12 +81,12 @@ def parse_token(text: str) -> Token:
     )
 
 
-def _unarmour(text: str) -> bytes:
+def _decode_base64(text: str) -> bytes:
     padding = "=" * (-len(text) % 4)
     try:
         return base64.b64decode(text + padding, altchars=b"-_", validate=True)
     except (binascii.Error, ValueError):
-        raise BadToken("the token is cut off or was altered", _HINT) from None
+        raise InvalidTokenError("the token is cut off or was altered", _HINT) from None
 
 
 def _checksum(body: bytes) -> bytes:

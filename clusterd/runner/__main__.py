@@ -7,30 +7,30 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from clusterd.runner.loop import Loop
-from clusterd.runner.service import Service
-from clusterd.runner.settings import Settings, be_ordinary
+from clusterd.runner.service import RunnerService
+from clusterd.runner.settings import Settings, reset_process_attributes
 from clusterd.runner.warm import WarmStart
 
-_IN_USE = 75
+_EXIT_ALREADY_RUNNING = 75
 """Exit status when another runner serves this socket (EX_TEMPFAIL)."""
 
 
 def main(arguments: Sequence[str]) -> int:
     """Serve until SIGTERM or until told to leave; return the exit status."""
     settings = _parse(arguments)
-    settings.make_folders()
-    lock = (settings.folder / "lock").open("w", encoding="ascii")
+    settings.create_directories()
+    lock = (settings.directory / "lock").open("w", encoding="ascii")
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
         print(f"another runner serves {settings.socket}", file=sys.stderr)  # noqa: T201  # A program.
-        return _IN_USE
-    be_ordinary()
+        return _EXIT_ALREADY_RUNNING
+    reset_process_attributes()
     settings.save()
     loop = Loop()
     loop.on_terminate(loop.stop)
     warm = WarmStart(settings.warm)
-    service = Service(loop, settings, warm)
+    service = RunnerService(loop, settings, warm)
     loop.run()
     del service
     settings.socket.unlink(missing_ok=True)

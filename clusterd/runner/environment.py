@@ -6,7 +6,7 @@ from clusterd.host.process import file_name
 from clusterd.host.runner_protocol import Run
 from clusterd.runner.settings import Settings
 
-_SURROUNDINGS = {
+_BASE_ENVIRONMENT = {
     "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
     "LC_ALL": "C",
     "HA_debug": "0",
@@ -18,7 +18,7 @@ _SURROUNDINGS = {
 HA_LOGFACILITY: then agents log to stderr, where we read. Source: OCF.md, 1 and 2."""
 
 
-def complete(order: Run, settings: Settings) -> Mapping[str, str]:
+def build_environment(order: Run, settings: Settings) -> Mapping[str, str]:
     """Return the whole environment of a run.
 
     What the order says wins over the surroundings, never over CLUSTERD_*: by
@@ -30,7 +30,7 @@ def complete(order: Run, settings: Settings) -> Mapping[str, str]:
     if order.leased and settings.guard is not None:
         ours["CLUSTERD_GUARD"] = str(settings.guard)
     scratch = {"HA_RSCTMP": str(settings.scratch)}
-    whole = {**_SURROUNDINGS, **scratch, **order.environment, **ours}
+    whole = {**_BASE_ENVIRONMENT, **scratch, **order.environment, **ours}
     if settings.tools is not None:
         # Agents name the helper commands either way.
         whole["PATH"] = f"{settings.tools}:{whole['PATH']}"

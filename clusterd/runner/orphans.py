@@ -14,46 +14,46 @@ import signal
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from clusterd.host.process import started_at
+from clusterd.host.process import process_start_time
 
 MARK = "CLUSTERD_RUN"
 """The variable that carries the mark."""
 
 
-def mark(folder: Path) -> str:
+def create_mark(folder: Path) -> str:
     """Record an agent that is about to be executed; return its mark."""
     name = f"run-{secrets.token_hex(8)}"
     (folder / name).touch()
     return name
 
 
-def recorder(folder: Path) -> Callable[[], None]:
+def pid_recorder(folder: Path) -> Callable[[], None]:
     """Return what the new process has to do first; to be called before the fork."""
     runner = os.getpid()
 
     def record() -> None:
         pid = os.getpid()
-        (folder / str(pid)).write_text(str(started_at(pid)), encoding="ascii")
+        (folder / str(pid)).write_text(str(process_start_time(pid)), encoding="ascii")
         if os.getppid() != runner:  # It died just now, perhaps after the search below.
             os._exit(127)
 
     return record
 
 
-def erase(folder: Path, name: str) -> None:
+def remove_record(folder: Path, name: str) -> None:
     """Remove a record: its mark, or the pid of a process that is gone."""
     (folder / name).unlink(missing_ok=True)
 
 
-def end_orphans(folder: Path) -> list[int]:
+def kill_orphans(folder: Path) -> list[int]:
     """Kill the group of every recorded agent that still runs; return their pids."""
     records = list(folder.iterdir())
     marks = {each.name for each in records if not each.name.isdigit()}
-    ended = list(_marked(marks)) if marks else []
+    ended = list(_find_marked(marks)) if marks else []
     for file in records:
         started = file.read_text(encoding="ascii", errors="replace")
         pid = int(file.name) if file.name.isdigit() else 0
-        if pid and started == str(started_at(pid)):
+        if pid and started == str(process_start_time(pid)):
             ended.append(pid)
     for pid in ended:
         with contextlib.suppress(ProcessLookupError):
@@ -63,7 +63,7 @@ def end_orphans(folder: Path) -> list[int]:
     return ended
 
 
-def _marked(marks: set[str]) -> Iterator[int]:
+def _find_marked(marks: set[str]) -> Iterator[int]:
     """Yield the agents with one of these marks, not the services they started.
 
     An agent leads its group in a session that is not its own; a service that was made

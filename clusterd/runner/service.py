@@ -5,9 +5,8 @@ from collections import deque
 from typing import assert_never
 
 from clusterd.host.clock import wall_time
-from clusterd.host.process import machine_start
+from clusterd.host.process import machine_boot_id
 from clusterd.host.runner_protocol import (
-    Answer,
     Collected,
     End,
     Exited,
@@ -18,33 +17,34 @@ from clusterd.host.runner_protocol import (
     Measured,
     Message,
     Noticed,
+    Response,
     Run,
     Trouble,
     Unwatch,
     Used,
 )
 from clusterd.host.stop_records import StopRecords
-from clusterd.runner.door import Door
+from clusterd.runner.cgroup_events import CgroupEvents
 from clusterd.runner.loop import Loop
-from clusterd.runner.orphans import end_orphans
-from clusterd.runner.runs import Runs
+from clusterd.runner.orphans import kill_orphans
+from clusterd.runner.runs import RunManager
+from clusterd.runner.server import RunnerServer
 from clusterd.runner.settings import Settings
 from clusterd.runner.stop_recorder import after_run, before_run
-from clusterd.runner.usage import eldest, measure
-from clusterd.runner.vacancies import Vacancies
+from clusterd.runner.usage import find_root_process, measure
 from clusterd.runner.warm import WarmStart
-from clusterd.runner.watch import Watch
+from clusterd.runner.watch import ResourceWatcher
 
 _SUCCESSES = (0, 8, 190, 191)
 """Exit codes after which the resource is up, so that there is something to watch."""
-_RENEWALS = ("start", "stop")
-_FIRST_WITHIN = 10.0
+_WATCH_RESETTING_ACTIONS = ("start", "stop")
+_FIRST_CONNECTION_TIMEOUT = 10.0
 """Seconds in which whoever started a lone runner has to connect."""
-_LOOK_AGAIN = 0.1
+_DRAIN_POLL_INTERVAL = 0.1
 """Seconds between two looks whether it is time to leave."""
 
 
-class Service:
+class RunnerService:
     """One runner, told from its predecessors by its `boot`.
 
     The first half of that changes only with the machine's (`membership.machine_of`).
@@ -52,128 +52,141 @@ class Service:
 
     def __init__(self, loop: Loop, settings: Settings, warm: WarmStart) -> None:
         self._loop = loop
-        self._boot = f"{machine_start()}.{secrets.token_hex(8)}"
-        self._is_leaving = False
+        self._boot = f"{machine_boot_id()}.{secrets.token_hex(8)}"
+        self._is_shutting_down = False
         self._cgroups = settings.cgroup
         self._stops = StopRecords.beside(settings.socket)
-        self._orphans = end_orphans(settings.runs)
-        self._watch = Watch(loop, settings.watch, self._notice)
-        self._vacancies: Vacancies | None = None
+        self._orphans = kill_orphans(settings.runs)
+        self._watch = ResourceWatcher(loop, settings.watch, self._send_notice)
+        self._cgroup_events: CgroupEvents | None = None
         if settings.cgroup is not None:
-            self._vacancies = Vacancies(settings.cgroup, self._emptied)
-            loop.on_readable(self._vacancies.fileno(), self._vacancies.read)
+            self._cgroup_events = CgroupEvents(settings.cgroup, self._on_cgroup_empty)
+            loop.on_readable(self._cgroup_events.fileno(), self._cgroup_events.read)
         self._backlog: deque[str] = deque()
-        self._door = Door(
+        self._server = RunnerServer(
             loop,
             settings.socket,
-            self._greet,
-            self._obey,
-            self._catch_up,
-            self._daemon_left,
+            self._on_connect,
+            self._handle_message,
+            self._send_backlog,
+            self._on_disconnect,
         )
-        self._runs = Runs(loop, settings, warm, self._tell, self._ended, self._record)
+        self._runs = RunManager(
+            loop,
+            settings,
+            warm,
+            self._send,
+            self._on_run_finished,
+            self._update_stop_record,
+        )
         self._watch.resume()  # It may have to say that something is gone.
-        self._is_lone = settings.lone
-        self._patience = settings.patience
-        self._forsaken = loop.after(self._patience, self._end_if_forsaken)
-        self._has_met = False
-        if self._is_lone:
-            loop.after(_FIRST_WITHIN, self._end_unless_met)
+        self._is_standalone = settings.lone
+        self._idle_timeout = settings.patience
+        self._idle_timer = loop.after(self._idle_timeout, self._exit_if_unused)
+        self._was_connected = False
+        if self._is_standalone:
+            loop.after(_FIRST_CONNECTION_TIMEOUT, self._exit_unless_connected)
 
-    def _end_unless_met(self) -> None:
-        if not self._has_met:
+    def _exit_unless_connected(self) -> None:
+        if not self._was_connected:
             self._loop.stop()
 
-    def _end_if_forsaken(self) -> None:
+    def _exit_if_unused(self) -> None:
         """End when no daemon came back for long; the next one starts a runner anew."""
         is_needed = self._runs.running() or any(self._watch.pids().values())
-        if is_needed or (self._vacancies is not None and self._vacancies.is_watching):
-            self._forsaken = self._loop.after(self._patience, self._end_if_forsaken)
+        if is_needed or (
+            self._cgroup_events is not None and self._cgroup_events.is_watching
+        ):
+            self._idle_timer = self._loop.after(
+                self._idle_timeout, self._exit_if_unused
+            )
         else:
             self._loop.stop()
 
-    def _daemon_left(self) -> None:
+    def _on_disconnect(self) -> None:
         """End, with all that runs, when whoever has this runner to itself is gone."""
-        self._forsaken.cancel()
-        self._forsaken = self._loop.after(self._patience, self._end_if_forsaken)
-        if self._is_lone and not self._is_leaving:
+        self._idle_timer.cancel()
+        self._idle_timer = self._loop.after(self._idle_timeout, self._exit_if_unused)
+        if self._is_standalone and not self._is_shutting_down:
             for run in self._runs.running():
                 self._runs.kill(run)
             self._loop.stop()
 
-    def _greet(self) -> None:
-        self._has_met = True
-        self._forsaken.cancel()
-        self._say_hello()
+    def _on_connect(self) -> None:
+        self._was_connected = True
+        self._idle_timer.cancel()
+        self._send_hello()
         self._backlog = deque(each.run for each in self._runs.results)
-        self._catch_up()
+        self._send_backlog()
         for pid in self._orphans:
             text = f"killed process {pid}: its runner had died"
-            self._door.say(Trouble(text=text))
+            self._server.send(Trouble(text=text))
         self._orphans.clear()
 
-    def _tell(self, answer: Answer) -> None:
-        if isinstance(answer, Exited) and (self._backlog or self._door.is_clogged):
+    def _send(self, answer: Response) -> None:
+        if isinstance(answer, Exited) and (self._backlog or self._server.is_congested):
             self._backlog.append(answer.run)
         else:
-            self._door.say(answer)
+            self._server.send(answer)
 
-    def _catch_up(self) -> None:
+    def _send_backlog(self) -> None:
         """Send the results that wait, as fast as the daemon reads them.
 
         All at once could be more than is kept for it, again and again.
         """
-        while self._backlog and not self._door.is_clogged:
+        while self._backlog and not self._server.is_congested:
             result = self._runs.results.get(self._backlog.popleft())
             if result is not None:
-                self._door.say(result)
+                self._server.send(result)
 
-    def _say_hello(self) -> None:
+    def _send_hello(self) -> None:
         hello = Hello(
             boot=self._boot,
             running=self._runs.running(),
             finished=tuple(each.run for each in self._runs.results),
             watched=self._watch.instances(),
         )
-        self._door.say(hello)
+        self._server.send(hello)
 
-    def _say_usage(self) -> None:
-        groups, kin = self._runs.groups(), self._runs.kin()
+    def _send_usage(self) -> None:
+        groups, kin = self._runs.groups(), self._runs.instances_by_slack()
         found = measure(self._watch.pids(), groups, self._cgroups, kin)
         for each in found:
-            self._door.say(each)
-        self._door.say(Measured())
+            self._server.send(each)
+        self._server.send(Measured())
 
-    def _obey(self, message: Message) -> None:
+    def _handle_message(self, message: Message) -> None:
         match message:
             case Run():
-                self._begin(message)
+                self._start_run(message)
             case Kill(run=run):
                 self._runs.kill(run)
             case Collected(run=run):
                 self._runs.results.drop(run)
             case Unwatch(instance=instance):
-                self._forget(instance)
+                self._unwatch(instance)
             case List():
-                self._say_hello()
+                self._send_hello()
             case Measure():
-                self._say_usage()
+                self._send_usage()
             case End():
-                self._is_leaving = True
+                self._is_shutting_down = True
             case Hello() | Exited() | Noticed() | Used() | Measured() | Trouble():
                 name = type(message).__name__
-                self._door.say(Trouble(text=f"`{name}` is mine to say"))
+                self._server.send(Trouble(text=f"`{name}` is mine to say"))
             case _:
                 assert_never(message)
-        self._leave_if_idle()
+        self._finish_shutdown_if_idle()
 
-    def _begin(self, order: Run) -> None:
+    def _start_run(self, order: Run) -> None:
         if not order.argv:
-            self._door.say(Trouble(text=f"run `{order.run}` has no argv"))
+            self._server.send(Trouble(text=f"run `{order.run}` has no argv"))
             return
-        if order.argv[-1] in _RENEWALS and not self._runs.knows(order.run):
+        if order.argv[-1] in _WATCH_RESETTING_ACTIONS and not self._runs.knows(
+            order.run
+        ):
             # What an earlier start wrote down is gone, or is about to go.
-            self._forget(order.instance)
+            self._unwatch(order.instance)
         try:
             if not self._runs.knows(order.run):
                 before_run(self._stops, order)
@@ -182,36 +195,36 @@ class Service:
             text = f"cannot record how to stop it: {error.strerror}"
             result = Exited(run=order.run, error=text, wall=wall_time())
             self._runs.results.add(result)
-            self._tell(result)
+            self._send(result)
         else:
             self._runs.start(order)
 
-    def _record(self, order: Run, result: Exited) -> None:
+    def _update_stop_record(self, order: Run, result: Exited) -> None:
         """Update the stop record first: the cluster relies on it once it is told."""
         try:
             after_run(self._stops, order, result)
         except OSError as error:
             text = f"cannot record how to stop `{order.instance}`: {error.strerror}"
-            self._door.say(Trouble(text=text))
+            self._server.send(Trouble(text=text))
 
-    def _ended(self, order: Run, result: Exited) -> None:
+    def _on_run_finished(self, order: Run, result: Exited) -> None:
         if order.watch and result.status in _SUCCESSES:
-            self._look(order)
-        self._leave_if_idle()
+            self._watch_resource(order)
+        self._finish_shutdown_if_idle()
 
     # A full disk must not end the runner: events are lost, monitors are not.
 
-    def _look(self, order: Run) -> None:
+    def _watch_resource(self, order: Run) -> None:
         ip = order.environment.get("OCF_RESKEY_ip", "")
         try:
-            self._watch.look(order.instance, ip)
+            self._watch.watch(order.instance, ip)
             if not self._watch.pids().get(order.instance):
-                self._look_around(order)
+                self._watch_unreported_processes(order)
         except OSError as fault:
             text = f"cannot watch `{order.instance}`: {fault}"
-            self._door.say(Trouble(text=text))
+            self._server.send(Trouble(text=text))
 
-    def _look_around(self, order: Run) -> None:
+    def _watch_unreported_processes(self, order: Run) -> None:
         """Watch what an agent started which does not say what that is.
 
         Not at a monitor: one that leaves a child for a moment would, with the monitor
@@ -219,32 +232,34 @@ class Service:
         """
         if order.argv[-1] == "monitor":
             return
-        if self._vacancies is not None and self._vacancies.watch(order.instance):
+        if self._cgroup_events is not None and self._cgroup_events.watch(
+            order.instance
+        ):
             return
-        main = eldest(order.instance, self._runs.kin())
+        main = find_root_process(order.instance, self._runs.instances_by_slack())
         if main is not None:
-            self._watch.look_at(order.instance, main)
+            self._watch.watch_pid(order.instance, main)
 
-    def _forget(self, instance: str) -> None:
+    def _unwatch(self, instance: str) -> None:
         try:
             self._watch.forget(instance)
-            if self._vacancies is not None:
-                self._vacancies.forget(instance)
+            if self._cgroup_events is not None:
+                self._cgroup_events.forget(instance)
         except OSError as fault:
             text = f"cannot forget `{instance}`: {fault}"
-            self._door.say(Trouble(text=text))
+            self._server.send(Trouble(text=text))
 
-    def _emptied(self, instance: str) -> None:
-        self._notice(Noticed(instance=instance, what="its last process exited"))
+    def _on_cgroup_empty(self, instance: str) -> None:
+        self._send_notice(Noticed(instance=instance, what="its last process exited"))
 
-    def _notice(self, noticed: Noticed) -> None:
-        self._door.say(noticed)
+    def _send_notice(self, noticed: Noticed) -> None:
+        self._server.send(noticed)
 
-    def _leave_if_idle(self) -> None:
-        if not self._is_leaving or self._runs.running():
+    def _finish_shutdown_if_idle(self) -> None:
+        if not self._is_shutting_down or self._runs.running():
             return
         if self._runs.is_draining():
             # Without a reader those daemons would die of SIGPIPE.
-            self._loop.after(_LOOK_AGAIN, self._leave_if_idle)
+            self._loop.after(_DRAIN_POLL_INTERVAL, self._finish_shutdown_if_idle)
         else:
             self._loop.stop()

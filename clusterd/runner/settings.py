@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from clusterd.host.files import write_whole
-from clusterd.host.secret_files import FOLDER
+from clusterd.host.files import write_atomically
+from clusterd.host.secret_files import SECRETS_DIRECTORY
 
 _SAVED = "settings.json"
 _SAVED_PATHS = ("scratch", "guard", "cgroup", "tools", "secrets")
@@ -33,17 +33,17 @@ class Settings:
     cgroup: Path | None = None
     warm: str = "clusterd.ocf"
     tools: Path | None = None
-    secrets: Path = FOLDER
+    secrets: Path = SECRETS_DIRECTORY
     lone: bool = False
     patience: float = 600.0
     """Seconds without a daemon, and with nothing to do, after which it ends."""
 
     @property
-    def folder(self) -> Path:
+    def directory(self) -> Path:
         """For what must outlive this process; beside the socket, as private as it."""
         return self.socket.with_suffix(".d")
 
-    def make_folders(self) -> None:
+    def create_directories(self) -> None:
         """Create what is missing; raises OSError with the path if it cannot."""
         for folder in (self.runs, self.watch):
             folder.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -53,7 +53,7 @@ class Settings:
         """Write the settings for the teardown, which calls agents in the same way."""
         paths = {n: str(p) for n in _SAVED_PATHS if (p := getattr(self, n)) is not None}
         content = json.dumps({"warm": self.warm, "paths": paths}).encode()
-        write_whole(self.folder / _SAVED, content, durable=False)
+        write_atomically(self.directory / _SAVED, content, durable=False)
 
     @classmethod
     def saved_beside(cls, guard: Path, *, socket: Path) -> "Settings":
@@ -65,15 +65,15 @@ class Settings:
     @property
     def runs(self) -> Path:
         """One file per agent under way, named by its pid."""
-        return self.folder / "runs"
+        return self.directory / "runs"
 
     @property
     def watch(self) -> Path:
         """One file of pids per watched instance."""
-        return self.folder / "watch"
+        return self.directory / "watch"
 
 
-def be_ordinary() -> None:
+def reset_process_attributes() -> None:
     """Shed what the daemon has and agents must not: priority, protection, folder.
 
     And what whoever started us may have set to be ignored: an exec would keep it.

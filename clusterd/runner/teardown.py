@@ -19,17 +19,17 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from clusterd.host.belongings import Belongings
 from clusterd.host.clock import boot_time
 from clusterd.host.guard_protocol import parse_object, parse_stops
 from clusterd.host.killing import kill_pass
+from clusterd.host.owned_objects import OwnedObjects
 from clusterd.host.runner_protocol import Exited, Run
 from clusterd.host.stop_records import StopRecord, StopRecords
 from clusterd.model.protection import StopStep
 from clusterd.runner.loop import Loop
-from clusterd.runner.orphans import end_orphans
-from clusterd.runner.runs import Runs
-from clusterd.runner.settings import Settings, be_ordinary
+from clusterd.runner.orphans import kill_orphans
+from clusterd.runner.runs import RunManager
+from clusterd.runner.settings import Settings, reset_process_attributes
 from clusterd.runner.warm import WarmStart
 
 _META = "OCF_RESKEY_CRM_meta_"
@@ -57,11 +57,11 @@ class Teardown:
         self._loop = loop
         self._cgroups = settings.cgroup
         self._records = StopRecords.beside(settings.socket)
-        self._belongings = Belongings.beside(settings.socket)
+        self._owned_objects = OwnedObjects.beside(settings.socket)
         # Outside the resources' cgroups, so that the guard does not kill the agents.
         outside = replace(settings, cgroup=None)
         warm = WarmStart(settings.warm)
-        self._runs = Runs(loop, outside, warm, lambda _: None, self._on_exit)
+        self._runs = RunManager(loop, outside, warm, lambda _: None, self._on_exit)
         self._waiting = {
             name: _Stop(name=name, record=record, version=version, step=steps[name])
             for name, version in self._records.versions(steps).items()
@@ -117,7 +117,7 @@ class Teardown:
         if order.argv[-1] == "demote":
             self._run(stop, "stop", stop.step.stop_timeout)
         elif result.status != 0 and not order.run.endswith("!"):
-            kill_pass([order.instance], self._cgroups, self._belongings)
+            kill_pass([order.instance], self._cgroups, self._owned_objects)
             self._run(stop, "stop", stop.step.stop_timeout, "!")
         else:
             self._finish(stop, has_succeeded=result.status == 0)
@@ -168,14 +168,14 @@ def main(arguments: Sequence[str]) -> int:
     start = job["start"]
     assert isinstance(start, float), "the guard writes the job"
     settings = Settings.saved_beside(guard, socket=guard.with_name("teardown.sock"))
-    settings.make_folders()
-    be_ordinary()
+    settings.create_directories()
+    reset_process_attributes()
     _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, 65_536), hard))
-    with (settings.folder / "lock").open("w", encoding="ascii") as lock:
+    with (settings.directory / "lock").open("w", encoding="ascii") as lock:
         # The teardown of a guard that was killed may still be at work.
         fcntl.lockf(lock, fcntl.LOCK_EX)
-        end_orphans(settings.runs)
+        kill_orphans(settings.runs)
         loop = Loop()
         Teardown(loop, settings, parse_stops(job["stops"]), start)
         loop.run()

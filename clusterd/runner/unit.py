@@ -29,6 +29,11 @@ from clusterd.host.unit_drop_ins import (
 )
 from clusterd.host.unit_files import is_systemd_running
 from clusterd.host.units import UnitLease, is_populated, kill_cgroup, signal_cgroup
+from clusterd.runner.unit_errors import (
+    BusUnavailableError,
+    EnforcementError,
+    SystemdError,
+)
 from clusterd.runner.unit_family import CLUSTER_UNITS, DOWN, UP, Family, Unit
 
 TYPE_CHECKING = False
@@ -46,66 +51,52 @@ _ACTIONS = ("status", "start", "stop", "reload")
 _ABSENT = ("not-found", "bad-setting", "error", "masked")
 _AFTER_DAEMON = CLUSTER_UNITS | {"multi-user.target", "graphical.target"}
 """Ordering a unit both after one of these and before the daemon makes a cycle."""
-_RESERVE = 0.3
+_CANCEL_MARGIN = 0.3
 """Seconds before the limit at which a job is withdrawn; then the runner kills us."""
-_DEFAULT_LIMIT = 100.0
+_DEFAULT_TIMEOUT = 100.0
 _RECONNECT_DELAY = 0.1
 _POLL_INTERVAL = 0.02
 _ATTEMPTS = 3
 
 
-class Gone(Exception):
-    """systemd cannot be asked at the moment: it or the bus starts anew."""
-
-
-class Refused(Exception):
-    """systemd said no; `name` is the D-Bus error."""
-
-    def __init__(self, name: str, text: str) -> None:
-        super().__init__(text)
-        self.name = name
-
-
-class EnforcementError(Exception):
-    """The unit cannot be put under the cluster's control."""
-
-
 def main(arguments: Sequence[str]) -> int:
     """Carry out the action; return the exit code."""
     if len(arguments) not in (2, 3):
-        return _tell("usage: [SCRIPT] UNIT ACTION", FAILED)
+        return _exit_with_reason("usage: [SCRIPT] UNIT ACTION", FAILED)
     *scripts, name, action = arguments
     script = "".join(scripts)
     unit = full_name(name)
     if unit is None:
-        return _missing(action, f"`{name}` is no name of a unit")
+        return _report_not_installed(action, f"`{name}` is no name of a unit")
     if action not in _ACTIONS:
         if script:
             return _run_script(script, action)
-        return _tell(f"a unit has no action `{action}`", UNIMPLEMENTED)
+        return _exit_with_reason(f"a unit has no action `{action}`", UNIMPLEMENTED)
     try:
         from clusterd.runner.unit_bus import Bus  # noqa: PLC0415  # Only here needed.
     except ImportError:
         if script:
             return _run_script(script, action)
-        return _missing(action, "the Python package jeepney is not installed")
+        return _report_not_installed(
+            action, "the Python package jeepney is not installed"
+        )
     if action == "stop" and _is_exclusive():
         UnitLease(unit).block()  # At once: the bus may be slow, or down.
-    limit = float(os.environ.get("CLUSTERD_TIMEOUT") or _DEFAULT_LIMIT)
-    deadline = time.monotonic() + limit - min(_RESERVE, limit / 10)
+    limit = float(os.environ.get("CLUSTERD_TIMEOUT") or _DEFAULT_TIMEOUT)
+    deadline = time.monotonic() + limit - min(_CANCEL_MARGIN, limit / 10)
     while True:
         try:
             with Bus(deadline) as bus:
-                return _act(bus, unit, action, script)
-        except Gone as fault:
+                return _run_action(bus, unit, action, script)
+        except BusUnavailableError as fault:
             # After `daemon-reexec` or a restart of the bus it is there again soon.
             if not is_systemd_running():
-                return _missing(action, "systemd does not run here")
+                return _report_not_installed(action, "systemd does not run here")
             _log(f"{unit}: {fault}; asking again")
             time.sleep(_RECONNECT_DELAY)
 
 
-def _act(bus: "Bus", name: str, action: str, script: str) -> int:
+def _run_action(bus: "Bus", name: str, action: str, script: str) -> int:
     failed = UNKNOWN if action == "status" else FAILED
     try:
         unit = Unit(bus, name)
@@ -117,18 +108,20 @@ def _act(bus: "Bus", name: str, action: str, script: str) -> int:
         if state in _ABSENT and not (action == "stop" and unit.state not in DOWN):
             if script:
                 return _run_script(script, action)
-            return _missing(action, f"{name}: systemd says {state}")
+            return _report_not_installed(action, f"{name}: systemd says {state}")
         code: int = getattr(_Resource(bus, name, unit, script), action)()
-    except Refused as fault:
+    except SystemdError as fault:
         if fault.name.endswith(("NoSuchUnit", "LoadFailed", "InvalidName")):
-            return _missing(action, f"{name}: {fault}")
-        return _tell(f"{name}: {fault}", failed)
+            return _report_not_installed(action, f"{name}: {fault}")
+        return _exit_with_reason(f"{name}: {fault}", failed)
     except TimeoutError:
         bus.withdraw()
         signal.pause()  # It is for the runner to say that the time is up.
         return FAILED
     except (EnforcementError, OSError) as error:
-        return _tell(f"cannot put {name} under cluster control: {error}", failed)
+        return _exit_with_reason(
+            f"cannot put {name} under cluster control: {error}", failed
+        )
     return code
 
 
@@ -159,7 +152,7 @@ class _Resource:
                 self._enforce()
             self._record(is_running=code != DEAD)
         if code != RUNNING:
-            return _tell(reason, code)
+            return _exit_with_reason(reason, code)
         self._watch()
         return RUNNING
 
@@ -188,7 +181,7 @@ class _Resource:
             return code
         health, reason = self._health()
         if health != RUNNING:
-            return _tell(f"{reason} at once", FAILED)
+            return _exit_with_reason(f"{reason} at once", FAILED)
         self._restart_failed_triggers(".timer", ".path")
         self._watch()
         return DONE
@@ -208,18 +201,20 @@ class _Resource:
             code = _run_script(self._script, "stop")
         for each in units:
             if not self._stop_unit(each, is_shutdown=is_shutdown):
-                return _tell(f"the stop had no effect: {each.describe()}", FAILED)
+                return _exit_with_reason(
+                    f"the stop had no effect: {each.describe()}", FAILED
+                )
         if self._script and is_shutdown:
             # Its `systemctl stop` would wait for the daemon: see `_stop_unit`.
             if self._write_drop_in(self._unit, ordered=False):
                 self._bus.reload()
             code = _run_script(self._script, "stop")
         if _is_exclusive():
-            self._end_leftovers(groups)
+            self._kill_leftovers(groups)
             with suppress(OSError):  # A full /run must not fail a stop.
                 self._record(is_running=False)
         else:
-            self._give_back()
+            self._remove_cluster_control()
         return code
 
     def reload(self) -> int:
@@ -229,7 +224,9 @@ class _Resource:
         result = self._bus.job("ReloadUnit", self._name)
         if result == "done":
             return DONE
-        return _tell(f"{self._name}: the reload ended with `{result}`", FAILED)
+        return _exit_with_reason(
+            f"{self._name}: the reload ended with `{result}`", FAILED
+        )
 
     def _is_active(self) -> bool:
         return any(e.state not in DOWN for e in (self._unit, *self._family.daemons))
@@ -307,7 +304,7 @@ class _Resource:
             return f"systemd would still restart it; {hint}"
         return ""
 
-    def _give_back(self) -> None:
+    def _remove_cluster_control(self) -> None:
         known = self._lease.facts()
         names = {self._name, *(each.name for each in self._family.members)}
         self._lease.forget()
@@ -322,7 +319,9 @@ class _Resource:
         elif (result := self._bus.job("StartUnit", self._name)) == "done":
             code = DONE
         else:
-            code = _tell(f"{self._name}: the start ended with `{result}`", FAILED)
+            code = _exit_with_reason(
+                f"{self._name}: the start ended with `{result}`", FAILED
+            )
         if code == DONE:
             for each in self._family.started:  # They need not be ordered before it.
                 each.await_job()
@@ -335,7 +334,7 @@ class _Resource:
         for name in sorted(names):
             if name.endswith(suffixes) and Unit(self._bus, name).state == "failed":
                 self._bus.reset_failed(name)
-                with suppress(Refused):
+                with suppress(SystemdError):
                     self._bus.job("StartUnit", name)
 
     def _stop_unit(self, unit: Unit, *, is_shutdown: bool) -> bool:
@@ -350,7 +349,7 @@ class _Resource:
         for _ in range(_ATTEMPTS):  # A trigger's start job can replace the stop job.
             try:
                 self._bus.job("StopUnit", unit.name, mode)
-            except Refused as error:
+            except SystemdError as error:
                 if not error.name.endswith("NoSuchUnit"):
                     raise
             if unit.settled() in DOWN:
@@ -370,7 +369,7 @@ class _Resource:
                         return
                     time.sleep(_POLL_INTERVAL)
 
-    def _end_leftovers(self, groups: set[Path]) -> None:
+    def _kill_leftovers(self, groups: set[Path]) -> None:
         """End what `KillMode=` spared: SIGTERM, and SIGKILL after half of the time."""
         kill_at = time.monotonic() + self._bus.seconds_left() / 2
         for group in groups:
@@ -405,15 +404,17 @@ def _log(text: str) -> None:
     print(text, file=sys.stderr)  # noqa: T201  # A program.
 
 
-def _missing(action: str, why: str) -> int:
+def _report_not_installed(action: str, why: str) -> int:
     """Say so; a unit that does not exist is as good as stopped."""
     if action == "stop":
         _log(why)
         return DONE
-    return _tell(why, NOT_INSTALLED_STATUS if action == "status" else NOT_INSTALLED)
+    return _exit_with_reason(
+        why, NOT_INSTALLED_STATUS if action == "status" else NOT_INSTALLED
+    )
 
 
-def _tell(reason: str, code: int) -> int:
+def _exit_with_reason(reason: str, code: int) -> int:
     _log(f"ocf-exit-reason:{reason}")
     return code
 

@@ -22,13 +22,19 @@ from jeepney.io.blocking import (  # type: ignore[import-untyped]  # It ships no
     open_dbus_connection,
 )
 
-from clusterd.runner.unit import Gone, Refused
+from clusterd.runner.unit_errors import BusUnavailableError, SystemdError
 
 _SYSTEMD = "org.freedesktop.systemd1"
 _MANAGER = DBusAddress(
     "/org/freedesktop/systemd1", bus_name=_SYSTEMD, interface=f"{_SYSTEMD}.Manager"
 )
-_GONE = ("NoReply", "Disconnected", "ServiceUnknown", "NameHasNoOwner", "TimedOut")
+_UNAVAILABLE_ERRORS = (
+    "NoReply",
+    "Disconnected",
+    "ServiceUnknown",
+    "NameHasNoOwner",
+    "TimedOut",
+)
 
 
 class Bus:
@@ -51,9 +57,9 @@ class Bus:
         try:
             self._connection = open_dbus_connection(bus="SYSTEM")
         except (OSError, ValueError) as fault:
-            raise Gone(f"no system bus: {fault}") from fault
+            raise BusUnavailableError(f"no system bus: {fault}") from fault
         self._listen(interface=f"{_SYSTEMD}.Manager", member="JobRemoved")
-        self._ask(new_method_call(_MANAGER, "Subscribe"))
+        self._call(new_method_call(_MANAGER, "Subscribe"))
         return self
 
     def __exit__(
@@ -69,14 +75,14 @@ class Bus:
 
     def load(self, unit: str) -> str:
         """Return the object of a unit."""
-        return str(self._ask(new_method_call(_MANAGER, "LoadUnit", "s", (unit,)))[0])
+        return str(self._call(new_method_call(_MANAGER, "LoadUnit", "s", (unit,)))[0])
 
     def get(self, path: str, interface: str, name: str) -> object:
         """Return a property of `Unit`, `Service`...; None if it has no such one."""
         place = DBusAddress(path, _SYSTEMD, interface=f"{_SYSTEMD}.{interface}")
         try:
-            variant = self._ask(Properties(place).get(name))[0]
-        except Refused as error:
+            variant = self._call(Properties(place).get(name))[0]
+        except SystemdError as error:
             if error.name.endswith(("UnknownProperty", "UnknownInterface")):
                 return None
             raise
@@ -90,25 +96,25 @@ class Bus:
     def units(self, pattern: str) -> list[str]:
         """Return the names of the loaded units that match a glob pattern."""
         call = new_method_call(_MANAGER, "ListUnitsByPatterns", "asas", ([], [pattern]))
-        rows = self._ask(call)[0]
+        rows = self._call(call)[0]
         assert isinstance(rows, list), "the method returns an array"
         return [row[0] for row in rows]
 
     def reset_failed(self, unit: str) -> None:
         """Clear the failed state and the start rate limit of a loaded unit."""
-        with contextlib.suppress(Refused):
-            self._ask(new_method_call(_MANAGER, "ResetFailedUnit", "s", (unit,)))
+        with contextlib.suppress(SystemdError):
+            self._call(new_method_call(_MANAGER, "ResetFailedUnit", "s", (unit,)))
 
     def reload(self) -> None:
         """Let systemd read its files again."""
-        self._ask(new_method_call(_MANAGER, "Reload"))
+        self._call(new_method_call(_MANAGER, "Reload"))
 
     def job(self, method: str, unit: str, mode: str = "replace") -> str:
         """Let systemd do something with a unit; return the result of that job."""
         order = new_method_call(_MANAGER, method, "ss", (unit, mode))
-        job = self._job = str(self._ask(order)[0])
+        job = self._job = str(self._call(order)[0])
         while True:
-            for message in self._heard():
+            for message in self._receive_signals():
                 # A job's id, object, unit and result.
                 if len(message.body) == 4 and message.body[1] == job:
                     self._job = None
@@ -121,7 +127,7 @@ class Bus:
         concurrent actions parse the signals that all the others cause.
         """
         if path in self._watched:
-            self._heard()
+            self._receive_signals()
             return
         self._watched.add(path)
         self._listen(
@@ -143,8 +149,8 @@ class Bus:
             return
         job = DBusAddress(self._job, bus_name=_SYSTEMD, interface=f"{_SYSTEMD}.Job")
         self._deadline = time.monotonic() + 0.1
-        with contextlib.suppress(Gone, Refused, TimeoutError):
-            self._ask(new_method_call(job, "Cancel"))
+        with contextlib.suppress(BusUnavailableError, SystemdError, TimeoutError):
+            self._call(new_method_call(job, "Cancel"))
 
     @property
     def _connected(self) -> DBusConnection:
@@ -154,9 +160,9 @@ class Bus:
     def _listen(self, **match: str) -> None:
         rule = MatchRule(type="signal", **match)
         self._filters.enter_context(self._connected.filter(rule, queue=self._signals))
-        self._ask(message_bus.AddMatch(rule))
+        self._call(message_bus.AddMatch(rule))
 
-    def _heard(self) -> list[Message]:
+    def _receive_signals(self) -> list[Message]:
         """Wait for signals; return those that came, oldest first."""
         try:
             if not self._signals:
@@ -165,22 +171,22 @@ class Bus:
                 )
                 return [message]
         except (EOFError, ConnectionError) as fault:
-            raise Gone("the bus hung up") from fault
+            raise BusUnavailableError("the bus hung up") from fault
         found = list(self._signals)
         self._signals.clear()
         return found
 
-    def _ask(self, message: Message) -> tuple[object, ...]:
+    def _call(self, message: Message) -> tuple[object, ...]:
         try:
             reply = self._connected.send_and_get_reply(
                 message, timeout=self.seconds_left()
             )
         except (EOFError, ConnectionError) as fault:
-            raise Gone("the bus hung up") from fault
+            raise BusUnavailableError("the bus hung up") from fault
         if reply.header.message_type is MessageType.error:
             name = str(reply.header.fields.get(4, ""))
             text = str(reply.body[0]) if reply.body else name
-            if name.rpartition(".")[2] in _GONE:
-                raise Gone(text)
-            raise Refused(name, text)
+            if name.rpartition(".")[2] in _UNAVAILABLE_ERRORS:
+                raise BusUnavailableError(text)
+            raise SystemdError(name, text)
         return tuple(reply.body)

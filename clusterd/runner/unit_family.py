@@ -10,7 +10,7 @@ from functools import cached_property
 from pathlib import Path
 
 from clusterd.agents.unit_name import full_name
-from clusterd.host.cgroups import mounted
+from clusterd.host.cgroups import cgroup_mount_point
 from clusterd.host.unit_drop_ins import DAEMON_UNIT, is_resource
 from clusterd.host.unit_files import TRIGGER_KINDS
 from clusterd.host.units import UnitFacts, is_populated
@@ -114,7 +114,7 @@ class Unit:
         """Return its cgroup; None if it has none, or the host has no cgroup v2."""
         group = self.specific("ControlGroup")
         try:
-            return mounted() / group.lstrip("/") if group else None
+            return cgroup_mount_point() / group.lstrip("/") if group else None
         except OSError:
             return None
 

@@ -8,8 +8,8 @@ from itertools import groupby
 from pathlib import Path
 from urllib.parse import unquote
 
-from clusterd.host.descent import marker_of, slack_of
 from clusterd.host.process import file_name
+from clusterd.host.process_tracking import marker_of, slack_of
 from clusterd.host.runner_protocol import Used
 
 _TICK = 1 / os.sysconf("SC_CLK_TCK")
@@ -60,7 +60,7 @@ def measure(
         )
 
 
-def eldest(instance: str, kin: Mapping[int, str]) -> int | None:
+def find_root_process(instance: str, kin: Mapping[int, str]) -> int | None:
     """Return the process from which all others of an instance come; None: none does."""
     own = {slack for slack, name in kin.items() if name == instance}
     found = {pid: each.parent for pid, each in _processes() if slack_of(pid) in own}

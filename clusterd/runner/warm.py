@@ -28,7 +28,7 @@ from types import CodeType, ModuleType
 from typing import NoReturn
 
 from clusterd.host.agent_files import UNIT_PROGRAM
-from clusterd.host.process import is_python_on
+from clusterd.host.process import is_python_script_using
 from clusterd.host.unit_files import is_systemd_running
 from clusterd.runner import unit
 
@@ -109,7 +109,7 @@ class WarmStart:
 
     def _compile(self, script: Path) -> Program | None:
         text = script.read_bytes()
-        if not is_python_on(self._package, text):
+        if not is_python_script_using(self._package, text):
             return None
         try:
             code = compile(text, str(script), "exec", dont_inherit=True)

@@ -14,7 +14,7 @@ from urllib.parse import unquote
 
 from clusterd.host.process import file_name
 from clusterd.host.runner_protocol import Noticed
-from clusterd.runner.links import Links, address_in
+from clusterd.runner.link_monitor import LinkMonitor, parse_ip
 from clusterd.runner.loop import Loop
 
 _PIDS_MAX = 64
@@ -23,7 +23,7 @@ _FILE_MAX = 4096
 _ADDRESS = ".address"
 
 
-class Watch:
+class ResourceWatcher:
     """Watches processes and addresses; each loss is told once."""
 
     def __init__(
@@ -31,10 +31,10 @@ class Watch:
     ) -> None:
         self._loop = loop
         self._folder = folder
-        self._tell = tell
+        self._notify = tell
         self._watched: dict[str, _Watched] = {}
-        self._links = Links(self._address_lost)
-        loop.on_readable(self._links.fileno(), self._links.read)
+        self._link_monitor = LinkMonitor(self._address_lost)
+        loop.on_readable(self._link_monitor.fileno(), self._link_monitor.read)
 
     def instances(self) -> tuple[str, ...]:
         """Return what is watched now."""
@@ -48,11 +48,11 @@ class Watch:
         """Watch again what an earlier runner watched."""
         for file in sorted(self._folder.iterdir()):
             if file.suffix == _ADDRESS:
-                self._look(unquote(file.stem), file.read_text(encoding="utf-8"))
+                self._refresh(unquote(file.stem), file.read_text(encoding="utf-8"))
             else:
-                self._look(unquote(file.name), "")
+                self._refresh(unquote(file.name), "")
 
-    def look(self, instance: str, ip: str) -> None:
+    def watch(self, instance: str, ip: str) -> None:
         """Watch what the instance consists of now: an agent said that all is well.
 
         `ip` is its address, empty if it has none.
@@ -60,12 +60,12 @@ class Watch:
         if ip:
             file = self._file(instance).with_suffix(_ADDRESS)
             file.write_text(ip, encoding="utf-8")
-        self._look(instance, ip)
+        self._refresh(instance, ip)
 
-    def look_at(self, instance: str, pid: int) -> None:
+    def watch_pid(self, instance: str, pid: int) -> None:
         """Watch this process, as if its agent had named it."""
         self._file(instance).write_text(f"{pid}\n", encoding="ascii")
-        self._look(instance, "")
+        self._refresh(instance, "")
 
     def forget(self, instance: str) -> None:
         """Whatever happens to it now is wanted: say nothing."""
@@ -78,17 +78,17 @@ class Watch:
         for pid in list(watched.pidfds):
             self._close(watched, pid)
         if watched.ip is not None and not self._holders(watched.ip):
-            self._links.forget(watched.ip)
+            self._link_monitor.forget(watched.ip)
 
-    def _look(self, instance: str, ip: str) -> None:
+    def _refresh(self, instance: str, ip: str) -> None:
         pids = read_pids(self._file(instance))
-        address = address_in(ip)
+        address = parse_ip(ip)
         if not pids and address is None:
             return
         watched = self._watched.setdefault(instance, _Watched())
         if address is not None:
             watched.ip = address
-            self._links.watch(address)
+            self._link_monitor.watch(address)
         watched.gone &= pids
         for pid in watched.pidfds.keys() - pids:
             self._close(watched, pid)
@@ -109,11 +109,11 @@ class Watch:
         # Remembered, because the agent's file still names it at the next look.
         watched.gone.add(pid)
         self._close(watched, pid)
-        self._tell(Noticed(instance=instance, what=f"process {pid} exited"))
+        self._notify(Noticed(instance=instance, what=f"process {pid} exited"))
 
     def _address_lost(self, ip: bytes, what: str) -> None:
         for instance in self._holders(ip):
-            self._tell(Noticed(instance=instance, what=what))
+            self._notify(Noticed(instance=instance, what=what))
 
     def _holders(self, ip: bytes) -> Iterable[str]:
         return [name for name, each in self._watched.items() if each.ip == ip]

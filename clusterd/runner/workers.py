@@ -19,13 +19,13 @@ from clusterd.host.process import Child, reap
 from clusterd.runner.loop import Loop, Timer
 from clusterd.runner.warm import QUESTION_MAX, Program
 
-PATIENCE = 0.01
+SPAWN_DELAY = 0.01
 """Seconds without an answer after which another process is made for what waits: about
 what that costs."""
-IDLE_MAX = 1.0
+IDLE_TIMEOUT = 1.0
 """Seconds that a process waits for a question."""
 
-_ANSWER_MAX = 8
+_MAX_RESPONSE_BYTES = 8
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
@@ -36,7 +36,7 @@ class Worker:
     channel: socket.socket
     program: Program
     record: str
-    rest: Timer | None = None
+    idle_timer: Timer | None = None
     """Its end, while it is idle."""
 
     @property
@@ -44,7 +44,9 @@ class Worker:
         """Tell whether it is still going to answer."""
         return self.channel.fileno() >= 0
 
-    def ask(self, argv: Sequence[str], environment: Mapping[str, str]) -> Child:
+    def send_request(
+        self, argv: Sequence[str], environment: Mapping[str, str]
+    ) -> Child:
         """Put a question; return the process with new pipes. Raises OSError."""
         words = json.dumps([argv, dict(environment)]).encode()
         if len(words) > QUESTION_MAX:
@@ -62,12 +64,12 @@ class Worker:
             os.close(their_stderr)
         os.set_blocking(stdout, False)
         os.set_blocking(stderr, False)
-        return replace(self.child, stdout=stdout, stderr=stderr, fault=None)
+        return replace(self.child, stdout=stdout, stderr=stderr, error_pipe=None)
 
-    def answer(self) -> int | None:
+    def read_status(self) -> int | None:
         """Return the exit code that it tells; None: it ends instead."""
         try:
-            told = self.channel.recv(_ANSWER_MAX)
+            told = self.channel.recv(_MAX_RESPONSE_BYTES)
         except OSError:
             return None
         return int(told) if told else None
@@ -78,92 +80,94 @@ Begin = Callable[[Worker | None], None]
 
 
 @dataclass(slots=True)
-class _Line:
+class _ProgramQueue:
     """Who works for one program, and what waits for them."""
 
     idle: list[Worker] = field(default_factory=list)
     busy: set[Worker] = field(default_factory=set)
     waiting: deque[Begin] = field(default_factory=deque)
-    is_moving: bool = False
+    has_progressed: bool = False
     """Somebody has answered since the last look."""
 
 
-class Workers:
+class WorkerPool:
     """Finds a process for each question."""
 
     def __init__(self, loop: Loop, on_end: Callable[[str], None]) -> None:
         """`on_end` takes the record of one that ended while it was idle."""
         self._loop = loop
         self._on_end = on_end
-        self._lines: dict[Program, _Line] = {}
+        self._queues: dict[Program, _ProgramQueue] = {}
 
-    def ask(self, program: Program, begin: Begin) -> None:
+    def acquire(self, program: Program, begin: Begin) -> None:
         """Have a question put now, or soon.
 
         Many at once had better wait a moment than each pay for a process.
         """
-        line = self._lines.setdefault(program, _Line())
+        line = self._queues.setdefault(program, _ProgramQueue())
         if line.idle:
-            begin(self._wake(line))
+            begin(self._take_idle(line))
         elif not line.busy:
             begin(None)
         else:
             line.waiting.append(begin)
             if len(line.waiting) == 1:
-                self._loop.after(PATIENCE, partial(self._hurry, line))
+                self._loop.after(SPAWN_DELAY, partial(self._grow_if_stalled, line))
 
     def add(self, worker: Worker) -> None:
         """Take in one that was just made, and asked."""
-        self._lines[worker.program].busy.add(worker)
+        self._queues[worker.program].busy.add(worker)
 
-    def keep(self, worker: Worker) -> None:
+    def release(self, worker: Worker) -> None:
         """Take back one that has answered."""
-        line = self._lines[worker.program]
-        line.is_moving = True
+        line = self._queues[worker.program]
+        line.has_progressed = True
         if line.waiting:
             line.waiting.popleft()(worker)
             return
         line.busy.remove(worker)
         line.idle.append(worker)
-        worker.rest = self._loop.after(IDLE_MAX, partial(self._dismiss, worker))
-        self._loop.on_readable(worker.child.pidfd, partial(self._ended, worker))
+        worker.idle_timer = self._loop.after(
+            IDLE_TIMEOUT, partial(self._stop_idle, worker)
+        )
+        self._loop.on_readable(worker.child.pidfd, partial(self._on_exit, worker))
 
-    def lose(self, worker: Worker) -> None:
+    def discard(self, worker: Worker) -> None:
         """Forget one that has ended, or will, instead of answering."""
         worker.channel.close()
-        line = self._lines[worker.program]
+        line = self._queues[worker.program]
         line.busy.remove(worker)
         if line.waiting and not line.busy:
             line.waiting.popleft()(None)
 
     def retire(self, worker: Worker) -> None:
         """Let one end that could not be asked."""
-        self._loop.on_readable(worker.child.pidfd, partial(self._ended, worker))
-        self.lose(worker)
+        self._loop.on_readable(worker.child.pidfd, partial(self._on_exit, worker))
+        self.discard(worker)
 
-    def _wake(self, line: _Line) -> Worker:
+    def _take_idle(self, line: _ProgramQueue) -> Worker:
         worker = line.idle.pop()  # The last one: so the others may end.
         line.busy.add(worker)
-        if worker.rest is not None:
-            worker.rest.cancel()
+        if worker.idle_timer is not None:
+            worker.idle_timer.cancel()
         self._loop.forget(worker.child.pidfd)
         return worker
 
-    def _hurry(self, line: _Line) -> None:
-        if line.waiting and not line.is_moving:
+    def _grow_if_stalled(self, line: _ProgramQueue) -> None:
+        if line.waiting and not line.has_progressed:
             line.waiting.popleft()(None)
-        line.is_moving = False
+        line.has_progressed = False
         if line.waiting:
-            self._loop.after(PATIENCE, partial(self._hurry, line))
+            self._loop.after(SPAWN_DELAY, partial(self._grow_if_stalled, line))
 
-    def _dismiss(self, worker: Worker) -> None:
-        self._lines[worker.program].idle.remove(worker)
+    def _stop_idle(self, worker: Worker) -> None:
+        self._queues[worker.program].idle.remove(worker)
         worker.channel.close()  # Then it ends.
 
-    def _ended(self, worker: Worker) -> None:
-        line = self._lines[worker.program]
+    def _on_exit(self, worker: Worker) -> None:
+        line = self._queues[worker.program]
         if worker in line.idle:
-            self._dismiss(worker)
+            self._stop_idle(worker)
         self._loop.forget(worker.child.pidfd)
         reap(worker.child)
         os.close(worker.child.pidfd)

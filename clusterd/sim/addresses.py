@@ -6,7 +6,7 @@ A resource's name stands for its IP address.
 from collections.abc import Collection, Iterable, Mapping
 from functools import partial
 
-from clusterd.guard.grip import USEFUL, Refused
+from clusterd.guard.addresses import MIN_REMAINING_LEASE, AddressRefusedError
 from clusterd.host.guard_protocol import Expect, Hold
 from clusterd.model.names import ResourceName
 from clusterd.safety.timing import BOUNDS
@@ -101,12 +101,12 @@ class SimulatedGrip:
 
     def check(self, wanted: Hold, until: float) -> None:
         """Raise Refused unless enough of the lease is left."""
-        if until - self._host.now() < USEFUL:
-            raise Refused(f"no valid lease for {wanted.resource}")
+        if until - self._host.now() < MIN_REMAINING_LEASE:
+            raise AddressRefusedError(f"no valid lease for {wanted.resource}")
 
     def expect(self, coming: Expect, until: float) -> None:
         """Raise Refused: third-party address agents are not simulated."""
-        raise Refused(f"cannot expect {coming.ip} until {until}")
+        raise AddressRefusedError(f"cannot expect {coming.ip} until {until}")
 
     def expect_nothing(self) -> None:
         """Do nothing, as nothing is ever expected."""

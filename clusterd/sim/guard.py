@@ -8,15 +8,15 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import Protocol
 
-from clusterd.guard.feeding import Feeding
-from clusterd.guard.memory import Memory
-from clusterd.guard.switch import Switch
+from clusterd.guard.enforcer import LeaseEnforcer
+from clusterd.guard.state_file import GuardState
+from clusterd.guard.watchdog import WatchdogFeeder
 from clusterd.host.guard_protocol import (
     Attach,
     Enforcement,
     Hold,
+    JsonObject,
     Lease,
-    Object,
     Release,
 )
 from clusterd.host.netlink import Address
@@ -31,14 +31,14 @@ LATE_MAX = 0.02
 _UNHEARD_MAX = 16
 """Events kept for the next daemon, as in `guard.server`."""
 _NEVER = float("inf")
-_HEARD: Object = {"event": "heard"}
+_HEARD: JsonObject = {"event": "heard"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GuardBuild:
     """The classes that a guard is made of; a mutant replaces one of them."""
 
-    switch: type[Switch] = Switch
+    switch: type[LeaseEnforcer] = LeaseEnforcer
     host: type[SimulatedHost] = SimulatedHost
     grip: type[SimulatedGrip] = SimulatedGrip
 
@@ -49,7 +49,7 @@ REAL_GUARD = GuardBuild()
 class Peer(Protocol):
     """A daemon's connection to the guard."""
 
-    def receive(self, event: Object) -> bool:
+    def receive(self, event: JsonObject) -> bool:
         """Deliver an event; False if the daemon is dead."""
         ...
 
@@ -62,12 +62,12 @@ class StateFile:
     """Implements `guard.switch.Diary`; keeps what `guard.memory.MemoryFile` keeps."""
 
     def __init__(self) -> None:
-        self._memory = Memory()
+        self._memory = GuardState()
         self.until: float | None = None
         self.kills_writer = False
         """The guard is killed just before its next write of the memory."""
 
-    def note(self, memory: Memory) -> None:
+    def note(self, memory: GuardState) -> None:
         """Store what is held. Raises GuardKilledError."""
         if self.kills_writer:
             raise GuardKilledError
@@ -77,18 +77,18 @@ class StateFile:
         """Store the end of the lease."""
         self.until = until
 
-    def recall(self) -> Memory:
+    def recall(self) -> GuardState:
         """Return what a new guard reads."""
         if self.until is None:
-            return Memory()
+            return GuardState()
         lease = replace(self._memory.lease, until=self.until, sent=None, asked=0.0)
         return replace(self._memory, lease=lease)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Process:
-    switch: Switch
-    feeding: Feeding
+    switch: LeaseEnforcer
+    feeding: WatchdogFeeder
     grip: SimulatedGrip
 
 
@@ -113,7 +113,7 @@ class Guard:
         self._running: _Process | None = None
         self._inbox: list[tuple[Peer, Attach | Lease]] = []
         self._daemon: Peer | None = None
-        self._unheard: list[Object] = []
+        self._unheard: list[JsonObject] = []
         self._is_busy = False
         self._wake_at = _NEVER
 
@@ -133,7 +133,7 @@ class Guard:
         self.started_at = host.world.now
         memory = self.state_file.recall()
         grip = build.grip(host, self.addresses)
-        feeding = Feeding(self.watchdog.open, host.now, memory.watchdog)
+        feeding = WatchdogFeeder(self.watchdog.open, host.now, memory.watchdog)
         has_filter = host.has_filter
         switch = build.switch(
             grip=grip,
@@ -200,7 +200,7 @@ class Guard:
     def _run(self) -> None:
         self._step(None)
 
-    def _step(self, request: Hold | Release | None) -> Object | None:
+    def _step(self, request: Hold | Release | None) -> JsonObject | None:
         """Run the server loop until the inbox is empty; answer an agent's request."""
         running = self._running
         if running is None or self._is_busy:
@@ -220,33 +220,33 @@ class Guard:
 
     def _iterate(
         self, running: _Process, request: Hold | Release | None
-    ) -> Object | None:
+    ) -> JsonObject | None:
         switch, feeding = running.switch, running.feeding
         if lost := running.grip.notice():
-            switch.removed(lost)
+            switch.report_lost(lost)
         self._read_inbox(switch)
-        answer = None if request is None else switch.answer(request)
-        switch.keep_time()
-        feeding.keep_time(is_overdue=switch.is_overdue)
+        answer = None if request is None else switch.handle(request)
+        switch.tick()
+        feeding.tick(is_overdue=switch.is_overdue)
         switch.watchdog = feeding.timeout
         if switch.events or self._unheard:
             self._forward_events(switch)
         return answer
 
-    def _read_inbox(self, switch: Switch) -> None:
+    def _read_inbox(self, switch: LeaseEnforcer) -> None:
         """Serve what has arrived; only the last of a peer's leases is a renewal."""
         inbox, self._inbox = self._inbox, []
         for index, (peer, request) in enumerate(inbox, 1):
             if isinstance(request, Attach):
                 self._daemon = peer
-                peer.receive(switch.introduce())
+                peer.receive(switch.attached_event())
             elif index < len(inbox) and inbox[index][0] is peer:
-                switch.heed(request)
+                switch.track_lease(request)
             else:
-                switch.answer(request)
+                switch.handle(request)
                 peer.receive(_HEARD)
 
-    def _forward_events(self, switch: Switch) -> None:
+    def _forward_events(self, switch: LeaseEnforcer) -> None:
         unheard, daemon = [*self._unheard, *switch.events], self._daemon
         switch.events.clear()
         while unheard and daemon is not None and daemon.receive(unheard[0]):

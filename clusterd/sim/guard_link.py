@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import cast
 
-from clusterd.host.guard_protocol import Attach, Enforcement, Lease, Object
+from clusterd.host.guard_protocol import Attach, Enforcement, JsonObject, Lease
 from clusterd.model.protection import StopStep
 from clusterd.node.effects import HoldLease
 from clusterd.node.inputs import GuardAttached, GuardReleased, GuardStalled
@@ -53,7 +53,7 @@ class GuardLink:
             self._daemon.feed(GuardStalled())
         self._flush()
 
-    def receive(self, event: Object) -> bool:
+    def receive(self, event: JsonObject) -> bool:
         """Pass an event of the guard on to the daemon; False if that is dead."""
         daemon = self._daemon
         if daemon.is_dead:

@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from clusterd.guard.switch import Switch
+from clusterd.guard.enforcer import LeaseEnforcer
 from clusterd.model.configuration import NoQuorumPolicy
 from clusterd.sim import mutants_guard as guard
 from clusterd.sim import mutants_node as node
@@ -41,7 +41,7 @@ def _in_guard(
     return Product(guard=build, theme=Theme.LEASES, focus=focus, needs=needs)
 
 
-def _with_watchdog(switch: type[Switch], kind: Kind) -> Product:
+def _with_watchdog(switch: type[LeaseEnforcer], kind: Kind) -> Product:
     """Return a bug that shows where the wait for this kind rests on a watchdog."""
 
     def needs(scenario: Scenario) -> bool:

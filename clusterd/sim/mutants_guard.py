@@ -3,9 +3,9 @@
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from clusterd.guard.memory import Memory
+from clusterd.guard.enforcer import LeaseEnforcer
 from clusterd.guard.release import Unreleased
-from clusterd.guard.switch import Switch
+from clusterd.guard.state_file import GuardState
 from clusterd.host.guard_protocol import Hold, Lease
 from clusterd.model.protection import GuardRule
 from clusterd.sim.addresses import PERMANENT, SimulatedGrip
@@ -41,7 +41,7 @@ class LeavesAddresses(SimulatedGrip):
         self._kernel.add(wanted.address.ip, PERMANENT)
 
 
-class Oversleeps(Switch):
+class Oversleeps(LeaseEnforcer):
     """The release begins two seconds after the end of the lease."""
 
     def deadline(self) -> float | None:
@@ -49,11 +49,11 @@ class Oversleeps(Switch):
         due = super().deadline()
         return due + _OVERSLEEP if due is not None and self._in_force else due
 
-    def _keep_lease(self, now: float) -> None:
-        super()._keep_lease(now - _OVERSLEEP)
+    def _check_lease(self, now: float) -> None:
+        super()._check_lease(now - _OVERSLEEP)
 
 
-class FeedsOn(Switch):
+class FeedsOn(LeaseEnforcer):
     """The watchdog is fed although only a reset ends class `fence`."""
 
     @property
@@ -62,7 +62,7 @@ class FeedsOn(Switch):
         return self._release is not None and self._release.is_overdue
 
 
-class FeedsAfterFailedStop(Switch):
+class FeedsAfterFailedStop(LeaseEnforcer):
     """The watchdog is fed although a stop has failed or is late."""
 
     @property
@@ -71,15 +71,15 @@ class FeedsAfterFailedStop(Switch):
         return self._needs_reset
 
 
-class ForgetsStarving(Switch):
+class ForgetsStarving(LeaseEnforcer):
     """A restarted guard does not know that its predecessor starved the watchdog."""
 
-    def resume(self, memory: Memory) -> None:
+    def resume(self, memory: GuardState) -> None:
         """Drop the unfinished release and the pending reset."""
         super().resume(replace(memory, unreleased=None, needs_reset=False))
 
 
-class IgnoresMaintenance(Switch):
+class IgnoresMaintenance(LeaseEnforcer):
     """Instances in maintenance are killed like any other."""
 
     def _renew(self, lease: Lease) -> None:
@@ -90,7 +90,7 @@ class IgnoresMaintenance(Switch):
         super()._renew(replace(lease, exclusive=rules))
 
 
-class _ReportsEarly(Switch):
+class _ReportsEarly(LeaseEnforcer):
     def _report_release(self) -> None:
         self.events.append(
             {
@@ -105,8 +105,8 @@ class _ReportsEarly(Switch):
 class SpeaksTooSoon(_ReportsEarly):
     """The release is reported when it begins."""
 
-    def _release_more(self, left: Unreleased) -> None:
-        super()._release_more(left)
+    def _release_resources(self, left: Unreleased) -> None:
+        super()._release_resources(left)
         self._report_release()
 
 

@@ -5,12 +5,12 @@ from collections.abc import Iterator
 from google.protobuf.message import DecodeError
 
 from clusterd.raft.message import Message
-from clusterd.wire.faults import DecodeFault
+from clusterd.wire.errors import DecodingError
 from clusterd.wire.raft import message_from_wire, message_to_wire
 from clusterd.wire.v1 import peers_pb2, raft_pb2
 
 CHUNK_BYTES = 256 * 1024
-LARGEST = 256 * 1024 * 1024
+MAX_MESSAGE_BYTES = 256 * 1024 * 1024
 """Bytes of the largest message taken: what a node can hold beside its work."""
 
 RECEIPT = peers_pb2.Receipt().SerializeToString()
@@ -27,7 +27,7 @@ def chunks(message: Message) -> Iterator[bytes]:
         yield piece.SerializeToString()
 
 
-class Assembly:
+class ChunkAssembler:
     """Puts the pieces of one message together again."""
 
     def __init__(self) -> None:
@@ -41,18 +41,20 @@ class Assembly:
         if not self._pieces:
             self._total = chunk.total
         self.size += len(chunk.data)
-        if self.size > min(self._total, LARGEST):
-            raise DecodeFault(f"more than the {self._total} bytes that were announced")
+        if self.size > min(self._total, MAX_MESSAGE_BYTES):
+            raise DecodingError(
+                f"more than the {self._total} bytes that were announced"
+            )
         self._pieces.append(chunk.data)
 
     def message(self) -> Message:
         """Return the message. Raises DecodeFault if something is missing."""
         if self.size < self._total or not self._pieces:
-            raise DecodeFault(f"{self.size} of {self._total} bytes arrived")
+            raise DecodingError(f"{self.size} of {self._total} bytes arrived")
         try:
             wire = raft_pb2.RaftMessage.FromString(b"".join(self._pieces))
         except DecodeError as error:
-            raise DecodeFault(f"not a consensus message: {error}") from None
+            raise DecodingError(f"not a consensus message: {error}") from None
         return message_from_wire(wire)
 
 
@@ -60,30 +62,30 @@ def _parse_chunk(data: bytes) -> peers_pb2.Chunk:
     try:
         return peers_pb2.Chunk.FromString(data)
     except DecodeError as error:
-        raise DecodeFault(f"not a chunk: {error}") from None
+        raise DecodingError(f"not a chunk: {error}") from None
 
 
-def question_to_bytes(body: bytes) -> bytes:
+def request_to_bytes(body: bytes) -> bytes:
     """Return a request to another node as protobuf."""
     return peers_pb2.Question(body=body).SerializeToString()
 
 
-def question_from_bytes(data: bytes) -> bytes:
+def request_from_bytes(data: bytes) -> bytes:
     """Return the body of the request. Raises DecodeFault."""
     try:
         return peers_pb2.Question.FromString(data).body
     except DecodeError as error:
-        raise DecodeFault(f"not a question: {error}") from None
+        raise DecodingError(f"not a question: {error}") from None
 
 
-def answer_to_bytes(body: bytes) -> bytes:
+def response_to_bytes(body: bytes) -> bytes:
     """Return the answer to a request as protobuf."""
     return peers_pb2.Answer(body=body).SerializeToString()
 
 
-def answer_from_bytes(data: bytes) -> bytes:
+def response_from_bytes(data: bytes) -> bytes:
     """Return the body of the answer. Raises DecodeFault."""
     try:
         return peers_pb2.Answer.FromString(data).body
     except DecodeError as error:
-        raise DecodeFault(f"not an answer: {error}") from None
+        raise DecodingError(f"not an answer: {error}") from None

@@ -9,9 +9,9 @@ shortest text that reads back the same. Fields at their default are left out, so
 import json
 from typing import Any, Generic, TypeVar
 
-from clusterd.wire.faults import DecodeFault
-from clusterd.wire.reading import reader_of
-from clusterd.wire.writing import Json, writer_of
+from clusterd.wire.decoders import decoder_for
+from clusterd.wire.encoders import Json, encoder_for
+from clusterd.wire.errors import DecodingError
 
 T = TypeVar("T")
 
@@ -29,9 +29,9 @@ class Codec(Generic[T]):
     """
 
     def __init__(self, kind: object) -> None:
-        self._write = writer_of(kind)
-        self._read = reader_of(kind)
-        self._read_tolerant = reader_of(kind, tolerant=True)
+        self._write = encoder_for(kind)
+        self._read = decoder_for(kind)
+        self._read_tolerant = decoder_for(kind, tolerant=True)
 
     def to_data(self, value: T) -> Json:
         """Return the value as dicts, lists and scalars that JSON knows."""
@@ -71,7 +71,7 @@ def json_data(data: bytes) -> Json:
     try:
         return json.loads(data)
     except (ValueError, RecursionError) as error:
-        raise DecodeFault(f"not JSON: {error}") from None
+        raise DecodingError(f"not JSON: {error}") from None
 
 
 _CODECS: dict[object, Codec[Any]] = {}

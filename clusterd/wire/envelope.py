@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Generic, TypeVar
 
 from clusterd.wire.codec import Codec
-from clusterd.wire.faults import DecodeFault, ForeignVersion
+from clusterd.wire.errors import DecodingError, UnsupportedVersionError
 
 T = TypeVar("T")
 
@@ -55,22 +55,22 @@ class Envelope(Generic[T]):
         """Return the value. Raises DecodeFault, or ForeignVersion."""
         head = _HEAD.match(data)
         if head is None:
-            raise DecodeFault(f"{self._subject} does not begin with its version")
+            raise DecodingError(f"{self._subject} does not begin with its version")
         found = Version(int(head[1]), int(head[2]))
         if found.major != self._version.major:
-            raise self._foreign(found)
+            raise self._unsupported(found)
         is_newer = found > self._version
         try:
             return self._codec.decode(
                 data[head.end() :], tolerant=is_newer and self._tolerant
             )
-        except DecodeFault as fault:
+        except DecodingError as fault:
             if is_newer:
-                raise self._foreign(found) from fault
+                raise self._unsupported(found) from fault
             raise
 
-    def _foreign(self, found: Version) -> ForeignVersion:
+    def _unsupported(self, found: Version) -> UnsupportedVersionError:
         major, minor = self._version.major, self._version.minor
-        return ForeignVersion(
+        return UnsupportedVersionError(
             self._subject, str(found), f"{major}.0 to {major}.{minor}"
         )

@@ -12,8 +12,8 @@ from google.protobuf.message import DecodeError
 from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.model.names import NodeName
 from clusterd.raft.message import Message
-from clusterd.wire.faults import DecodeFault
-from clusterd.wire.peer import (
+from clusterd.wire.errors import DecodingError
+from clusterd.wire.heartbeat import (
     ack_from_wire,
     ack_to_wire,
     renew_from_wire,
@@ -122,7 +122,7 @@ def frame_from_bytes(data: bytes) -> Frame:
     try:
         wire = peers_pb2.Frame.FromString(data)
     except DecodeError as error:
-        raise DecodeFault(f"not a frame: {error}") from None
+        raise DecodingError(f"not a frame: {error}") from None
     return _from_wire(wire)
 
 
@@ -143,7 +143,7 @@ def _from_wire(wire: peers_pb2.Frame) -> Frame:
         case "welcome":
             return _welcome_from_wire(wire.welcome)
         case _:
-            raise DecodeFault("a frame of no kind known here")
+            raise DecodingError("a frame of no kind known here")
 
 
 def _hello_from_wire(wire: peers_pb2.Hello) -> Hello:

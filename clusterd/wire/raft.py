@@ -11,7 +11,7 @@ from google.protobuf.message import Message as Wire
 
 from clusterd.raft.entry import ConfState, Entry, EntryKind, HardState, Snapshot
 from clusterd.raft.message import Message, MessageKind
-from clusterd.wire.faults import DecodeFault
+from clusterd.wire.errors import DecodingError
 from clusterd.wire.v1 import raft_pb2
 
 W = TypeVar("W", bound=Wire)
@@ -35,20 +35,20 @@ _KINDS = {
 """Kinds that nodes say to each other. The others (LOCAL_KINDS) have no number
 on the wire, so nobody can put them into another node's mouth."""
 
-_KINDS_BACK = {number: kind for kind, number in _KINDS.items()}
+_KINDS_BY_NUMBER = {number: kind for kind, number in _KINDS.items()}
 
 _ENTRY_KINDS = {
     EntryKind.NORMAL: raft_pb2.ENTRY_KIND_NORMAL,
     EntryKind.CONF_CHANGE: raft_pb2.ENTRY_KIND_CONF_CHANGE,
     EntryKind.CONF_CHANGE_V2: raft_pb2.ENTRY_KIND_CONF_CHANGE_V2,
 }
-_ENTRY_KINDS_BACK = {number: kind for kind, number in _ENTRY_KINDS.items()}
+_ENTRY_KINDS_BY_NUMBER = {number: kind for kind, number in _ENTRY_KINDS.items()}
 
 _MESSAGE_HEAD = 128
 """Bytes that are more than any message needs beside what varies."""
 
 
-def weight(message: Message) -> int:
+def estimate_size(message: Message) -> int:
     """Return about how many bytes a message will have, never fewer."""
     entries = sum(len(each.data) + 32 for each in message.entries)
     snapshot = 0
@@ -83,9 +83,9 @@ def message_to_wire(message: Message) -> raft_pb2.RaftMessage:
 
 def message_from_wire(wire: raft_pb2.RaftMessage) -> Message:
     """Return the message. Raises DecodeFault for kinds that may not travel."""
-    kind = _KINDS_BACK.get(wire.kind)
+    kind = _KINDS_BY_NUMBER.get(wire.kind)
     if kind is None:
-        raise DecodeFault(f"a consensus message of kind {wire.kind}")
+        raise DecodingError(f"a consensus message of kind {wire.kind}")
     snapshot = _snapshot_from_wire(wire.snapshot) if wire.HasField("snapshot") else None
     return Message(
         kind=kind,
@@ -142,7 +142,7 @@ def _parse(wire: W, data: bytes) -> W:
         wire.ParseFromString(data)
     except DecodeError as error:
         name = type(wire).__name__
-        raise DecodeFault(f"not a record of kind {name}: {error}") from None
+        raise DecodingError(f"not a record of kind {name}: {error}") from None
     return wire
 
 
@@ -156,9 +156,9 @@ def _entry_to_wire(entry: Entry) -> raft_pb2.Entry:
 
 
 def _entry_from_wire(wire: raft_pb2.Entry) -> Entry:
-    kind = _ENTRY_KINDS_BACK.get(wire.kind)
+    kind = _ENTRY_KINDS_BY_NUMBER.get(wire.kind)
     if kind is None:
-        raise DecodeFault(f"an entry of kind {wire.kind}")
+        raise DecodingError(f"an entry of kind {wire.kind}")
     return Entry(term=wire.term, index=wire.index, kind=kind, data=wire.data)
 
 

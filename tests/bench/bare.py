@@ -14,7 +14,7 @@ import grpc
 
 from clusterd.host.log_store import LogStore, Record, Save
 from clusterd.host.log_writer import LogWriter
-from clusterd.host.realtime import become_punctual
+from clusterd.host.realtime import enable_realtime
 from clusterd.net.streams import Stream
 
 
@@ -84,7 +84,7 @@ async def _lead(folder: Path, ports: list[str]) -> None:
 
 def main(folder: str, *ports: str) -> None:
     """Be one of the three, until killed."""
-    become_punctual()
+    enable_realtime()
     if len(ports) == 1:
         asyncio.run(_follow(Path(folder), ports[0]))
     else:

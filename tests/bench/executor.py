@@ -28,7 +28,7 @@ from clusterd.executor.effects import (
 )
 from clusterd.executor.inputs import Begin, Input, Recorded, RunnerAttached
 from clusterd.executor.machine import ExecutorMachine
-from clusterd.host.agent_files import argv, find_agent
+from clusterd.host.agent_files import agent_argv, find_agent
 from clusterd.host.clock import boot_time
 from clusterd.host.runner_client import RunnerClient, RunnerSettings
 from clusterd.model.agent import AgentName
@@ -82,7 +82,7 @@ class Executor:
 
     async def close(self) -> None:
         """Let the runner go."""
-        self._client.end_runner()
+        self._client.shut_down_runner()
         await self._client.close()
 
     def _take(self, what: Input) -> None:
@@ -137,7 +137,9 @@ class _Subject:
         return time.perf_counter() - began
 
     def spawn(self) -> int:
-        words = argv(AgentName.parse(f"ocf:{self.agent}"), self.folders, "monitor")
+        words = agent_argv(
+            AgentName.parse(f"ocf:{self.agent}"), self.folders, "monitor"
+        )
         assert words is not None
         assert self.executor.order is not None
         told = {**self.executor.order.environment, "HA_RSCTMP": str(self.scratch)}
@@ -149,7 +151,7 @@ def main() -> None:
     with _folders() as (own, folders):
         settings = RunnerSettings(
             socket=own / "runner.sock",
-            folders=folders,
+            agent_directories=folders,
             scratch=own / "scratch",
             stderr=own / "stderr",
         )
@@ -182,12 +184,15 @@ async def _compare(settings: RunnerSettings, runner: int) -> None:
     assert settings.scratch is not None
     try:
         for agent in AGENTS:
-            if find_agent(AgentName.parse(f"ocf:{agent}"), settings.folders) is None:
+            if (
+                find_agent(AgentName.parse(f"ocf:{agent}"), settings.agent_directories)
+                is None
+            ):
                 _say(f"  {agent:16} is not installed")
                 continue
             subject = _Subject(
                 agent=agent,
-                folders=settings.folders,
+                folders=settings.agent_directories,
                 executor=executor,
                 scratch=settings.scratch,
                 runner=runner,

@@ -13,11 +13,11 @@ from contextlib import suppress
 from pathlib import Path
 from statistics import median
 
-from clusterd.host.belongings import Belongings
-from clusterd.host.cgroups import mounted
+from clusterd.host.cgroups import cgroup_mount_point
 from clusterd.host.killing import kill_pass
+from clusterd.host.owned_objects import OwnedObjects
 from clusterd.host.runner_protocol import Exited
-from tests.process.runner_harness import a_runner, order
+from tests.process.runner_harness import run_request, running_runner
 
 RESOURCES = 500
 FOREIGN = 5_000
@@ -28,7 +28,7 @@ AGENT = "setsid sleep 600 >/dev/null 2>&1 &"
 
 def main():
     """Measure in new namespaces, which take all processes with them at the end."""
-    cgroups = mounted() / f"clusterd-bench-{os.getpid()}"
+    cgroups = cgroup_mount_point() / f"clusterd-bench-{os.getpid()}"
     cgroups.mkdir()
     unshare = ("unshare", "--pid", "--net", "--fork", "--kill-child", "--mount-proc")
     try:
@@ -59,19 +59,21 @@ def _measure(cgroups, *, inspect):
     options = ("--cgroup", str(cgroups)) if cgroups else ()
     with (
         tempfile.TemporaryDirectory() as path,
-        a_runner(Path(path), *options) as runner,
+        running_runner(Path(path), *options) as runner,
     ):
         daemon, agent = runner.connect(), runner.agent("Daemon", AGENT)
         began = time.monotonic()
         for first in range(0, RESOURCES, CONCURRENT_STARTS):
             batch = names[first : first + CONCURRENT_STARTS]
             for name in batch:
-                daemon.say(order(agent, "start", name, instance=name, inspect=inspect))
+                daemon.send(
+                    run_request(agent, "start", name, instance=name, inspect=inspect)
+                )
             for name in batch:
                 evidence = daemon.expect(Exited, run=name).evidence
                 assert evidence == ("process" if inspect else ""), evidence
         started = time.monotonic()
-        belongings = Belongings.beside(runner.socket)
+        belongings = OwnedObjects.beside(runner.socket)
         while names := kill_pass(names, cgroups, belongings):
             time.sleep(0.005)
         killed = time.monotonic()

@@ -53,7 +53,7 @@ CONSTANTS = {
     "peer cancel prefix": "clusterd.daemon.peer_commands:CANCEL",
     "peer command success": "clusterd.daemon.peer_commands:DONE",
     "gRPC peer service": "clusterd.net.streams:SERVICE",
-    "gRPC enrol service": "clusterd.net.enrol_server:ENROL_SERVICE",
+    "gRPC enrol service": "clusterd.net.join_server:JOIN_SERVICE",
     "nftables table": "clusterd.host.nft:TABLE",
     "reload variable": "clusterd.daemon.reload:RELOAD_VARIABLE",
 }

@@ -14,13 +14,13 @@ from pathlib import Path
 
 from clusterd.config.loader import load
 from clusterd.daemon.identity import NodeIdentity, save_identity
-from clusterd.guard.memory import Memory, MemoryFile
+from clusterd.guard.state_file import GuardState, StateFile
 from clusterd.host import guard_protocol, runner_protocol
-from clusterd.host.agent_descriptions import describe
+from clusterd.host.agent_metadata import load_agent_metadata
 from clusterd.host.log_store import LogStore, Record, Save
 from clusterd.host.netlink import Address
 from clusterd.host.planner_frames import LoadRequest, PlanRequest, frame
-from clusterd.host.tool_folder import write_tool_folder
+from clusterd.host.tool_directory import write_tool_directory
 from clusterd.host.transition_store import TransitionStore
 from clusterd.model.attribute import AttributeChange, AttributeKind
 from clusterd.model.fencing import FenceAction, FencingState
@@ -184,7 +184,7 @@ def _write_planner(folder, views, scratch):
     TransitionStore(folder).save("1-2", views["failover"], plan(views["failover"]))
     (scratch / "clusterd").symlink_to(ROOT / "resource_agents")
     agents = load(SITE, file="site.yaml", metadata=None).agents
-    metadata = {str(each): describe(each, [scratch]) for each in agents}
+    metadata = {str(each): load_agent_metadata(each, [scratch]) for each in agents}
     request = LoadRequest(number=3, text=SITE, file="site.yaml", metadata=metadata)
     (folder / "planner-load.frame").write_bytes(frame(request))
     return plans
@@ -227,14 +227,14 @@ def _guard_samples(folder, scratch):
     lease = guard_protocol.Lease(
         until=812.5, session=3, exclusive=exclusive, sent=811.0, asked=810.0
     )
-    with closing(MemoryFile(scratch / "state.sock")) as file:
+    with closing(StateFile(scratch / "state.sock")) as file:
         expected = {"192.0.2.10": "other"}
-        file.note(
-            Memory(
+        file.save(
+            GuardState(
                 held=(hold,), expected=expected, lease=lease, forfeited=2, released=1
             )
         )
-        file.note_deadline(lease.until)
+        file.save_deadline(lease.until)
     held = json.loads((scratch / "state.sock.held").read_bytes())
     _write(folder / "guard-held.json", {**held, "boot": "BOOT-ID"})
     messages = [
@@ -275,7 +275,7 @@ def main(folder, scratch):
     save_identity(
         folder / "node.json", dataclasses.replace(example(NodeIdentity), timing="fast")
     )
-    write_tool_folder(scratch / "tools", Path("/run/clusterd/api.sock"))
+    write_tool_directory(scratch / "tools", Path("/run/clusterd/api.sock"))
     names = {name: sorted(set(each())) for name, each in interfaces.NAME_LISTS.items()}
     names["literals"] = sorted(set(interfaces.variables_and_event_kinds()))
     names["SDK modules"] = sorted(interfaces.sdk_modules())

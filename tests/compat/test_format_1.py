@@ -8,7 +8,7 @@ import pytest
 
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import load
-from clusterd.host.agent_descriptions import describe
+from clusterd.host.agent_metadata import load_agent_metadata
 from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.node.machine import NodeMachine
 from clusterd.sim.run import Product, try_seed
@@ -86,7 +86,7 @@ def shipped_metadata(tmp_path_factory):
     (folder / "clusterd").symlink_to(AGENTS)
     files = [f for f in AGENTS.iterdir() if f.is_file() and os.access(f, os.X_OK)]
     names = [AgentName("ocf", "clusterd", each.name) for each in files]
-    return {str(name): describe(name, [folder]) for name in names}
+    return {str(name): load_agent_metadata(name, [folder]) for name in names}
 
 
 @pytest.mark.parametrize("file", CONFIGURATIONS, ids=lambda file: file.name)

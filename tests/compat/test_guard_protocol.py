@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.guard.memory import MemoryFile
+from clusterd.guard.state_file import StateFile
 from clusterd.host import guard_protocol
 from tests.compat import guard_session
 from tests.compat.release import ROOT, differences, fixture
@@ -40,11 +40,11 @@ def test_state_files_are_read_and_written_with_the_released_keys(tmp_path):
     (tmp_path / "old.sock.held").write_text(json.dumps(held))
     (tmp_path / "old.sock.until").write_bytes(struct.pack("=d", 812.5))
 
-    with closing(MemoryFile(tmp_path / "old.sock")) as file:
-        memory = file.recall()
-    with closing(MemoryFile(tmp_path / "new.sock")) as file:
-        file.note(memory)
-        file.note_deadline(memory.lease.until)
+    with closing(StateFile(tmp_path / "old.sock")) as file:
+        memory = file.load()
+    with closing(StateFile(tmp_path / "new.sock")) as file:
+        file.save(memory)
+        file.save_deadline(memory.lease.until)
 
     written = json.loads((tmp_path / "new.sock.held").read_bytes())
     assert differences(held, written) == []

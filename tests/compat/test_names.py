@@ -11,7 +11,7 @@ from pkgutil import resolve_name
 import pytest
 
 import clusterd
-from clusterd.host.tool_folder import write_tool_folder
+from clusterd.host.tool_directory import write_tool_directory
 from tests.compat import interfaces
 from tests.compat.release import ROOT, fixture
 
@@ -76,7 +76,7 @@ def test_released_tool_wrapper_runs_the_current_code(tmp_path):
 
 
 def test_tools_for_agents_are_still_installed(tmp_path):
-    write_tool_folder(tmp_path, tmp_path / "api.sock")
+    write_tool_directory(tmp_path, tmp_path / "api.sock")
 
     assert set(NAMES["tools"]) - {each.name for each in tmp_path.iterdir()} == set()
 

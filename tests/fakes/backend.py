@@ -32,7 +32,12 @@ from clusterd.model.names import InstanceName, NodeName, ResourceName, history_n
 from clusterd.model.result import ExitCode, OperationResult
 from clusterd.model.status import Operation
 from clusterd.model.transition import Action, ActionKind, Transition
-from clusterd.net.tls import Authority, create_authority, fingerprint, issue_to_user
+from clusterd.net.tls import (
+    CertificateAuthority,
+    create_ca,
+    fingerprint,
+    issue_user_credentials,
+)
 from clusterd.node.recovery import without_others
 from clusterd.policy.plan import plan
 from clusterd.state.apply import apply
@@ -121,8 +126,8 @@ class FakeBackend:
     """(node, primitive, operation) that fail."""
     running: set[tuple[str, str]] = field(default_factory=set)
     """(node, primitive): the truth that agents find."""
-    authority: Authority = field(
-        default_factory=lambda: create_authority("prod", wall_time())
+    authority: CertificateAuthority = field(
+        default_factory=lambda: create_ca("prod", wall_time())
     )
     remote: tuple[tuple[str, str], ...] = (("n1", "192.0.2.1:7702"),)
     """Where users elsewhere are told to ask."""
@@ -419,7 +424,7 @@ class FakeBackend:
 
     async def rotate_ca(self) -> str:
         """See Door."""
-        self.authority = create_authority("prod", wall_time())
+        self.authority = create_ca("prod", wall_time())
         return fingerprint(self.authority.certificate)
 
     async def issue_token(self, valid_for: float, author: str) -> IssuedToken:
@@ -430,9 +435,9 @@ class FakeBackend:
 
     def issue_credentials(self, user: str, valid_for: float) -> UserCredentials:
         """Make a real certificate of an authority of our own."""
-        made = issue_to_user(self.authority, user, valid_for, wall_time())
+        made = issue_user_credentials(self.authority, user, valid_for, wall_time())
         return UserCredentials(
-            pem=(made.certificate + made.key + made.authority).decode(),
+            pem=(made.certificate + made.key + made.trusted_cas).decode(),
             fingerprint=fingerprint(made.certificate),
             endpoints=self.remote,
         )

@@ -12,7 +12,7 @@ from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
-from clusterd.host.cgroups import mounted
+from clusterd.host.cgroups import cgroup_mount_point
 from clusterd.host.units import kill_cgroup
 
 BOOT_SECONDS = 30.0
@@ -131,7 +131,7 @@ def systemd_host(
 @contextmanager
 def _own_cgroup() -> Iterator[Path]:
     """Provide a cgroup for one host: units of the same name must not share theirs."""
-    cgroup = Path(tempfile.mkdtemp(prefix="clusterd-host-", dir=mounted()))
+    cgroup = Path(tempfile.mkdtemp(prefix="clusterd-host-", dir=cgroup_mount_point()))
     cgroup.chmod(0o755)
     try:
         yield cgroup

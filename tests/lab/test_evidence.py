@@ -23,7 +23,7 @@ from tests.agents.image import IMAGE, LIMITS
 from tests.lab.container_store import filled_store
 from tests.lab.guard_process import Speaker
 from tests.lab.systemd_host import is_possible, systemd_host
-from tests.process.runner_harness import PATIENCE, a_runner
+from tests.process.runner_harness import TIMEOUT, running_runner
 
 pytestmark = [
     pytest.mark.lab,
@@ -37,7 +37,7 @@ OWN_CGROUP = "/sys/fs/cgroup/companions"
 KILL = """
 import json, sys, time
 from pathlib import Path
-from clusterd.host.belongings import Belongings
+from clusterd.host.owned_objects import Belongings
 from clusterd.host.killing import kill_pass
 names, cgroups, socket = json.loads(sys.argv[1])
 while kill_pass(names, cgroups and Path(cgroups), Belongings.beside(Path(socket))):
@@ -137,7 +137,7 @@ def nodes(host, folder):
     with ExitStack() as stack:
         guard = stack.enter_context(subprocess.Popen(command))
         stack.callback(guard.kill)
-        deadline = time.monotonic() + PATIENCE
+        deadline = time.monotonic() + TIMEOUT
         while not path.exists():
             assert time.monotonic() < deadline, "the guard does not listen"
             time.sleep(0.01)
@@ -153,7 +153,7 @@ def nodes(host, folder):
                 str(path),
                 *(["--cgroup", cgroups] if cgroups else []),
             ]
-            runner = a_runner(folder / name, *options, prefix=_enter(host))
+            runner = running_runner(folder / name, *options, prefix=_enter(host))
             found[name] = Node(host, stack.enter_context(runner), cgroups)
         yield found
 

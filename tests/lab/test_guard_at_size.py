@@ -19,7 +19,7 @@ from clusterd.host.guard_client import GuardClient
 from clusterd.host.runner_protocol import Exited
 from clusterd.model.protection import StopStep
 from clusterd.safety.timing import BOUNDS
-from tests.process.runner_harness import a_runner, order
+from tests.process.runner_harness import run_request, running_runner
 
 pytestmark = pytest.mark.lab
 
@@ -66,7 +66,7 @@ def start_resources(runner, flags):
         file = runner.agent(names[0], agent)
         for name in names:
             more = {"leased": True, "environment": {"FLAGS": str(flags)}}
-            connection.say(order(file, "start", name, instance=name, **more))
+            connection.say(run_request(file, "start", name, instance=name, **more))
             if pid := connection.expect(Exited, run=name).stdout:
                 pidfds.append(os.pidfd_open(int(pid)))
     return pidfds
@@ -96,9 +96,9 @@ async def lose_lease(guard, pidfds):
     rules = dict.fromkeys(unused, "kernel")
     rules |= dict.fromkeys(KILLED, "process") | dict.fromkeys(STOPPED, "stop")
     stops = dict.fromkeys(rules, STEP)
-    client.hold_lease(boot_time() + 1.0, 1, rules, stops=stops)
+    client.send_lease(boot_time() + 1.0, 1, rules, stops=stops)
     until = boot_time() + 1.5
-    client.hold_lease(until, 1, rules, stops=stops)
+    client.send_lease(until, 1, rules, stops=stops)
     killed = await asyncio.to_thread(await_exits, pidfds)
     await released.wait()
     await client.close()
@@ -114,7 +114,7 @@ def main(directory):
         os.posix_spawnp("sleep", ["sleep", "600"], os.environ)
     flags = directory / "flags"
     flags.mkdir()
-    with a_runner(directory) as runner:
+    with running_runner(directory) as runner:
         pidfds = start_resources(runner, flags)
         assert len(pidfds) == len(KILLED)
         assert len(list(flags.iterdir())) == len(STOPPED)

@@ -102,7 +102,7 @@ def test_a_guard_is_started_and_tells_how_it_enforces(tmp_path: Path) -> None:
 
     async def scenario() -> Daemon:
         async with _client(tmp_path / "guard.sock") as (client, daemon):
-            client.hold_lease(boot_time() + 0.8, 3, {InstanceName("vip"): "kernel"})
+            client.send_lease(boot_time() + 0.8, 3, {InstanceName("vip"): "kernel"})
             await daemon.until(lambda: bool(daemon.released))
             return daemon
 
@@ -118,7 +118,7 @@ def test_a_killed_guard_is_replaced_and_hears_the_lease_again(tmp_path: Path) ->
 
     async def scenario() -> Daemon:
         async with _client(tmp_path / "guard.sock") as (client, daemon):
-            client.hold_lease(boot_time() + 30, 3, {})
+            client.send_lease(boot_time() + 30, 3, {})
             await daemon.until(lambda: bool(daemon.attached))
             await asyncio.sleep(1.0)  # No faster than one start per second.
             first = daemon.guard()
@@ -138,13 +138,13 @@ def test_a_running_guard_is_found_not_doubled(tmp_path: Path) -> None:
 
     async def scenario() -> tuple[Daemon, Daemon]:
         async with _client(tmp_path / "guard.sock") as (client, former):
-            client.hold_lease(boot_time() + 30, 3, {})
+            client.send_lease(boot_time() + 30, 3, {})
             await former.until(lambda: bool(former.attached))
             await client.close()
             daemon = Daemon()
             second = daemon.client(tmp_path / "guard.sock")
             second.start()
-            second.hold_lease(boot_time() + 30, 3, {})
+            second.send_lease(boot_time() + 30, 3, {})
             await daemon.until(lambda: bool(daemon.attached))
             await second.close()
             return former, daemon
@@ -161,9 +161,9 @@ def test_an_ended_guard_lets_go_and_is_gone(tmp_path: Path) -> None:
 
     async def scenario() -> tuple[bool, int]:
         async with _client(tmp_path / "guard.sock") as (client, daemon):
-            client.hold_lease(boot_time() + 30, 3, {})
+            client.send_lease(boot_time() + 30, 3, {})
             await daemon.until(lambda: bool(daemon.attached))
-            client.end_guard()
+            client.shut_down_guard()
             loop = asyncio.get_running_loop()
             ended = await loop.run_in_executor(None, os.waitpid, daemon.guard(), 0)
             return client.is_connected, os.waitstatus_to_exitcode(ended[1])
@@ -183,11 +183,11 @@ def test_a_guard_that_stands_still_is_noticed(tmp_path: Path) -> None:
             await daemon.until(lambda: bool(daemon.attached))
             os.kill(daemon.guard(), signal.SIGSTOP)
             while not daemon.stalls:
-                client.hold_lease(boot_time() + 5.0, 3, {})
+                client.send_lease(boot_time() + 5.0, 3, {})
                 await asyncio.sleep(0.05)  # As heartbeats come.
-            client.hold_lease(boot_time() + 5.0, 3, {})
+            client.send_lease(boot_time() + 5.0, 3, {})
             os.kill(daemon.guard(), signal.SIGCONT)
-            client.hold_lease(boot_time() - 1.0, 3, {})
+            client.send_lease(boot_time() - 1.0, 3, {})
             await daemon.until(lambda: daemon.released == [3])
             return daemon
 

@@ -13,7 +13,7 @@ from signal import SIGKILL
 
 import pytest
 
-from clusterd.guard.grip import Grip, Refused
+from clusterd.guard.addresses import AddressRefusedError, LeasedAddresses
 from clusterd.guard.host_network import HostNetwork
 from clusterd.host import nft
 from clusterd.host.agent_addresses import remove_address
@@ -22,7 +22,7 @@ from clusterd.host.netlink import Address, Addresses
 from clusterd.host.nft import LeaseFilter
 from clusterd.host.reserved_addresses import ReservedAddresses
 from clusterd.host.runner_protocol import Exited, Run
-from clusterd.runner.foreign_addresses import ForeignAddresses
+from clusterd.runner.address_leases import AddressLeases
 from clusterd.runner.loop import Loop
 from tests.lab.guard_process import GuardProcess, report
 from tests.lab.two_hosts import NIC, SERVER, TwoHosts, boottime, inside
@@ -65,7 +65,7 @@ class Guard:
     def _start(self):
         self.host = HostNetwork(self.socket)
         self.addresses, self.filter = Addresses(), LeaseFilter()
-        self.grip = Grip(self.addresses, self.filter, boottime, self.host)
+        self.grip = LeasedAddresses(self.addresses, self.filter, boottime, self.host)
 
     def close(self):
         for each in (self.host, self.addresses, self.filter):
@@ -78,7 +78,7 @@ class Guard:
         self.grip.adopt(held, expected, later())
 
     def poll(self):
-        return self.grip.notice(self.host.removals())
+        return self.grip.handle_removals(self.host.removals())
 
 
 @pytest.fixture
@@ -260,9 +260,9 @@ def test_cluster_address_is_never_leased_or_removed(guard, hosts):
     ReservedAddresses(guard.socket).write([SERVER])
     own = Hold(resource="own", address=Address(ip=SERVER, prefix=24, nic=NIC))
 
-    with pytest.raises(Refused, match="cluster address"):
+    with pytest.raises(AddressRefusedError, match="cluster address"):
         guard.grip.check(own, later())
-    with pytest.raises(Refused, match="cluster address"):
+    with pytest.raises(AddressRefusedError, match="cluster address"):
         guard.grip.expect(Expect(resource="own", ip=SERVER), later())
     guard.grip.release(SERVER, NIC)
 
@@ -375,10 +375,10 @@ def call(action, agent="IPaddr2", ip=V4.address.ip):
 def test_monitor_leases_a_found_address_whenever_it_has_no_lifetime(hosts, tmp_path):
     sh("ip address add 10.77.0.9/32 dev lo; ip address add 10.77.0.9/24 dev eth0")
     with GuardProcess(hosts, tmp_path) as process:
-        runner = ForeignAddresses(process.path, Loop())
+        runner = AddressLeases(process.path, Loop())
 
         def held_after_monitor():
-            result = runner.begin(call("monitor"), Exited(run="monitor", status=0))
+            result = runner.after_call(call("monitor"), Exited(run="monitor", status=0))
             assert result.status == 0
             return [e["nic"] for e in process.connect().ask(verb="status")["held"]]
 
@@ -401,10 +401,12 @@ def test_monitor_leases_a_found_address_whenever_it_has_no_lifetime(hosts, tmp_p
 @pytest.mark.parametrize("agent", ["VIP", "IPaddr2"])
 def test_runner_calls_no_agent_for_a_cluster_address(tmp_path, agent):
     ReservedAddresses(tmp_path / "guard.sock").write([SERVER])
-    runner = ForeignAddresses(tmp_path / "guard.sock", Loop())
+    runner = AddressLeases(tmp_path / "guard.sock", Loop())
 
     actions = ("monitor", "start", "stop")
-    results = [runner.refuse(call(action, agent, SERVER)) for action in actions]
+    results = [
+        runner.reject_reserved(call(action, agent, SERVER)) for action in actions
+    ]
 
     assert [each.status for each in results] == [7, 6, 0]
-    assert runner.refuse(call("start", agent)) is None
+    assert runner.reject_reserved(call("start", agent)) is None

@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.host.files import write_whole
+from clusterd.host.files import write_atomically
 from clusterd.host.log_store import LogStore, Record, Save
-from clusterd.host.storage_fault import StorageDenied, StorageFull
+from clusterd.host.storage_errors import StorageDeniedError, StorageFullError
 
 pytestmark = [
     pytest.mark.lab,
@@ -44,7 +44,7 @@ def test_a_full_disk_is_a_clear_fault_and_loses_nothing_saved(
     store = LogStore(path)
     saved: list[int] = []
 
-    with pytest.raises(StorageFull, match="full") as caught:
+    with pytest.raises(StorageFullError, match="full") as caught:
         _fill(store, saved)
     store.close()
 
@@ -63,7 +63,7 @@ def test_a_read_only_disk_is_a_clear_fault(small_disk: Path) -> None:
     LogStore(path).close()
     subprocess.run(["mount", "-o", "remount,ro", str(small_disk)], check=True)
 
-    with pytest.raises(StorageDenied) as caught:
+    with pytest.raises(StorageDeniedError) as caught:
         LogStore(path)
 
     assert "read-only" in caught.value.hint
@@ -72,10 +72,10 @@ def test_a_read_only_disk_is_a_clear_fault(small_disk: Path) -> None:
 def test_a_file_that_does_not_fit_leaves_the_former_one(small_disk: Path) -> None:
     """Nothing half, and no temporary file that keeps the disk full."""
     path = small_disk / "state"
-    write_whole(path, b"old")
+    write_atomically(path, b"old")
 
     with pytest.raises(OSError, match="No space"):
-        write_whole(path, b"x" * 2_000_000)
+        write_atomically(path, b"x" * 2_000_000)
 
     assert path.read_bytes() == b"old"
     assert [each.name for each in small_disk.iterdir()] == ["state"]

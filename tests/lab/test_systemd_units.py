@@ -33,7 +33,7 @@ UNITS = {
 AS_THE_GUARD = """
 import sys, time
 from pathlib import Path
-from clusterd.host.belongings import Belongings
+from clusterd.host.owned_objects import Belongings
 from clusterd.host.killing import kill_pass
 belongings = Belongings(Path("/run/belongings"))
 belongings.note("it", ["clusterd.runner.unit", sys.argv[1], "start"], {})

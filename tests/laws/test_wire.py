@@ -22,16 +22,16 @@ from clusterd.state.reply import Reply
 from clusterd.wire import reflect
 from clusterd.wire.codec import Codec
 from clusterd.wire.command import command_from_bytes, command_to_bytes
-from clusterd.wire.faults import WireFault
+from clusterd.wire.errors import WireError
 from clusterd.wire.frame import RaftBatch, frame_from_bytes, frame_to_bytes
 from clusterd.wire.raft import (
     entry_from_bytes,
     entry_to_bytes,
+    estimate_size,
     hard_state_from_bytes,
     hard_state_to_bytes,
     snapshot_from_bytes,
     snapshot_to_bytes,
-    weight,
 )
 
 NUMBERS = st.integers(0, 2**63 - 1)
@@ -100,7 +100,7 @@ def test_every_command_survives(proposal: Proposal) -> None:
     assert command_from_bytes(command_to_bytes(proposal)) == proposal
 
 
-def survives(codec: Codec[Any], value: object) -> None:
+def assert_round_trip(codec: Codec[Any], value: object) -> None:
     """Assert that the value comes back, and that it has one form only."""
     data = codec.encode(value)
 
@@ -118,7 +118,7 @@ INPUTS = Codec[Input](Input)
 @given(values_of(Replicated))
 def test_every_state_survives_and_has_one_form(state: Replicated) -> None:
     """A snapshot is the state; equal states are equal bytes."""
-    survives(REPLICATED, state)
+    assert_round_trip(REPLICATED, state)
 
 
 @given(values_of(ClusterState) | values_of(Transition))
@@ -128,19 +128,19 @@ def test_what_the_planner_is_told_and_says_survives(
     """The plan is made from the state, not from a likeness of it."""
     codec = CLUSTER_STATES if isinstance(value, ClusterState) else TRANSITIONS
 
-    survives(codec, value)
+    assert_round_trip(codec, value)
 
 
 @given(values_of(Reply))
 def test_every_reply_survives(reply: Reply) -> None:
     """Users are told what the state machine said."""
-    survives(REPLIES, reply)
+    assert_round_trip(REPLIES, reply)
 
 
 @given(values_of(Input))
 def test_every_executor_input_survives(value: Input) -> None:
     """What the runner reports is what the executor hears."""
-    survives(INPUTS, value)
+    assert_round_trip(INPUTS, value)
 
 
 @given(values_of(LinkMessage, TEXTS))
@@ -157,7 +157,7 @@ def test_every_consensus_message_survives(messages: tuple[Message, ...]) -> None
     data = frame_to_bytes(batch)
 
     assert frame_from_bytes(data) == batch
-    assert len(data) <= 16 + sum(weight(each) + 8 for each in messages)
+    assert len(data) <= 16 + sum(estimate_size(each) + 8 for each in messages)
 
 
 def test_no_field_of_a_consensus_message_is_left_out_of_the_law() -> None:
@@ -184,7 +184,7 @@ def test_no_bytes_from_the_network_do_more_than_raise_a_wire_fault(data: bytes) 
     for read in (frame_from_bytes, command_from_bytes):
         try:
             read(data)
-        except WireFault:
+        except WireError:
             continue
 
 
@@ -203,7 +203,7 @@ def test_no_json_does_more_than_raise_a_wire_fault(data: object) -> None:
     """Well-formed and meaningless is the common case of a wrong version."""
     try:
         command_from_bytes(b"1.0 " + json.dumps(data).encode())
-    except WireFault:
+    except WireError:
         return
     raise AssertionError("random JSON was taken for a command")
 

@@ -9,16 +9,21 @@ from clusterd.membership.heartbeat import LinkMessage
 from clusterd.membership.standing import Standing
 from clusterd.model.names import NodeName
 from clusterd.model.note import Note
-from clusterd.net.peers import PeerNetwork
-from clusterd.net.tls import Authority, Credentials, create_authority, issue_to
+from clusterd.net.peer_network import PeerNetwork
+from clusterd.net.tls import (
+    CertificateAuthority,
+    Credentials,
+    create_ca,
+    issue_node_credentials,
+)
 from clusterd.raft.message import Message
 
 N1, N2, N3 = NodeName("node1"), NodeName("node2"), NodeName("node_3")
 LOOPBACK = "127.0.0.1"
 NOW = time.time()  # noqa: TID251  # Certificates of these tests live today.
-AUTHORITY = create_authority("blue", NOW)
-FOREIGN = create_authority("blue", NOW)
-PATIENCE = 10.0
+CA = create_ca("blue", NOW)
+OTHER_CA = create_ca("blue", NOW)
+TIMEOUT = 10.0
 
 
 def wall() -> float:
@@ -27,13 +32,13 @@ def wall() -> float:
 
 
 def credentials(
-    name: NodeName, authority: Authority = AUTHORITY, at_wall: float = NOW
+    name: NodeName, authority: CertificateAuthority = CA, at_wall: float = NOW
 ) -> Credentials:
     """Issue a certificate for `name`."""
-    return issue_to(authority, name, [LOOPBACK], at_wall)
+    return issue_node_credentials(authority, name, [LOOPBACK], at_wall)
 
 
-class Station:
+class Endpoint:
     """One PeerNetwork, and everything it heard."""
 
     def __init__(
@@ -63,7 +68,7 @@ class Station:
             on_raft=self._on_raft,
             on_link=self._on_link,
             on_ask=self.answer,
-            tell=self._tell,
+            tell=self._log,
             wall=clock,
         )
 
@@ -78,9 +83,7 @@ class Station:
             await asyncio.Event().wait()
         return body + b" for " + sender.encode()
 
-    async def until(
-        self, is_so: Callable[[], bool], patience: float = PATIENCE
-    ) -> None:
+    async def until(self, is_so: Callable[[], bool], patience: float = TIMEOUT) -> None:
         """Wait for a condition without blocking the event loop."""
         async with asyncio.timeout(patience):
             while not is_so():
@@ -89,7 +92,7 @@ class Station:
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(self._changed.wait(), 0.02)
 
-    async def told(self, name: str, patience: float = PATIENCE) -> Note:
+    async def wait_for_note(self, name: str, patience: float = TIMEOUT) -> Note:
         """Wait for a note of that name; return the first."""
         await self.until(lambda: any(n.name == name for n in self.notes), patience)
         return next(each for each in self.notes if each.name == name)
@@ -99,7 +102,7 @@ class Station:
         found = self.network.statistics().get(peer)
         return found is not None and found.connected
 
-    async def connected(self, peer: NodeName, patience: float = PATIENCE) -> None:
+    async def connected(self, peer: NodeName, patience: float = TIMEOUT) -> None:
         """Wait for the heartbeat stream to `peer`."""
         await self.until(lambda: self.is_connected(peer), patience)
 
@@ -111,13 +114,13 @@ class Station:
         self.links.append((sender, message))
         self._changed.set()
 
-    def _tell(self, note: Note) -> None:
+    def _log(self, note: Note) -> None:
         self.notes.append(note)
         self._changed.set()
 
 
 @contextlib.asynccontextmanager
-async def running(*stations: Station) -> AsyncIterator[None]:
+async def running(*stations: Endpoint) -> AsyncIterator[None]:
     """Start these, and stop them whatever happens."""
     for each in stations:
         await each.network.start()
@@ -128,7 +131,7 @@ async def running(*stations: Station) -> AsyncIterator[None]:
 
 
 @contextlib.asynccontextmanager
-async def meshed(*stations: Station) -> AsyncIterator[None]:
+async def meshed(*stations: Endpoint) -> AsyncIterator[None]:
     """Start these, introduce everybody to everybody, and wait for the streams."""
     async with running(*stations):
         peers = {each.name: each.address for each in stations}
@@ -141,7 +144,7 @@ async def meshed(*stations: Station) -> AsyncIterator[None]:
         yield
 
 
-class Wire:
+class CuttableProxy:
     """A TCP proxy before one port. Cut, it swallows everything and says nothing."""
 
     def __init__(self, target: int) -> None:
@@ -151,7 +154,7 @@ class Wire:
         self._server: asyncio.Server | None = None
         self.address = ""
 
-    async def __aenter__(self) -> "Wire":
+    async def __aenter__(self) -> "CuttableProxy":
         """Listen."""
         self._server = await asyncio.start_server(self._accept, LOOPBACK, 0)
         host, port = self._server.sockets[0].getsockname()

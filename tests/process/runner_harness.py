@@ -11,12 +11,12 @@ from typing import TypeVar
 
 from clusterd.host.runner_protocol import (
     LINE_MAX,
-    Answer,
     Exited,
     Hello,
     Message,
     Noticed,
-    Order,
+    Request,
+    Response,
     Run,
     Trouble,
     decode,
@@ -24,7 +24,7 @@ from clusterd.host.runner_protocol import (
 )
 from tests.waiting import wait_until
 
-PATIENCE = 20.0
+TIMEOUT = 20.0
 """Seconds before a missing answer fails a test: far beyond any real one."""
 
 Wanted = TypeVar("Wanted", bound=Message)
@@ -35,51 +35,51 @@ class Daemon:
 
     def __init__(self, path: Path) -> None:
         self._socket = socket.socket(socket.AF_UNIX)
-        self._socket.settimeout(PATIENCE)
+        self._socket.settimeout(TIMEOUT)
         try:
             self._socket.connect(str(path))
         except OSError:
             self._socket.close()
             raise
         self._stream = self._socket.makefile("rb")
-        self._heard: list[Message] = []
+        self._received: list[Message] = []
         self.hello = self.expect(Hello)
 
-    def say(self, order: Order | Answer) -> None:
+    def send(self, order: Request | Response) -> None:
         """Send one line."""
         self._socket.sendall(encode(order))
 
-    def say_raw(self, line: bytes) -> None:
+    def send_raw(self, line: bytes) -> None:
         """Send bytes as they are."""
         self._socket.sendall(line)
 
     def expect(self, kind: type[Wanted], **facts: object) -> Wanted:
         """Return the next message of this type whose fields have these values."""
         while True:
-            for message in self._heard:
+            for message in self._received:
                 if isinstance(message, kind) and all(
                     getattr(message, name) == value for name, value in facts.items()
                 ):
-                    self._heard.remove(message)
+                    self._received.remove(message)
                     return message
             line = self._stream.readline(LINE_MAX)
             assert line, f"the runner hung up before {kind.__name__} {facts}"
-            self._heard.append(decode(line))
+            self._received.append(decode(line))
 
     def run(self, order: Run) -> Exited:
         """Run an agent and wait for its end."""
-        self.say(order)
+        self.send(order)
         return self.expect(Exited, run=order.run)
 
-    def heard(self) -> list[Message]:
+    def pending_messages(self) -> list[Message]:
         """Return what came unasked, up to an answer asked for now."""
-        self.say_raw(b'{"is":"nothing"}\n')
+        self.send_raw(b'{"is":"nothing"}\n')
         self.expect(Trouble)
-        return list(self._heard)
+        return list(self._received)
 
     def notices(self) -> list[Noticed]:
         """Return the unasked notices."""
-        return [each for each in self.heard() if isinstance(each, Noticed)]
+        return [each for each in self.pending_messages() if isinstance(each, Noticed)]
 
     def close(self) -> None:
         """Hang up."""
@@ -125,7 +125,7 @@ class RunnerProcess:
     def wait(self) -> int:
         """Return its exit status once it ended."""
         assert self._process is not None
-        return self._process.wait(PATIENCE)
+        return self._process.wait(TIMEOUT)
 
     def connect(self) -> Daemon:
         """Be the daemon from now on."""
@@ -153,7 +153,7 @@ class RunnerProcess:
 
 
 @contextlib.contextmanager
-def a_runner(
+def running_runner(
     folder: Path, *options: str, prefix: tuple[str, ...] = ()
 ) -> Iterator[RunnerProcess]:
     """Start a runner, by `prefix` if given, and end it afterwards."""
@@ -165,7 +165,9 @@ def a_runner(
         runner.close()
 
 
-def order(file: Path, action: str = "monitor", run: str = "r1", **more: object) -> Run:
+def run_request(
+    file: Path, action: str = "monitor", run: str = "r1", **more: object
+) -> Run:
     """Return an order to run `file`, with `environment`, `timeout` ... as given."""
     facts = {"instance": "vip", "timeout": 10.0, "environment": {}} | more
     environment = facts.pop("environment")

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from clusterd.net import tls
-from clusterd.net.keyring import save_authority, save_credentials
+from clusterd.net.certificate_files import save_ca, save_credentials
 from tests.process.local_daemon import LocalDaemon, machines
 
 pytestmark = pytest.mark.process
@@ -141,9 +141,9 @@ def test_an_authority_out_of_its_time_is_refused(
 
     While it is good, it renews the node's own certificate at the start.
     """
-    authority = tls.create_authority("demo", NOW + issued)
-    own = tls.issue_to(authority, node.name, [node.address], NOW + issued)
-    save_authority(node.data / "tls", authority)
+    authority = tls.create_ca("demo", NOW + issued)
+    own = tls.issue_node_credentials(authority, node.name, [node.address], NOW + issued)
+    save_ca(node.data / "tls", authority)
     save_credentials(node.data / "tls", own)
 
     status, said = node.refuses_to_start()
@@ -156,8 +156,8 @@ def test_an_authority_out_of_its_time_is_refused(
 
 def test_a_foreign_certificate_is_refused(node: LocalDaemon) -> None:
     """Files of two clusters in one folder, after a careless restore."""
-    foreign = tls.create_authority("other", NOW)
-    theirs = tls.issue_to(foreign, node.name, [node.address], NOW)
+    foreign = tls.create_ca("other", NOW)
+    theirs = tls.issue_node_credentials(foreign, node.name, [node.address], NOW)
     (node.data / "tls/node.crt").write_bytes(theirs.certificate)
     (node.data / "tls/node.key").write_bytes(theirs.key)
 

@@ -9,8 +9,8 @@ import pytest
 
 from clusterd.api.client import LocalClient
 from clusterd.host.clock import wall_time
-from clusterd.net.keyring import load_authority, load_credentials, save_credentials
-from clusterd.net.tls import NODE_LIFE, renewed
+from clusterd.net.certificate_files import load_ca, load_credentials, save_credentials
+from clusterd.net.tls import NODE_CERTIFICATE_LIFETIME, renew_credentials
 from tests.process.local_daemon import LocalDaemon, machines
 
 pytestmark = pytest.mark.process
@@ -19,8 +19,8 @@ pytestmark = pytest.mark.process
 def _expire(machine: LocalDaemon) -> None:
     """Give a node the certificate it had if nobody had ever renewed it."""
     keys = machine.data / "tls"
-    then = wall_time() - NODE_LIFE.total_seconds() - 3600
-    old = renewed(load_credentials(keys), load_authority(keys), [], then)
+    then = wall_time() - NODE_CERTIFICATE_LIFETIME.total_seconds() - 3600
+    old = renew_credentials(load_credentials(keys), load_ca(keys), [], then)
     save_credentials(keys, old)
 
 
@@ -37,7 +37,7 @@ def test_old_certificates_do_not_end_a_cluster_nor_does_a_new_authority() -> Non
         first.found()
         assert second.join(first.token()).returncode == 0
         first.wait("two nodes", lambda: _are_both_online(first))
-        before = load_authority(first.data / "tls").certificate
+        before = load_ca(first.data / "tls").certificate
 
         second.stop()
         _expire(second)
@@ -54,8 +54,8 @@ def test_old_certificates_do_not_end_a_cluster_nor_does_a_new_authority() -> Non
         second.start()
         first.wait("both trust the new keys", lambda: _are_both_online(first))
 
-        believed = load_credentials(second.data / "tls").authority
-        assert believed == load_authority(first.data / "tls").certificate != before
+        believed = load_credentials(second.data / "tls").trusted_cas
+        assert believed == load_ca(first.data / "tls").certificate != before
         assert len(json.loads(said.stdout)["fingerprint"]) == 64
 
         first.must("cluster", "destroy", "--yes")

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.host.tool_folder import write_tool_folder
+from clusterd.host.tool_directory import write_tool_directory
 from tests.fakes.api_server import ApiServerThread
 from tests.fakes.backend import FakeBackend
 from tests.waiting import wait_until
@@ -22,7 +22,7 @@ PATIENCE = 20.0
 @contextmanager
 def monitor(folder: Path, *words: str) -> Iterator[subprocess.CompletedProcess[str]]:
     """Start `crm_mon -d`, which comes back at once; end what it left running."""
-    write_tool_folder(folder / "tools", folder / "api.sock")
+    write_tool_directory(folder / "tools", folder / "api.sock")
     pid = folder / "pid"
     command = [str(folder / "tools/crm_mon"), "-d", "-p", str(pid), *words]
     done = subprocess.run(

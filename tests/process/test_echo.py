@@ -5,7 +5,7 @@ import os
 
 import pytest
 
-from clusterd.host.echo import lost_size
+from clusterd.host.path_mtu import find_dropped_packet_size
 
 pytestmark = [
     pytest.mark.process,
@@ -16,4 +16,4 @@ pytestmark = [
 @pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
 def test_full_packets_reach_ourselves(host: str) -> None:
     """The loopback interface carries packets of 64 KiB."""
-    assert asyncio.run(lost_size(host, 5.0)) is None
+    assert asyncio.run(find_dropped_packet_size(host, 5.0)) is None

@@ -20,7 +20,7 @@ from clusterd.model.fencing import FenceAction
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.node.effects import CallFenceAgent
 from clusterd.node.inputs import FenceAgentAnswered, Input
-from tests.process.net_cluster import N1, N2, Station, meshed
+from tests.process.net_cluster import N1, N2, Endpoint, meshed
 
 pytestmark = pytest.mark.process
 
@@ -28,20 +28,20 @@ AGENTS = Path(__file__).parent / "fence_agents"
 PASSWORD = "hunter2-and-more"  # noqa: S105  # The secret that must not be seen.
 
 
-class Place(Station):
+class FencingNode(Endpoint):
     """A node that can call fence agents; it has a runner of its own."""
 
     def __init__(self, name: NodeName, folder: Path) -> None:
         super().__init__(name)
         settings = RunnerSettings(
             socket=folder / f"{name}.sock",
-            folders=(folder,),
+            agent_directories=(folder,),
             stderr=folder / "runner.log",
         )
-        self._runner = RunnerClient(settings, self._on_runner, self._tell)
+        self._runner = RunnerClient(settings, self._on_runner, self._log)
         self._errands = AgentCalls("test", self._runner.perform)
         self.calls = FenceCalls(
-            name, self.network, self._errands, _nobody, self._take_answer
+            name, self.network, self._errands, _no_metadata, self._take_answer
         )
         self._has_runner = asyncio.Event()
         self._answers: asyncio.Queue[FenceAgentAnswered] = asyncio.Queue()
@@ -57,14 +57,14 @@ class Place(Station):
         async with asyncio.timeout(20.0):
             return (await self._answers.get()).answer
 
-    async def __aenter__(self) -> "Place":
+    async def __aenter__(self) -> "FencingNode":
         self._runner.start()
         async with asyncio.timeout(20.0):
             await self._has_runner.wait()
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        self._runner.end_runner()
+        self._runner.shut_down_runner()
         await self._runner.close()
 
     def _on_runner(self, what: FromRunner) -> None:
@@ -78,7 +78,7 @@ class Place(Station):
         self._answers.put_nowait(what)
 
 
-async def _nobody(names: Iterable[AgentName]) -> tuple[AgentMetadata, ...]:
+async def _no_metadata(names: Iterable[AgentName]) -> tuple[AgentMetadata, ...]:
     del names
     return ()
 
@@ -90,7 +90,7 @@ def _device(switch: Path, agent: str = "fence_switch", **params: str) -> Device:
     )
 
 
-def _order(
+def _fence_call(
     device: Device, action: FenceAction, node: NodeName = N1, timeout: float = 10.0
 ) -> CallFenceAgent:
     target = NodeName("node9")
@@ -104,12 +104,12 @@ def _order(
     )
 
 
-def _ask(folder: Path, *orders: CallFenceAgent) -> list[Answer]:
+def _run_calls(folder: Path, *orders: CallFenceAgent) -> list[Answer]:
     """Let node1 call, one after the other."""
     (folder / "fence").symlink_to(AGENTS)
 
     async def story() -> list[Answer]:
-        here, there = Place(N1, folder), Place(N2, folder)
+        here, there = FencingNode(N1, folder), FencingNode(N2, folder)
         async with here, there, meshed(here, there):
             return [await here.call(each) for each in orders]
 
@@ -125,7 +125,7 @@ def test_off_and_status_agree(tmp_path: Path) -> None:
     device = _device(tmp_path)
     actions = (FenceAction.STATUS, FenceAction.OFF, FenceAction.STATUS)
 
-    answers = _ask(tmp_path, *(_order(device, each) for each in actions))
+    answers = _run_calls(tmp_path, *(_fence_call(device, each) for each in actions))
 
     assert [each.status for each in answers] == [0, 0, 2]
     assert _log(tmp_path)[1] == "off 7 node9 args=0 service=pacemaker-fenced"
@@ -133,7 +133,9 @@ def test_off_and_status_agree(tmp_path: Path) -> None:
 
 def test_the_coordinator_lets_another_node_call(tmp_path: Path) -> None:
     """It may be the only one that reaches the device."""
-    (answer,) = _ask(tmp_path, _order(_device(tmp_path), FenceAction.OFF, N2))
+    (answer,) = _run_calls(
+        tmp_path, _fence_call(_device(tmp_path), FenceAction.OFF, N2)
+    )
 
     assert answer.status == 0
     assert len(_log(tmp_path)) == 1
@@ -143,10 +145,10 @@ def test_a_failing_agent_shows_its_words_without_the_password(tmp_path: Path) ->
     """What goes into history and journal is harmless."""
     device = _device(tmp_path, mode="failing")
 
-    here, there = _ask(
+    here, there = _run_calls(
         tmp_path,
-        _order(device, FenceAction.OFF),
-        _order(device, FenceAction.OFF, N2),
+        _fence_call(device, FenceAction.OFF),
+        _fence_call(device, FenceAction.OFF, N2),
     )
 
     assert here.status == there.status == 1
@@ -158,10 +160,10 @@ def test_a_hanging_agent_is_killed_at_its_limit(tmp_path: Path) -> None:
     """On whichever node it hangs; the coordinator hears of it."""
     device = _device(tmp_path, mode="hanging")
 
-    answers = _ask(
+    answers = _run_calls(
         tmp_path,
-        _order(device, FenceAction.OFF, timeout=0.3),
-        _order(device, FenceAction.OFF, N2, timeout=0.3),
+        _fence_call(device, FenceAction.OFF, timeout=0.3),
+        _fence_call(device, FenceAction.OFF, N2, timeout=0.3),
     )
 
     assert [each.timed_out for each in answers] == [True, True]
@@ -171,7 +173,7 @@ def test_an_agent_that_does_not_exist_is_an_answer_with_a_hint(tmp_path: Path) -
     """A package that is missing on one node."""
     device = _device(tmp_path, "fence_nothing")
 
-    (answer,) = _ask(tmp_path, _order(device, FenceAction.OFF))
+    (answer,) = _run_calls(tmp_path, _fence_call(device, FenceAction.OFF))
 
     assert answer.status is None
     assert "fence_nothing` not found in" in answer.error
@@ -181,7 +183,7 @@ def test_a_line_break_in_a_value_is_refused(tmp_path: Path) -> None:
     """It would smuggle in another action."""
     device = _device(tmp_path, mode="honest\naction=on")
 
-    (answer,) = _ask(tmp_path, _order(device, FenceAction.OFF))
+    (answer,) = _run_calls(tmp_path, _fence_call(device, FenceAction.OFF))
 
     assert "`mode` holds a line break" in answer.error
     assert not (tmp_path / "log").exists()
@@ -191,6 +193,8 @@ def test_a_node_that_does_not_answer_is_an_answer(tmp_path: Path) -> None:
     """The fencer then tries another."""
     nobody = NodeName("node8")
 
-    (answer,) = _ask(tmp_path, _order(_device(tmp_path), FenceAction.OFF, nobody))
+    (answer,) = _run_calls(
+        tmp_path, _fence_call(_device(tmp_path), FenceAction.OFF, nobody)
+    )
 
     assert "node8" in answer.error

@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.host.belongings import Belongings
 from clusterd.host.killing import kill_pass
+from clusterd.host.owned_objects import OwnedObjects
 
 pytestmark = pytest.mark.process
 
@@ -32,7 +32,7 @@ def test_every_process_of_the_instance_and_no_other_is_killed(tmp_path: Path) ->
         _sleeper(f"{mark}2") as longer,
         _sleeper(f"{mark}:1") as sibling,
     ):
-        found = kill_pass([mark], None, Belongings(tmp_path))
+        found = kill_pass([mark], None, OwnedObjects(tmp_path))
 
         assert found == (mark,)
         assert one.wait(1) == two.wait(1) == -9
@@ -42,16 +42,16 @@ def test_every_process_of_the_instance_and_no_other_is_killed(tmp_path: Path) ->
 
 def test_an_instance_without_processes_is_done(tmp_path: Path) -> None:
     """Nothing to kill is what was wanted; a missing cgroup is no obstacle."""
-    assert kill_pass(["nobody-has-this"], tmp_path, Belongings(tmp_path)) == ()
+    assert kill_pass(["nobody-has-this"], tmp_path, OwnedObjects(tmp_path)) == ()
 
 
 def test_descent_tells_whose_a_process_is(tmp_path: Path) -> None:
     """As that of a database, which is started with an environment of its own."""
-    belongings, name = Belongings(tmp_path / "notes"), f"db-{os.getpid()}"
+    belongings, name = OwnedObjects(tmp_path / "notes"), f"db-{os.getpid()}"
     words = ["env", "-i", "setsid", "sleep", "60"]
-    with belongings.descent.handed_down(name):
+    with belongings.timer_slacks.inherited_by_children(name):
         ours = subprocess.Popen(words)
-    with belongings.descent.handed_down(f"{name}:1"):
+    with belongings.timer_slacks.inherited_by_children(f"{name}:1"):
         sibling = subprocess.Popen(words)
     with ours, sibling, subprocess.Popen(words) as foreign:
         try:
@@ -68,7 +68,7 @@ def test_descent_tells_whose_a_process_is(tmp_path: Path) -> None:
 def test_pass_spares_the_runner_while_it_spawns_an_agent(tmp_path):
     notes, name = tmp_path / "notes", f"db-{os.getpid()}"
     runner = (
-        "import pathlib, sys; from clusterd.host.belongings import Belongings\n"
+        "import pathlib, sys; from clusterd.host.owned_objects import Belongings\n"
         "with Belongings(pathlib.Path(sys.argv[1])).descent.handed_down(sys.argv[2]):\n"
         "    print(flush=True); sys.stdin.read()"
     )
@@ -76,13 +76,13 @@ def test_pass_spares_the_runner_while_it_spawns_an_agent(tmp_path):
     with subprocess.Popen(command, stdin=-1, stdout=-1) as spawning:
         spawning.stdout.readline()
 
-        assert kill_pass([name], None, Belongings(notes)) == ()
+        assert kill_pass([name], None, OwnedObjects(notes)) == ()
     assert spawning.returncode == 0
 
 
 def test_one_pass_kills_all_instances_and_returns_those_it_found(tmp_path):
     one, two, idle = (f"{name}-{os.getpid()}" for name in ("one", "two", "idle"))
-    belongings = Belongings(tmp_path / "notes")
+    belongings = OwnedObjects(tmp_path / "notes")
     with _sleeper(one) as first, _sleeper(two) as second:
         assert kill_pass([one, idle, two], None, belongings) == (one, two)
 
@@ -91,9 +91,9 @@ def test_one_pass_kills_all_instances_and_returns_those_it_found(tmp_path):
 
 
 def test_pass_spares_the_stop_agents_of_the_teardown(tmp_path):
-    belongings, name = Belongings(tmp_path / "notes"), f"db-{os.getpid()}"
+    belongings, name = OwnedObjects(tmp_path / "notes"), f"db-{os.getpid()}"
     environment = {"CLUSTERD_TEARDOWN": "1", "CLUSTERD_RESOURCE": name}
-    with belongings.descent.handed_down(name):
+    with belongings.timer_slacks.inherited_by_children(name):
         agent = subprocess.Popen(["/bin/cat"], env=environment, stdin=-1, stdout=-1)
     with agent:
         agent.stdin.write(b"\n")

@@ -9,9 +9,13 @@ import pytest
 
 from clusterd.api.remote_server import HANDSHAKES_MAX
 from clusterd.daemon import http_server
-from clusterd.net import enrol_server
-from clusterd.net.addresses import enrol_address, split_address, user_address
-from clusterd.wire.enrol import JoinRequest, answer_from_bytes, request_to_bytes
+from clusterd.net import join_server
+from clusterd.net.addresses import (
+    join_service_address,
+    remote_api_address,
+    split_address,
+)
+from clusterd.wire.join import JoinRequest, request_to_bytes, response_from_bytes
 from tests.loopback import reserve_port
 from tests.process.local_daemon import TIMEOUT, machines
 
@@ -46,8 +50,10 @@ def _get(address, path, headers=b""):
 def _join(daemon, request):
     ca = grpc.ssl_channel_credentials((daemon.data / "tls/ca.crt").read_bytes())
     options = [("grpc.ssl_target_name_override", "n1"), ("grpc.enable_http_proxy", 0)]
-    with grpc.secure_channel(enrol_address(daemon.address), ca, options) as channel:
-        call = channel.stream_unary(f"/{enrol_server.ENROL_SERVICE}/Join")
+    with grpc.secure_channel(
+        join_service_address(daemon.address), ca, options
+    ) as channel:
+        call = channel.stream_unary(f"/{join_server.JOIN_SERVICE}/Join")
         return call(iter(request), timeout=TIMEOUT)
 
 
@@ -63,8 +69,11 @@ def test_metrics_port_rejects_oversized_headers(daemon):
 def test_idle_connections_are_limited(daemon, port):
     address, limit = {
         "metrics": (daemon.metrics, http_server.CONNECTIONS_MAX),
-        "remote API": (user_address(daemon.address), HANDSHAKES_MAX),
-        "enrolment": (enrol_address(daemon.address), enrol_server.CONNECTIONS_MAX),
+        "remote API": (remote_api_address(daemon.address), HANDSHAKES_MAX),
+        "enrolment": (
+            join_service_address(daemon.address),
+            join_server.CONNECTIONS_MAX,
+        ),
     }[port]
     with contextlib.ExitStack() as stack:
         idle = [stack.enter_context(_connect(address)) for _ in range(limit + EXTRA)]
@@ -81,7 +90,7 @@ def test_idle_connections_are_limited(daemon, port):
 
 def test_enrolment_port_rejects_oversized_and_missing_requests(daemon):
     for request, code in (
-        ([bytes(2 * enrol_server.REQUEST_BYTES)], grpc.StatusCode.RESOURCE_EXHAUSTED),
+        ([bytes(2 * join_server.REQUEST_BYTES)], grpc.StatusCode.RESOURCE_EXHAUSTED),
         ([], grpc.StatusCode.INVALID_ARGUMENT),
     ):
         with pytest.raises(grpc.RpcError) as caught:
@@ -94,7 +103,7 @@ def test_wrong_token_causes_no_log_write(daemon):
     daemon.must("wait", "--wait", "30s")
     before = daemon.status()["index"]
 
-    answer = answer_from_bytes(_join(daemon, [request_to_bytes(request)]))
+    answer = response_from_bytes(_join(daemon, [request_to_bytes(request)]))
 
     assert "unknown or has expired" in answer.reason
     assert daemon.status()["index"] == before

@@ -13,9 +13,9 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from clusterd.host.log_store import LogStore, Record, Save, Stored
+from clusterd.host.log_store import LogStore, Record, Save, StoredLog
 from clusterd.host.log_writer import LogWriter
-from clusterd.host.storage_fault import StorageFault
+from clusterd.host.storage_errors import StorageError
 
 pytestmark = pytest.mark.process
 
@@ -61,7 +61,7 @@ class Pristine:
     closed: bytes
     open: bytes
     wal: bytes
-    states: list[Stored]
+    states: list[StoredLog]
 
 
 @pytest.fixture(scope="module")
@@ -79,7 +79,7 @@ def pristine() -> Iterator[Pristine]:
         yield Pristine(path.read_bytes(), open_, wal, states)
 
 
-def _load(content: bytes, wal: bytes | None = None) -> Stored | None:
+def _load(content: bytes, wal: bytes | None = None) -> StoredLog | None:
     """Load these files; None when they were refused."""
     with tempfile.TemporaryDirectory() as folder:
         path = Path(folder) / "log.db"
@@ -88,11 +88,11 @@ def _load(content: bytes, wal: bytes | None = None) -> Stored | None:
             path.with_name("log.db-wal").write_bytes(wal)
         try:
             store = LogStore(path)
-        except StorageFault:
+        except StorageError:
             return None
         try:
             return store.load()
-        except StorageFault:
+        except StorageError:
             return None
         finally:
             store.close()
@@ -127,9 +127,9 @@ def test_a_flipped_bit_gives_a_prefix_that_is_told_or_a_fault(
 
     if found is None or found == saved:
         return
-    assert found.cut is not None
+    assert found.truncated is not None
     assert found.entries == saved.entries[: len(found.entries)]
-    assert found.cut.first == saved.entries[0].index + len(found.entries)
+    assert found.truncated.first == saved.entries[0].index + len(found.entries)
     assert (found.hard_state, found.snapshot) == (saved.hard_state, saved.snapshot)
 
 
@@ -171,7 +171,7 @@ def test_what_was_acknowledged_survives_a_kill(tmp_path: Path, after: int) -> No
     store.close()
 
     last = stored.entries[-1].index
-    assert stored.cut is None
+    assert stored.truncated is None
     assert last >= promised
     assert stored.hard_state is not None
     assert int(stored.hard_state) == last, "entries and hard state are one transaction"
@@ -185,7 +185,7 @@ def test_the_writer_tells_every_ticket_in_order_and_groups_commits(
 ) -> None:
     """Saves queued at once are far fewer syncs than saves."""
     told: list[tuple[int, ...]] = []
-    raised: list[StorageFault] = []
+    raised: list[StorageError] = []
 
     async def write() -> None:
         done = asyncio.Event()
@@ -215,12 +215,12 @@ def test_the_writer_tells_every_ticket_in_order_and_groups_commits(
 def test_the_writer_fails_once_and_writes_nothing_after(tmp_path: Path) -> None:
     """A gap is a bug; like a broken disk it ends all writing."""
     told: list[tuple[int, ...]] = []
-    failures: list[StorageFault] = []
+    failures: list[StorageError] = []
 
     async def write() -> None:
         failed = asyncio.Event()
 
-        def fail(fault: StorageFault) -> None:
+        def fail(fault: StorageError) -> None:
             failures.append(fault)
             failed.set()
 

@@ -8,25 +8,25 @@ import pytest
 from clusterd.membership.heartbeat import Renew
 from clusterd.membership.standing import Standing
 from clusterd.net import authorization
-from clusterd.net.faults import PeerUnreachable
-from clusterd.net.way import BULK_FROM
+from clusterd.net.errors import PeerUnreachableError
+from clusterd.net.link import BULK_THRESHOLD
 from clusterd.raft.entry import Entry
 from clusterd.raft.message import Message, MessageKind
-from tests.process.net_cluster import N1, N2, Station, meshed, run, running
+from tests.process.net_cluster import N1, N2, Endpoint, meshed, run, running
 
 pytestmark = pytest.mark.process
 
 RENEW = Renew(sender=N2, session=1, sequence=1, sent_at=0.0, boot="b", raft_id=2)
 APPEND = Message(kind=MessageKind.APP, sender=2, to=1)
 PROPOSAL = replace(APPEND, kind=MessageKind.PROP, entries=(Entry(data=b"x"),))
-LARGE = replace(APPEND, entries=(Entry(data=bytes(2 * BULK_FROM)),))
+LARGE = replace(APPEND, entries=(Entry(data=bytes(2 * BULK_THRESHOLD)),))
 
 
 def test_removed_node_is_cut_off_and_told():
     """Streams that were open before the removal end, too."""
 
     async def scene():
-        member, removed = Station(N1), Station(N2, raft_id=2)
+        member, removed = Endpoint(N1), Endpoint(N2, raft_id=2)
         async with meshed(member, removed):
             member.standings[2] = Standing.REMOVED
             removed.network.send_link(N1, RENEW)
@@ -34,8 +34,8 @@ def test_removed_node_is_cut_off_and_told():
                 removed.network.send_raft(N1, message)
 
             await removed.until(lambda: len(removed.removal_reporters) > 3)
-            with pytest.raises(PeerUnreachable, match="removed from the cluster"):
-                await removed.network.ask(N1, b"question", 5.0)
+            with pytest.raises(PeerUnreachableError, match="removed from the cluster"):
+                await removed.network.request(N1, b"question", 5.0)
 
             assert set(removed.removal_reporters) == {N1}
             assert (member.links, member.rafts) == ([], [])
@@ -49,7 +49,7 @@ def test_non_member_may_replicate_but_not_propose_or_ask(standing, monkeypatch):
     monkeypatch.setattr(authorization, "CATCH_UP_TIMEOUT", 0.1)
 
     async def scene():
-        member, other = Station(N1), Station(N2, raft_id=2)
+        member, other = Endpoint(N1), Endpoint(N2, raft_id=2)
         member.standings[2] = standing
         async with meshed(member, other):
             other.network.send_link(N1, RENEW)
@@ -58,8 +58,8 @@ def test_non_member_may_replicate_but_not_propose_or_ask(standing, monkeypatch):
             await member.until(lambda: len(member.rafts) >= 2 and bool(member.links))
 
             assert [each.kind for _, each in member.rafts] == [MessageKind.APP] * 2
-            with pytest.raises(PeerUnreachable, match="it refused"):
-                await other.network.ask(N1, b"question", 5.0)
+            with pytest.raises(PeerUnreachableError, match="it refused"):
+                await other.network.request(N1, b"question", 5.0)
             assert other.removal_reporters == []
 
     run(scene)
@@ -67,10 +67,10 @@ def test_non_member_may_replicate_but_not_propose_or_ask(standing, monkeypatch):
 
 def test_request_of_a_new_member_waits_for_a_lagging_receiver():
     async def scene():
-        lagging, new = Station(N1), Station(N2, raft_id=2)
+        lagging, new = Endpoint(N1), Endpoint(N2, raft_id=2)
         lagging.standings[2] = Standing.UNKNOWN
         async with meshed(lagging, new):
-            asking = asyncio.ensure_future(new.network.ask(N1, b"question", 5.0))
+            asking = asyncio.ensure_future(new.network.request(N1, b"question", 5.0))
             done, _ = await asyncio.wait([asking], timeout=0.2)
             lagging.standings.clear()
 
@@ -84,23 +84,23 @@ def test_older_daemon_is_identified_by_its_heartbeats():
     """It does not state its Raft ID when it calls."""
 
     async def scene():
-        member, old = Station(N1), Station(N2, raft_id=0)
+        member, old = Endpoint(N1), Endpoint(N2, raft_id=0)
         member.standings[0] = Standing.UNKNOWN
         async with meshed(member, old):
             old.network.send_link(N1, RENEW)
-            assert await old.network.ask(N1, b"question", 5.0)
+            assert await old.network.request(N1, b"question", 5.0)
 
             member.standings[2] = Standing.REMOVED
-            with pytest.raises(PeerUnreachable, match="Raft ID 2"):
-                await old.network.ask(N1, b"question", 5.0)
+            with pytest.raises(PeerUnreachableError, match="Raft ID 2"):
+                await old.network.request(N1, b"question", 5.0)
 
     run(scene)
 
 
 def test_removed_node_does_not_lock_out_the_member_that_reuses_its_name():
     async def scene():
-        member = Station(N1)
-        removed, successor = Station(N2, raft_id=2), Station(N2, raft_id=3)
+        member = Endpoint(N1)
+        removed, successor = Endpoint(N2, raft_id=2), Endpoint(N2, raft_id=3)
         member.standings[2] = Standing.REMOVED
         async with running(member, removed, successor):
             removed.network.set_peers({N1: member.address})
@@ -108,6 +108,6 @@ def test_removed_node_does_not_lock_out_the_member_that_reuses_its_name():
             successor.network.set_peers({N1: member.address})
 
             await successor.connected(N1)
-            assert await successor.network.ask(N1, b"question", 5.0)
+            assert await successor.network.request(N1, b"question", 5.0)
 
     run(scene)

@@ -7,16 +7,16 @@ import pytest
 
 from clusterd.membership.heartbeat import Renew, RenewAck
 from clusterd.model.names import NodeName
-from clusterd.net.faults import PeerUnreachable
+from clusterd.net.errors import PeerUnreachableError
 from clusterd.raft.entry import Entry, Snapshot
 from clusterd.raft.message import Message, MessageKind
 from tests.process.net_cluster import (
     N1,
     N2,
     N3,
-    PATIENCE,
-    Station,
-    Wire,
+    TIMEOUT,
+    CuttableProxy,
+    Endpoint,
     meshed,
     run,
     running,
@@ -55,7 +55,7 @@ def test_streams_carry_heartbeats_and_consensus_with_the_proven_sender() -> None
     """Three members, everybody to everybody."""
 
     async def scene() -> None:
-        one, two, three = Station(N1), Station(N2), Station(N3)
+        one, two, three = Endpoint(N1), Endpoint(N2), Endpoint(N3)
         async with meshed(one, two, three):
             one.network.send_link(N2, renew(N1))
             three.network.send_link(N2, renew(N3))
@@ -72,7 +72,7 @@ def test_consensus_messages_arrive_in_order() -> None:
     """Raft tolerates disorder, but pays for it."""
 
     async def scene() -> None:
-        one, two = Station(N1), Station(N2)
+        one, two = Endpoint(N1), Endpoint(N2)
         async with meshed(one, two):
             for index in range(2000):
                 one.network.send_raft(N2, append(index))
@@ -87,7 +87,7 @@ def test_answers_return_on_the_stream_of_the_question() -> None:
     """Where the asker is known to be reachable: it may not be dialled at all."""
 
     async def scene() -> None:
-        one, two = Station(N1), Station(N2)
+        one, two = Endpoint(N1), Endpoint(N2)
         async with running(one, two):
             one.network.set_peers({N2: two.address})  # Two does not dial one.
             await one.connected(N2)
@@ -105,7 +105,7 @@ def test_heartbeats_use_the_peers_stream_while_ours_is_down() -> None:
     """One direction of dialling suffices for both directions of heartbeats."""
 
     async def scene() -> None:
-        one, two = Station(N1), Station(N2)
+        one, two = Endpoint(N1), Endpoint(N2)
         async with running(one, two):
             one.network.set_peers({N2: two.address})
             two.network.set_peers({N1: "127.0.0.1:1"})
@@ -127,9 +127,9 @@ def test_a_request_is_answered_by_the_other_node() -> None:
     """The API forwards to the coordinator."""
 
     async def scene() -> None:
-        one, two = Station(N1), Station(N2)
+        one, two = Endpoint(N1), Endpoint(N2)
         async with meshed(one, two):
-            answer = await one.network.ask(N2, b"status", 2.0)
+            answer = await one.network.request(N2, b"status", 2.0)
 
         assert answer == b"status for node1"
 
@@ -140,25 +140,25 @@ def test_a_request_that_cannot_be_answered_says_why() -> None:
     """Nothing listens; nobody of that name; no answer in time."""
 
     async def scene() -> None:
-        one, two = Station(N1), Station(N2)
+        one, two = Endpoint(N1), Endpoint(N2)
         async with meshed(one, two):
             one.network.set_peers({N2: two.address, N3: "127.0.0.1:1"})
-            with pytest.raises(PeerUnreachable, match="connection refused"):
-                await one.network.ask(N3, b"status", 2.0)
-            with pytest.raises(PeerUnreachable, match="not a member"):
-                await one.network.ask(NodeName("node9"), b"status", 2.0)
-            with pytest.raises(PeerUnreachable, match="no answer in time"):
-                await one.network.ask(N2, b"never", 0.2)
+            with pytest.raises(PeerUnreachableError, match="connection refused"):
+                await one.network.request(N3, b"status", 2.0)
+            with pytest.raises(PeerUnreachableError, match="not a member"):
+                await one.network.request(NodeName("node9"), b"status", 2.0)
+            with pytest.raises(PeerUnreachableError, match="no answer in time"):
+                await one.network.request(N2, b"never", 0.2)
 
     run(scene)
 
 
-async def answered(station: Station, peer: NodeName) -> bytes:
+async def answered(station: Endpoint, peer: NodeName) -> bytes:
     """Ask until there is an answer."""
     while True:
         try:
-            return await station.network.ask(peer, b"status", 0.5)
-        except PeerUnreachable:
+            return await station.network.request(peer, b"status", 0.5)
+        except PeerUnreachableError:
             await asyncio.sleep(0.1)
 
 
@@ -166,15 +166,15 @@ def test_requests_work_again_soon_after_the_peer_is_back() -> None:
     """The default back-off of gRPC, up to two minutes, does not apply."""
 
     async def scene() -> None:
-        one, two = Station(N1), Station(N2)
+        one, two = Endpoint(N1), Endpoint(N2)
         async with running(one):
             async with running(two):
                 one.network.set_peers({N2: two.address})
                 await answered(one, N2)
                 port = two.network.port
-            with pytest.raises(PeerUnreachable):
-                await one.network.ask(N2, b"status", 1.0)
-            again = Station(N2, port=port)
+            with pytest.raises(PeerUnreachableError):
+                await one.network.request(N2, b"status", 1.0)
+            again = Endpoint(N2, port=port)
             async with running(again):
                 answer = await answered(one, N2)
 
@@ -187,15 +187,15 @@ def test_requests_do_not_hang_on_a_connection_that_died() -> None:
     """Heartbeats notice a cut within a second; requests learn it from them."""
 
     async def scene() -> None:
-        one, two = Station(N1), Station(N2)
-        async with running(one, two), Wire(two.network.port) as wire:
+        one, two = Endpoint(N1), Endpoint(N2)
+        async with running(one, two), CuttableProxy(two.network.port) as wire:
             one.network.set_peers({N2: wire.address})
             await one.connected(N2)
             await answered(one, N2)
             wire.cut()
-            await one.told("peer-unreachable")
+            await one.wait_for_note("peer-unreachable")
             wire.heal()
-            async with asyncio.timeout(PATIENCE):
+            async with asyncio.timeout(TIMEOUT):
                 answer = await answered(one, N2)
 
         assert answer == b"status for node1"
@@ -207,7 +207,7 @@ def test_a_snapshot_of_any_size_arrives_and_heartbeats_overtake_it() -> None:
     """It has a connection of its own."""
 
     async def scene() -> None:
-        one, two = Station(N1), Station(N2)
+        one, two = Endpoint(N1), Endpoint(N2)
         large = snapshot(24 * 1024 * 1024)
         async with meshed(one, two):
             one.network.send_raft(N2, large)
@@ -227,7 +227,7 @@ def test_a_second_snapshot_is_dropped_while_one_is_on_its_way() -> None:
     """Two would only be slower; Raft sends again."""
 
     async def scene() -> None:
-        one, two = Station(N1), Station(N2)
+        one, two = Endpoint(N1), Endpoint(N2)
         async with meshed(one, two):
             one.network.send_raft(N2, snapshot(2_000_000))
             one.network.send_raft(N2, snapshot(2_000_001))
@@ -240,15 +240,15 @@ def test_a_second_snapshot_is_dropped_while_one_is_on_its_way() -> None:
 
 def test_restarted_peer_is_reconnected() -> None:
     async def scene() -> None:
-        one, two = Station(N1), Station(N2)
+        one, two = Endpoint(N1), Endpoint(N2)
         async with running(one):
             async with running(two):
                 one.network.set_peers({N2: two.address})
                 two.network.set_peers({N1: one.address})
                 await one.connected(N2)
                 port = two.network.port
-            lost = await one.told("peer-unreachable")
-            again = Station(N2, port=port)
+            lost = await one.wait_for_note("peer-unreachable")
+            again = Endpoint(N2, port=port)
             async with running(again):
                 again.network.set_peers({N1: one.address})
                 await one.connected(N2)
@@ -264,12 +264,12 @@ def test_silence_tears_the_stream_down_and_a_healed_wire_is_found() -> None:
     """TCP alone would wait for its own time-outs, up to half a minute."""
 
     async def scene() -> None:
-        one, two = Station(N1), Station(N2)
-        async with running(one, two), Wire(two.network.port) as wire:
+        one, two = Endpoint(N1), Endpoint(N2)
+        async with running(one, two), CuttableProxy(two.network.port) as wire:
             one.network.set_peers({N2: wire.address})
             await one.connected(N2)
             wire.cut()
-            note = await one.told("peer-unreachable")
+            note = await one.wait_for_note("peer-unreachable")
             wire.heal()
             await one.connected(N2)
 
@@ -282,12 +282,12 @@ def test_the_server_ends_a_silent_stream_as_well() -> None:
     """Else a node that lost its power would keep its name, and its replacement out."""
 
     async def scene() -> None:
-        one, two = Station(N1), Station(N2)
-        async with running(one, two), Wire(two.network.port) as wire:
+        one, two = Endpoint(N1), Endpoint(N2)
+        async with running(one, two), CuttableProxy(two.network.port) as wire:
             one.network.set_peers({N2: wire.address})
             await one.connected(N2)
             wire.cut()
-            reborn = Station(N1)
+            reborn = Endpoint(N1)
             async with running(reborn):
                 reborn.network.set_peers({N2: two.address})
                 await reborn.connected(N2)
@@ -303,18 +303,18 @@ def test_sending_to_nobody_never_waits_and_is_counted() -> None:
     """A dead peer costs nothing but a number."""
 
     async def scene() -> None:
-        one = Station(N1)
+        one = Endpoint(N1)
         async with running(one):
             one.network.set_peers({N2: "127.0.0.1:1"})
             for sequence in range(1000):
                 one.network.send_link(N2, renew(N1, sequence))
                 one.network.send_link(N3, renew(N1, sequence))
-            await one.told("peer-unreachable")
+            await one.wait_for_note("peer-unreachable")
             counted = one.network.statistics()
 
         assert counted[N2].dropped >= 1000 - 16
         assert counted[N3].dropped == 1000
-        assert "connection refused" in counted[N2].trouble
+        assert "connection refused" in counted[N2].last_error
 
     run(scene)
 
@@ -323,7 +323,7 @@ def test_a_peer_that_is_not_named_any_more_is_left_alone() -> None:
     """Who left the cluster is not dialled."""
 
     async def scene() -> None:
-        one, two = Station(N1), Station(N2)
+        one, two = Endpoint(N1), Endpoint(N2)
         async with meshed(one, two):
             one.network.set_peers({})
             await two.until(lambda: not one.is_connected(N2))
@@ -338,7 +338,7 @@ def test_an_unchanged_peer_keeps_its_streams() -> None:
     """Telling the same members again must not cost a heartbeat."""
 
     async def scene() -> None:
-        one, two = Station(N1), Station(N2)
+        one, two = Endpoint(N1), Endpoint(N2)
         async with meshed(one, two):
             one.network.set_peers({N1: one.address, N2: two.address})
 
@@ -353,13 +353,13 @@ def test_the_round_trip_is_measured() -> None:
     """In seconds, by the first ping already."""
 
     async def scene() -> None:
-        one, two = Station(N1), Station(N2)
+        one, two = Endpoint(N1), Endpoint(N2)
         async with meshed(one, two):
             await one.until(lambda: one.network.statistics()[N2].rtt is not None)
             rtt = one.network.statistics()[N2].rtt
 
         assert rtt is not None
-        assert 0 < rtt < PATIENCE
+        assert 0 < rtt < TIMEOUT
 
     run(scene)
 
@@ -369,10 +369,10 @@ def test_a_stopped_network_leaves_nothing_behind() -> None:
 
     async def scene() -> None:
         before = asyncio.all_tasks()
-        one, two = Station(N1), Station(N2)
+        one, two = Endpoint(N1), Endpoint(N2)
         async with meshed(one, two):
             port = one.network.port
-        again = Station(N1, port=port)
+        again = Endpoint(N1, port=port)
         async with running(again):
             pass
 
@@ -385,8 +385,8 @@ def test_when_one_of_two_links_is_cut_the_other_carries_everything() -> None:
     """Heartbeats go over both; consensus changes over long before an election."""
 
     async def scene() -> None:
-        one, two = Station(N1), Station(N2)
-        async with running(one, two), Wire(two.network.port) as first:
+        one, two = Endpoint(N1), Endpoint(N2)
+        async with running(one, two), CuttableProxy(two.network.port) as first:
             one.network.set_peers({N2: f"{first.address},{two.address}"})
             await one.until(lambda: all(e.is_connected for e in one.network.links()))
 
@@ -414,6 +414,6 @@ def test_when_one_of_two_links_is_cut_the_other_carries_everything() -> None:
 
         assert [each.is_connected for each in links] == [False, True]
         assert links[1].loss < 0.5
-        assert "silent" in links[0].trouble
+        assert "silent" in links[0].last_error
 
     run(scene)

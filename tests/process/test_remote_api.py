@@ -16,8 +16,12 @@ from clusterd.api.remote_server import RemoteServer
 from clusterd.host.clock import wall_time
 from clusterd.model.note import Note
 from clusterd.model.user import Role, User
-from clusterd.net.keyring import refresh, save_credentials, user_context
-from clusterd.net.tls import create_authority, issue_to
+from clusterd.net.certificate_files import (
+    reload_context,
+    remote_api_context,
+    save_credentials,
+)
+from clusterd.net.tls import create_ca, issue_node_credentials
 from clusterd.state.command import RemoveUser, SetUser
 from tests.fakes.backend import FIRST, FakeBackend
 
@@ -46,12 +50,14 @@ class Site:
     @contextlib.asynccontextmanager
     async def _serving(self) -> AsyncIterator[None]:
         keys = self.folder / "tls"
-        own = issue_to(self.backend.authority, FIRST, ["127.0.0.1"], wall_time())
+        own = issue_node_credentials(
+            self.backend.authority, FIRST, ["127.0.0.1"], wall_time()
+        )
         save_credentials(keys, own)
         service = RemoteServer(
             self.backend, lambda _, fault: self.faults.append(fault), self.notes.append
         )
-        self.context = user_context(keys)
+        self.context = remote_api_context(keys)
         await service.start("127.0.0.1", 0, self.context)
         # The first one is down: the client goes on to the next.
         here = (FIRST, f"127.0.0.1:{service.port}")
@@ -153,7 +159,7 @@ def test_a_certificate_of_another_cluster_is_no_certificate(site: Site) -> None:
     async def scene() -> None:
         site.client("bob", Role.ADMIN)
         own = site.backend.authority
-        site.backend.authority = create_authority("prod", wall_time())
+        site.backend.authority = create_ca("prod", wall_time())
         foreign = site.backend.issue_credentials("bob", 60.0)
         fault = await refused(site.stranger("bob", foreign.pem), "status")
         site.backend.authority = own
@@ -186,10 +192,12 @@ def test_after_an_exchange_of_keys_one_is_told_to_ask_for_new_access(
 
     async def scene() -> None:
         client = site.client("alice", Role.READ)
-        site.backend.authority = create_authority("prod", wall_time())
-        own = issue_to(site.backend.authority, FIRST, ["127.0.0.1"], wall_time())
+        site.backend.authority = create_ca("prod", wall_time())
+        own = issue_node_credentials(
+            site.backend.authority, FIRST, ["127.0.0.1"], wall_time()
+        )
         save_credentials(site.folder / "tls", own)
-        refresh(site.context, site.folder / "tls")
+        reload_context(site.context, site.folder / "tls")
         with pytest.raises(ApiError) as refused:
             await asyncio.to_thread(client.request, "status")
 

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from clusterd.host.clock import boot_time
-from clusterd.host.process import started_at
+from clusterd.host.process import process_start_time
 from clusterd.host.runner_protocol import (
     Collected,
     End,
@@ -26,7 +26,12 @@ from clusterd.host.runner_protocol import (
     Unwatch,
     encode,
 )
-from tests.process.runner_harness import Daemon, RunnerProcess, a_runner, order
+from tests.process.runner_harness import (
+    Daemon,
+    RunnerProcess,
+    run_request,
+    running_runner,
+)
 from tests.waiting import wait_for_exit, wait_for_text, wait_until
 
 pytestmark = [pytest.mark.process, pytest.mark.smoke]
@@ -41,7 +46,7 @@ echo $! | tee "$CLUSTERD_WATCH"
 @pytest.fixture
 def runner(tmp_path: Path) -> Iterator[RunnerProcess]:
     """Start a runner in a folder of its own."""
-    with a_runner(tmp_path) as started:
+    with running_runner(tmp_path) as started:
         yield started
 
 
@@ -67,7 +72,7 @@ def test_an_agent_finds_the_surroundings_of_the_standard(
     """
     agent = runner.agent("A", text)
 
-    exited = daemon.run(order(agent, environment={"OCF_RESKEY_x": "a b"}))
+    exited = daemon.run(run_request(agent, environment={"OCF_RESKEY_x": "a b"}))
 
     assert (exited.status, exited.stderr) == (7, "complaint\n")
     words = exited.stdout.strip().split("|")
@@ -82,7 +87,7 @@ def test_an_agent_reads_what_the_order_says(
     text = "cat; env | grep -c hunter2; ls -l /proc/self/fd | wc -l"
     agent = runner.agent("A", text)
 
-    exited = daemon.run(order(agent, stdin="action=off\npasswd=hunter2 ü\n"))
+    exited = daemon.run(run_request(agent, stdin="action=off\npasswd=hunter2 ü\n"))
 
     assert exited.stdout == "action=off\npasswd=hunter2 ü\n0\n5\n"
 
@@ -93,19 +98,19 @@ def test_sigpipe_kills_an_agent_as_anywhere_else(
     """Python ignores the signal, and what is ignored stays so over exec."""
     agent = runner.agent("A", "kill -PIPE $$; exit 0")
 
-    exited = daemon.run(order(agent))
+    exited = daemon.run(run_request(agent))
 
     assert (exited.status, exited.signal) == (None, signal.SIGPIPE)
 
 
 def test_a_leased_agent_is_told_of_the_guard(tmp_path: Path) -> None:
     """Only that one: what others bring up does not live by the lease."""
-    with a_runner(tmp_path, "--guard", "/run/guard.sock") as runner:
+    with running_runner(tmp_path, "--guard", "/run/guard.sock") as runner:
         daemon = runner.connect()
         agent = runner.agent("A", 'echo "<$CLUSTERD_GUARD>"')
 
-        leased = daemon.run(order(agent, run="1", leased=True))
-        other = daemon.run(order(agent, run="2"))
+        leased = daemon.run(run_request(agent, run="1", leased=True))
+        other = daemon.run(run_request(agent, run="2"))
 
     assert leased.stdout == "</run/guard.sock>\n"
     assert other.stdout == "<>\n"
@@ -118,22 +123,22 @@ def test_a_hanging_agent_is_killed_with_its_group(
     text = "trap '' TERM; sleep 300 & echo $!; setsid sleep 300 & echo $!; wait"
     agent = runner.agent("A", text)
 
-    exited = daemon.run(order(agent, timeout=0.3))
+    exited = daemon.run(run_request(agent, timeout=0.3))
 
     member, daemonised = map(int, exited.stdout.split())
     assert exited.timed_out
     assert exited.signal == signal.SIGKILL
     wait_for_exit(member)
-    assert started_at(daemonised) is not None
+    assert process_start_time(daemonised) is not None
     os.kill(daemonised, signal.SIGKILL)
 
 
 def test_a_run_can_be_killed(runner: RunnerProcess, daemon: Daemon) -> None:
     """A stop does not wait for a monitor; it is not a timeout."""
     agent = runner.agent("A", "sleep 300")
-    daemon.say(order(agent))
+    daemon.send(run_request(agent))
 
-    daemon.say(Kill(run="r1"))
+    daemon.send(Kill(run="r1"))
     exited = daemon.expect(Exited)
 
     assert (exited.signal, exited.timed_out) == (signal.SIGKILL, False)
@@ -152,7 +157,7 @@ def test_a_result_does_not_wait_for_a_daemon_that_keeps_the_pipes(
 
     os.mkfifo(runner.folder / "gate")
 
-    exited = daemon.run(order(agent))
+    exited = daemon.run(run_request(agent))
 
     assert (exited.status, exited.timed_out) == (0, False)
     with (runner.folder / "gate").open("r+b", buffering=0) as gate:
@@ -167,7 +172,7 @@ def test_megabytes_of_output_are_bounded_and_the_end_is_kept(
     text = "head -c 8000000 /dev/zero; head -c 300000 /dev/urandom >&2; echo END >&2"
     agent = runner.agent("A", text)
 
-    exited = daemon.run(order(agent))
+    exited = daemon.run(run_request(agent))
 
     assert exited.status == 0
     assert len(exited.stdout) == 64 << 10
@@ -195,14 +200,14 @@ def test_bad_agents_are_told_apart(
     """Nothing of it ends the runner."""
     agent = runner.agent("A", text, mode=mode)
 
-    exited = daemon.run(order(agent))
+    exited = daemon.run(run_request(agent))
 
     assert (exited.status, exited.errno) == (status, errno)
 
 
 def test_a_missing_agent_is_a_result(daemon: Daemon) -> None:
     """It may vanish between the look for it and the exec."""
-    exited = daemon.run(order(Path("/nowhere/agent")))
+    exited = daemon.run(run_request(Path("/nowhere/agent")))
 
     assert (exited.status, exited.errno) == (None, 2)
 
@@ -213,12 +218,12 @@ def test_a_run_asked_for_twice_is_run_once(
     """While it runs and afterwards; only what was collected is forgotten."""
     agent = runner.agent("A", f"echo x >> {runner.folder}/count; sleep 0.2")
 
-    daemon.say(order(agent))
-    first = daemon.run(order(agent))
-    again = daemon.run(order(agent))
+    daemon.send(run_request(agent))
+    first = daemon.run(run_request(agent))
+    again = daemon.run(run_request(agent))
     count = (runner.folder / "count").read_text()
-    daemon.say(Collected(run="r1"))
-    daemon.run(order(agent))
+    daemon.send(Collected(run="r1"))
+    daemon.run(run_request(agent))
 
     assert first == again
     assert count == "x\n"
@@ -230,14 +235,14 @@ def test_a_new_daemon_gets_what_the_old_one_missed(
 ) -> None:
     """Results wait until they are collected; runs go on without a daemon."""
     quick, slow = runner.agent("Q", "exit 3"), runner.agent("S", "sleep 0.4; exit 4")
-    daemon.run(order(quick, run="quick"))
-    daemon.say(order(slow, run="slow"))
-    daemon.heard()
+    daemon.run(run_request(quick, run="quick"))
+    daemon.send(run_request(slow, run="slow"))
+    daemon.pending_messages()
     daemon.close()
 
     second = runner.connect()
     before = second.expect(Exited, run="quick")
-    second.say(Collected(run="quick"))
+    second.send(Collected(run="quick"))
     after = second.expect(Exited, run="slow")
     third = runner.connect()
 
@@ -257,7 +262,9 @@ def test_fifty_agents_run_in_parallel(runner: RunnerProcess, daemon: Daemon) -> 
     with gate.open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         for number in range(50):
-            daemon.say(order(agent, run=str(number), instance=f"r{number}", timeout=60))
+            daemon.send(
+                run_request(agent, run=str(number), instance=f"r{number}", timeout=60)
+            )
         wait_until("50 agents", lambda: len(list(started.iterdir())) == 50)
     ends = [daemon.expect(Exited, run=str(number)) for number in range(50)]
 
@@ -267,13 +274,13 @@ def test_fifty_agents_run_in_parallel(runner: RunnerProcess, daemon: Daemon) -> 
 def test_nothing_leaks(runner: RunnerProcess, daemon: Daemon) -> None:
     """It runs for years: no descriptor, child or record is left."""
     agent = runner.agent("A", "exit 0")
-    daemon.run(order(agent, run="first"))
+    daemon.run(run_request(agent, run="first"))
     before = len(list(Path(f"/proc/{runner.pid}/fd").iterdir()))
 
     for number in range(30):
-        daemon.run(order(agent, run=str(number)))
-        daemon.say(Collected(run=str(number)))
-    daemon.heard()
+        daemon.run(run_request(agent, run=str(number)))
+        daemon.send(Collected(run=str(number)))
+    daemon.pending_messages()
 
     assert len(list(Path(f"/proc/{runner.pid}/fd").iterdir())) == before
     children = Path(f"/proc/{runner.pid}/task/{runner.pid}/children").read_text()
@@ -285,7 +292,7 @@ def test_killed_process_is_reported_without_a_monitor(
     runner: RunnerProcess, daemon: Daemon
 ) -> None:
     agent = runner.agent("A", WATCHED)
-    pid = int(daemon.run(order(agent, "start", watch=True)).stdout)
+    pid = int(daemon.run(run_request(agent, "start", watch=True)).stdout)
 
     os.kill(pid, signal.SIGKILL)
     noticed = daemon.expect(Noticed)
@@ -299,7 +306,7 @@ def test_a_process_that_nobody_named_is_noticed_too(
     """Agents of databases say nothing, and start them with an empty environment."""
     text = "env -i setsid sleep 300 </dev/null >/dev/null 2>&1 & echo $!"
     agent = runner.agent("A", text)
-    pid = int(daemon.run(order(agent, "start", watch=True)).stdout)
+    pid = int(daemon.run(run_request(agent, "start", watch=True)).stdout)
 
     os.kill(pid, signal.SIGKILL)
 
@@ -311,10 +318,10 @@ def test_what_is_stopped_on_purpose_is_not_noticed(
 ) -> None:
     """The file is forgotten with it: the pid will belong to somebody else."""
     agent = runner.agent("A", WATCHED)
-    pid = int(daemon.run(order(agent, "start", watch=True)).stdout)
+    pid = int(daemon.run(run_request(agent, "start", watch=True)).stdout)
 
-    daemon.say(Unwatch(instance="vip"))
-    daemon.heard()
+    daemon.send(Unwatch(instance="vip"))
+    daemon.pending_messages()
     os.kill(pid, signal.SIGKILL)
     wait_for_exit(pid)
 
@@ -329,9 +336,9 @@ def test_a_loss_is_told_once_although_the_file_still_names_it(
     text = 'test "$1" = start && { sleep 0 & echo $! > "$CLUSTERD_WATCH"; }; exit 0'
     agent = runner.agent("A", text)
 
-    daemon.run(order(agent, "start", watch=True))
+    daemon.run(run_request(agent, "start", watch=True))
     daemon.expect(Noticed)
-    daemon.run(order(agent, "monitor", run="r2", watch=True))
+    daemon.run(run_request(agent, "monitor", run="r2", watch=True))
 
     assert daemon.notices() == []
 
@@ -341,7 +348,7 @@ def test_a_new_runner_watches_what_the_old_one_watched(
 ) -> None:
     """Resources outlive their runner."""
     agent = runner.agent("A", WATCHED)
-    run = order(agent, "start", watch=True, instance="a/b.c:1")
+    run = run_request(agent, "start", watch=True, instance="a/b.c:1")
     pid = int(daemon.run(run).stdout)
     runner.kill()
     runner.start()
@@ -359,7 +366,7 @@ def test_a_new_runner_begins_although_something_ended_meanwhile(
 ) -> None:
     """Else the node would never come back: each runner would find the same."""
     agent = runner.agent("A", WATCHED)
-    pid = int(daemon.run(order(agent, "start", watch=True)).stdout)
+    pid = int(daemon.run(run_request(agent, "start", watch=True)).stdout)
     runner.kill()
     os.kill(pid, signal.SIGKILL)
 
@@ -373,11 +380,11 @@ def test_agents_of_a_dead_runner_are_ended_by_the_next(
 ) -> None:
     """Their results are lost; what recovers the resource must not meet them."""
     agent = runner.agent("A", f"echo $$ > {runner.folder}/pid; sleep 300")
-    daemon.say(order(agent))
+    daemon.send(run_request(agent))
     pid = int(wait_for_text(runner.folder / "pid"))
 
     runner.kill()
-    survived = started_at(pid) is not None
+    survived = process_start_time(pid) is not None
     runner.start()
     second = runner.connect()
 
@@ -405,11 +412,11 @@ def cgroup() -> Iterator[Path]:
 
 def test_processes_of_a_resource_share_a_cgroup(tmp_path: Path, cgroup: Path) -> None:
     """Then they can be killed exactly, wherever they hide."""
-    with a_runner(tmp_path, "--cgroup", str(cgroup)) as runner:
+    with running_runner(tmp_path, "--cgroup", str(cgroup)) as runner:
         daemon = runner.connect()
         agent = runner.agent("A", "grep clusterd-test /proc/self/cgroup")
 
-        exited = daemon.run(order(agent, instance="haproxy:1"))
+        exited = daemon.run(run_request(agent, instance="haproxy:1"))
 
     assert exited.stdout.rstrip().endswith("/clusterd-test/haproxy:1")
 
@@ -417,11 +424,11 @@ def test_processes_of_a_resource_share_a_cgroup(tmp_path: Path, cgroup: Path) ->
 def test_the_end_of_the_last_process_is_noticed(tmp_path: Path, cgroup: Path) -> None:
     """Also with agents that do not say what they start; monitors change nothing."""
     start = "for i in 1 2; do setsid sleep 300 >/dev/null 2>&1 & echo $!; done"
-    with a_runner(tmp_path, "--cgroup", str(cgroup)) as runner:
+    with running_runner(tmp_path, "--cgroup", str(cgroup)) as runner:
         daemon = runner.connect()
         agent = runner.agent("A", f'[ "$1" = monitor ] || {{ {start}; }}')
-        first, last = daemon.run(order(agent, "start", watch=True)).stdout.split()
-        daemon.run(order(agent, run="r2", watch=True))
+        first, last = daemon.run(run_request(agent, "start", watch=True)).stdout.split()
+        daemon.run(run_request(agent, run="r2", watch=True))
         os.kill(int(first), signal.SIGKILL)
         wait_for_exit(int(first))
         assert daemon.notices() == []
@@ -430,7 +437,7 @@ def test_the_end_of_the_last_process_is_noticed(tmp_path: Path, cgroup: Path) ->
 
         noticed = daemon.expect(Noticed)
         assert noticed == Noticed(instance="vip", what="its last process exited")
-        daemon.run(order(agent, run="r3", watch=True))
+        daemon.run(run_request(agent, run="r3", watch=True))
         assert daemon.notices() == []
 
 
@@ -459,18 +466,20 @@ def test_a_vanished_address_and_a_lost_link_are_noticed(tmp_path: Path) -> None:
       down) ip link set d1 down;;
     esac
     """
-    with a_runner(tmp_path, prefix=("unshare", "-n")) as runner:
+    with running_runner(tmp_path, prefix=("unshare", "-n")) as runner:
         daemon = runner.connect()
         agent = runner.agent("A", text)
         env = {"OCF_RESKEY_ip": "192.0.2.2/24"}
-        watched = order(agent, "start", watch=True, instance="vip", environment=env)
+        watched = run_request(
+            agent, "start", watch=True, instance="vip", environment=env
+        )
         daemon.run(watched)
-        first = order(agent, run="r2", watch=True, instance="first")
+        first = run_request(agent, run="r2", watch=True, instance="first")
         daemon.run(replace(first, environment={"OCF_RESKEY_ip": "192.0.2.1"}))
 
-        daemon.run(order(agent, "remove", run="r3"))
+        daemon.run(run_request(agent, "remove", run="r3"))
         removed = daemon.expect(Noticed)
-        daemon.run(order(agent, "down", run="r4"))
+        daemon.run(run_request(agent, "down", run="r4"))
         down = daemon.expect(Noticed)
 
         assert (removed.instance, down.instance) == ("vip", "first")
@@ -482,10 +491,10 @@ def test_a_vanished_address_and_a_lost_link_are_noticed(tmp_path: Path) -> None:
 def test_garbage_is_answered_and_survived(daemon: Daemon) -> None:
     """A wrong line has a sentence as its answer, and the next one is read."""
     for line in (b"\xff\n", b'{"is":"run"}\n', b'{"is":"kill","run":[]}\n'):
-        daemon.say_raw(line)
+        daemon.send_raw(line)
         daemon.expect(Trouble)
 
-    daemon.say(List())
+    daemon.send(List())
     assert daemon.expect(type(daemon.hello)).boot == daemon.hello.boot
 
 
@@ -494,7 +503,7 @@ def test_a_line_without_end_is_hung_up_on(
 ) -> None:
     """Memory is bounded, whoever talks."""
     with pytest.raises((BrokenPipeError, ConnectionResetError)):
-        daemon.say_raw(b"x" * (8 << 20))
+        daemon.send_raw(b"x" * (8 << 20))
 
     assert runner.connect().hello.boot == daemon.hello.boot
 
@@ -507,7 +516,7 @@ def test_a_daemon_that_does_not_read_stops_nothing(runner: RunnerProcess) -> Non
     ends.mkdir()
     agent = runner.agent("A", f"head -c 64000 /dev/zero; touch {ends}/$$")
 
-    orders = [encode(order(agent, run=str(number))) for number in range(40)]
+    orders = [encode(run_request(agent, run=str(number))) for number in range(40)]
     deaf.sendall(b"".join(orders))
 
     wait_until("40 finished agents", lambda: len(list(ends.iterdir())) == 40)
@@ -521,9 +530,9 @@ def test_a_daemon_that_does_not_read_stops_nothing(runner: RunnerProcess) -> Non
 def test_end_waits_for_what_is_running(runner: RunnerProcess, daemon: Daemon) -> None:
     """A node that stops gracefully has stopped its resources before."""
     agent = runner.agent("A", "sleep 0.2; exit 5")
-    daemon.say(order(agent))
+    daemon.send(run_request(agent))
 
-    daemon.say(End())
+    daemon.send(End())
 
     assert daemon.expect(Exited).status == 5
     assert runner.wait() == 0
@@ -532,10 +541,10 @@ def test_end_waits_for_what_is_running(runner: RunnerProcess, daemon: Daemon) ->
 
 def test_without_a_daemon_it_ends_when_nothing_is_left(tmp_path: Path) -> None:
     """A killed daemon may never come back; what runs is still looked after."""
-    with a_runner(tmp_path, "--patience", "0.2") as runner:
+    with running_runner(tmp_path, "--patience", "0.2") as runner:
         daemon = runner.connect()
         agent = runner.agent("A", WATCHED)
-        pid = int(daemon.run(order(agent, "start", watch=True)).stdout)
+        pid = int(daemon.run(run_request(agent, "start", watch=True)).stdout)
         daemon.close()
         time.sleep(0.5)  # Longer than it would wait.
         runner.connect().close()
@@ -551,8 +560,10 @@ def test_what_needs_a_lease_is_not_begun_after_its_end(
     """A frozen runner must not bring up what may by now run elsewhere."""
     agent = runner.agent("A", f"touch {tmp_path}/begun")
 
-    late = daemon.run(replace(order(agent), not_after=boot_time()))
-    in_time = daemon.run(replace(order(agent), run="2", not_after=boot_time() + 60))
+    late = daemon.run(replace(run_request(agent), not_after=boot_time()))
+    in_time = daemon.run(
+        replace(run_request(agent), run="2", not_after=boot_time() + 60)
+    )
 
     assert (late.too_late, late.status) == (True, None)
     assert (in_time.too_late, in_time.status) == (False, 0)
@@ -565,14 +576,14 @@ def test_a_secret_reaches_the_agent_and_nobody_else(tmp_path: Path) -> None:
     (folder / "db").write_text("hunter2\n")
     (folder / "db").chmod(0o600)
     text = 'test "$OCF_RESKEY_pw" = hunter2 && echo "it is $OCF_RESKEY_pw"'
-    with a_runner(tmp_path, "--secrets", str(folder)) as runner:
+    with running_runner(tmp_path, "--secrets", str(folder)) as runner:
         agent, daemon = runner.agent("A", text), runner.connect()
 
         known = {"OCF_RESKEY_pw": "secret:db"}
-        told = daemon.run(order(agent, "start", run="1", environment=known))
+        told = daemon.run(run_request(agent, "start", run="1", environment=known))
         unknown = {"OCF_RESKEY_pw": "secret:no"}
-        refused = daemon.run(order(agent, "start", run="2", environment=unknown))
-        stopped = daemon.run(order(agent, "stop", run="3", environment=unknown))
+        refused = daemon.run(run_request(agent, "start", run="2", environment=unknown))
+        stopped = daemon.run(run_request(agent, "stop", run="3", environment=unknown))
 
     assert (told.status, told.stdout) == (0, "it is ***\n")
     assert refused.status == 5

@@ -28,17 +28,17 @@ pytestmark = pytest.mark.process
 Wanted = TypeVar("Wanted")
 
 
-class Ears:
+class InputRecorder:
     """Hears inputs, and lets a test wait for one of them."""
 
     def __init__(self) -> None:
         self._notes: asyncio.Queue[Note] = asyncio.Queue()
-        self.heard: list[Input] = []
+        self.inputs: list[Input] = []
         self._news = asyncio.Event()
 
     def on_input(self, what: Input) -> None:
         """Take one input."""
-        self.heard.append(what)
+        self.inputs.append(what)
         self._news.set()
 
     def on_note(self, note: Note) -> None:
@@ -55,9 +55,9 @@ class Ears:
         """Return the next input of this type and forget it."""
         async with asyncio.timeout(10):
             while True:
-                for each in self.heard:
+                for each in self.inputs:
                     if isinstance(each, kind):
-                        self.heard.remove(each)
+                        self.inputs.remove(each)
                         return each
                 self._news.clear()
                 await self._news.wait()
@@ -69,7 +69,7 @@ class Node:
     def __init__(self, folder: Path) -> None:
         self.settings = RunnerSettings(
             socket=folder / "runner.sock",
-            folders=(folder / "missing", folder / "agents"),
+            agent_directories=(folder / "missing", folder / "agents"),
             scratch=folder / "scratch",
             stderr=folder / "runner.log",
         )
@@ -80,12 +80,12 @@ class Node:
         """Write an agent; return an order to run it."""
         (self._agents / name).write_text(f"#!/bin/sh\n{text}\n")
         (self._agents / name).chmod(0o755)
-        return an_order(name)
+        return run_effect(name)
 
     @contextlib.asynccontextmanager
-    async def daemon(self) -> AsyncIterator[tuple[RunnerClient, Ears]]:
+    async def daemon(self) -> AsyncIterator[tuple[RunnerClient, InputRecorder]]:
         """Be the daemon for a while."""
-        ears = Ears()
+        ears = InputRecorder()
         client = RunnerClient(self.settings, ears.on_input, ears.on_note)
         client.start()
         try:
@@ -104,7 +104,7 @@ class Node:
         raise AssertionError("no runner")
 
 
-def an_order(name: str, run: str = "1", **more: object) -> RunAgent:
+def run_effect(name: str, run: str = "1", **more: object) -> RunAgent:
     """Return an order to run agent `ocf:test:NAME`."""
     facts: dict[str, object] = {"timeout": 10.0, "environment": {}} | more
     return RunAgent(
@@ -156,7 +156,7 @@ def test_a_result_that_came_between_two_daemons_is_heard_once(tmp_path: Path) ->
         async with node.daemon() as (client, ears):
             await ears.expect(RunnerAttached)
             client.perform(order)
-            client.perform(an_order("Q", run="2"))
+            client.perform(run_effect("Q", run="2"))
             await ears.expect(AgentExited)  # So the slow one has begun.
         async with node.daemon() as (client, ears):
             attached = await ears.expect(RunnerAttached)
@@ -165,13 +165,13 @@ def test_a_result_that_came_between_two_daemons_is_heard_once(tmp_path: Path) ->
             client.perform(order)
             exited = await ears.expect(AgentExited)
             client.perform(CollectedAgent(run="1"))
-            client.perform(an_order("Q", run="3"))
+            client.perform(run_effect("Q", run="3"))
             last = await ears.expect(AgentExited)
 
             assert attached.running == ("1",)
             assert (again.run, exited.status) == ("2", 4)
             assert last.run == "3"
-            assert ears.heard == []
+            assert ears.inputs == []
 
     run(node, story())
 
@@ -183,9 +183,9 @@ def test_an_agent_that_does_not_exist_is_an_answer(tmp_path: Path) -> None:
     async def story() -> None:
         async with node.daemon() as (client, ears):
             await ears.expect(RunnerAttached)
-            client.perform(an_order("nothing"))
+            client.perform(run_effect("nothing"))
             missing = await ears.expect(AgentExited)
-            client.perform(an_order("../../../bin/true"))
+            client.perform(run_effect("../../../bin/true"))
             outside = await ears.expect(AgentExited)
 
         assert missing.errno == outside.errno == 2
@@ -226,7 +226,7 @@ def test_a_run_is_killed_and_a_process_noticed(tmp_path: Path) -> None:
             client.perform(hanging)
             client.perform(KillAgent(run="1"))
             killed = await ears.expect(AgentExited)
-            client.perform(an_order("W", run="2", watch=True))
+            client.perform(run_effect("W", run="2", watch=True))
             started = await ears.expect(AgentExited)
             os.kill(int(started.stdout), signal.SIGKILL)
             noticed = await ears.expect(Noticed)
@@ -274,7 +274,7 @@ def test_the_runner_leaves_when_it_is_told(tmp_path: Path) -> None:
     async def story() -> None:
         async with node.daemon() as (client, ears):
             await ears.expect(RunnerAttached)
-            client.end_runner()
+            client.shut_down_runner()
             await ears.expect(RunnerLost)
             await asyncio.sleep(0.3)
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from clusterd.host.runner_protocol import Exited
-from tests.process.runner_harness import RunnerProcess, a_runner, order
+from tests.process.runner_harness import RunnerProcess, run_request, running_runner
 
 pytestmark = pytest.mark.process
 
@@ -18,7 +18,7 @@ EXEC = f"#!{sys.executable} -E\n"  # An option in the first line: never warm.
 @pytest.fixture
 def runner(tmp_path: Path) -> Iterator[RunnerProcess]:
     """Start a runner that has the kit imported."""
-    with a_runner(tmp_path) as started:
+    with running_runner(tmp_path) as started:
         yield started
 
 
@@ -33,7 +33,7 @@ def both(runner: RunnerProcess, text: str) -> tuple[Exited, Exited]:
         agent.write_text(first + text)
         agent.chmod(0o755)
         environment = {"OCF_RESKEY_x": "ü"}
-        ends.append(daemon.run(order(agent, run=name, environment=environment)))
+        ends.append(daemon.run(run_request(agent, run=name, environment=environment)))
     return ends[0], ends[1]
 
 
@@ -120,7 +120,9 @@ def test_random_numbers_differ_between_agents(runner: RunnerProcess) -> None:
     agent = runner.agent("A", text)
     daemon = runner.connect()
 
-    seen = {daemon.run(order(agent, run=str(number))).stdout for number in range(3)}
+    seen = {
+        daemon.run(run_request(agent, run=str(number))).stdout for number in range(3)
+    }
 
     assert len(seen) == 3
 
@@ -131,7 +133,9 @@ def test_what_one_agent_changes_the_next_does_not_see(runner: RunnerProcess) -> 
     agent = runner.agent("A", text + "kit.mark = 1\n")
     daemon = runner.connect()
 
-    seen = [daemon.run(order(agent, run=str(number))).stdout for number in range(2)]
+    seen = [
+        daemon.run(run_request(agent, run=str(number))).stdout for number in range(2)
+    ]
 
     assert seen == ["0\n", "0\n"]
 
@@ -144,17 +148,17 @@ def test_warm_is_warm(runner: RunnerProcess) -> None:
     foreign = runner.agent("B", f"#!{sys.executable}\n{question}")
     daemon = runner.connect()
 
-    assert daemon.run(order(ours, run="1")).stdout == "True\n"
-    assert daemon.run(order(foreign, run="2")).stdout == "False\n"
+    assert daemon.run(run_request(ours, run="1")).stdout == "True\n"
+    assert daemon.run(run_request(foreign, run="2")).stdout == "False\n"
 
 
 def test_without_the_kit_agents_are_executed(tmp_path: Path) -> None:
     """A runner that could not import it runs them with its own interpreter."""
-    with a_runner(tmp_path, "--warm", "no.such.kit") as runner:
+    with running_runner(tmp_path, "--warm", "no.such.kit") as runner:
         question = "import sys\nprint('clusterd.runner.warm' in sys.modules)\n"
         agent = runner.agent("A", f"#!/usr/bin/env python3\n# no.such.kit\n{question}")
 
-        exited = runner.connect().run(order(agent))
+        exited = runner.connect().run(run_request(agent))
 
     assert (exited.status, exited.stdout) == (0, "False\n")
 
@@ -163,7 +167,7 @@ def test_an_agent_that_may_not_be_executed_is_refused(runner: RunnerProcess) -> 
     """As exec would."""
     agent = runner.agent("A", KIT, mode=0o644)
 
-    exited = runner.connect().run(order(agent))
+    exited = runner.connect().run(run_request(agent))
 
     assert exited.errno == 13
 
@@ -172,6 +176,6 @@ def test_a_hanging_warm_agent_is_killed(runner: RunnerProcess) -> None:
     """It has a process group of its own like any other."""
     agent = runner.agent("A", KIT + "import time\nwhile True: time.sleep(9)\n")
 
-    exited = runner.connect().run(order(agent, timeout=0.2))
+    exited = runner.connect().run(run_request(agent, timeout=0.2))
 
     assert exited.timed_out

@@ -6,8 +6,13 @@ from pathlib import Path
 import pytest
 
 from clusterd.host.runner_protocol import Exited, Kill
-from clusterd.runner.workers import IDLE_MAX
-from tests.process.runner_harness import PATIENCE, RunnerProcess, a_runner, order
+from clusterd.runner.workers import IDLE_TIMEOUT
+from tests.process.runner_harness import (
+    TIMEOUT,
+    RunnerProcess,
+    run_request,
+    running_runner,
+)
 from tests.waiting import wait_until
 
 pytestmark = pytest.mark.process
@@ -52,7 +57,7 @@ run(Shared)
 @pytest.fixture
 def runner(tmp_path: Path) -> Iterator[RunnerProcess]:
     """Start a runner that has the kit imported."""
-    with a_runner(tmp_path) as started:
+    with running_runner(tmp_path) as started:
         yield started
 
 
@@ -80,7 +85,7 @@ def test_one_process_answers_for_many_resources(
 
     ends = [
         daemon.run(
-            order(
+            run_request(
                 agent,
                 run=word,
                 environment={"OCF_RESOURCE_INSTANCE": word, "OCF_RESKEY_word": word},
@@ -108,7 +113,7 @@ def test_many_at_once_need_few_processes(runner: RunnerProcess, agent: Path) -> 
     daemon = runner.connect()
 
     for number in range(50):
-        daemon.say(order(agent, run=str(number)))
+        daemon.send(run_request(agent, run=str(number)))
     ends = [daemon.expect(Exited, run=str(number)) for number in range(50)]
 
     assert len({pid_of(each) for each in ends}) < 25
@@ -122,7 +127,7 @@ def test_slow_ones_do_not_hold_up_others(runner: RunnerProcess, agent: Path) -> 
 
     for number in range(20):
         gated = {"OCF_RESKEY_gate": str(gate)}
-        daemon.say(order(agent, run=str(number), environment=gated, timeout=60))
+        daemon.send(run_request(agent, run=str(number), environment=gated, timeout=60))
     wait_until("20 agents", lambda: len(list(gate.iterdir())) == 20)
     (gate / "open").touch()
     ends = [daemon.expect(Exited, run=str(number)) for number in range(20)]
@@ -136,7 +141,8 @@ def test_any_action_can_be_the_next(runner: RunnerProcess, agent: Path) -> None:
 
     actions = ("monitor", "start", "monitor")
     ends = [
-        daemon.run(order(agent, each, run=str(n))) for n, each in enumerate(actions)
+        daemon.run(run_request(agent, each, run=str(n)))
+        for n, each in enumerate(actions)
     ]
 
     assert {each.status for each in ends} == {0}
@@ -150,8 +156,8 @@ def test_who_leaves_something_behind_is_not_asked_again(
     daemon = runner.connect()
     leaving = {"OCF_RESKEY_leaves": "sleep 5"}
 
-    first = daemon.run(order(agent, run="1", environment=leaving))
-    second = daemon.run(order(agent, run="2"))
+    first = daemon.run(run_request(agent, run="1", environment=leaving))
+    second = daemon.run(run_request(agent, run="2"))
 
     assert (first.status, second.status) == (0, 0)
     assert pid_of(first) != pid_of(second)
@@ -163,12 +169,12 @@ def test_a_monitor_that_hangs_ends_with_its_process(
     """At its limit, or when it is killed, also before it began; others go on."""
     daemon = runner.connect()
     hanging = {"OCF_RESKEY_takes": "60s"}
-    daemon.run(order(agent, run="0"))
+    daemon.run(run_request(agent, run="0"))
 
-    daemon.say(order(agent, run="late", environment=hanging, timeout=0.3))
-    daemon.say(order(agent, run="killed", environment=hanging))
-    daemon.say(Kill(run="killed"))
-    daemon.say(order(agent, run="well"))
+    daemon.send(run_request(agent, run="late", environment=hanging, timeout=0.3))
+    daemon.send(run_request(agent, run="killed", environment=hanging))
+    daemon.send(Kill(run="killed"))
+    daemon.send(run_request(agent, run="well"))
 
     assert daemon.expect(Exited, run="late").timed_out
     assert daemon.expect(Exited, run="killed").signal == 9
@@ -180,9 +186,11 @@ def test_a_process_that_nobody_asks_ends(runner: RunnerProcess, agent: Path) -> 
     daemon = runner.connect()
     before = len(list(Path(f"/proc/{runner.pid}/fd").iterdir()))
 
-    daemon.run(order(agent, run="1"))
+    daemon.run(run_request(agent, run="1"))
     assert len(children(runner)) == 1
-    wait_until("no worker", lambda: not children(runner), timeout=IDLE_MAX + PATIENCE)
+    wait_until(
+        "no worker", lambda: not children(runner), timeout=IDLE_TIMEOUT + TIMEOUT
+    )
 
     assert len(list(Path(f"/proc/{runner.pid}/fd").iterdir())) == before
     assert list((runner.folder / "runner.d" / "runs").iterdir()) == []

@@ -16,7 +16,7 @@ from clusterd.model.resource import Group, Primitive
 from clusterd.model.status import Hold, HoldKind
 from clusterd.model.user import Role
 from clusterd.net.addresses import complete_address, links_of
-from clusterd.net.faults import NetFault
+from clusterd.net.errors import NetworkError
 from clusterd.state.command import (
     ClearHold,
     Command,
@@ -307,5 +307,5 @@ def _build_link_change(request: Request, state: Replicated, now_wall: float) -> 
 def _parse_link(context: str) -> str:
     try:
         return complete_address(context)
-    except NetFault as fault:
+    except NetworkError as fault:
         raise usage_error(fault.text) from None

@@ -20,7 +20,7 @@ from clusterd.cli.options import FORMATS, complete_agents
 from clusterd.cli.picture import EMPTY, Cell, Picture, line, table
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Noun
-from clusterd.host.agent_descriptions import list_all
+from clusterd.host.agent_metadata import list_all_agents
 from clusterd.model.agent import AgentMetadata, AgentName
 
 
@@ -86,7 +86,7 @@ def list_agents(session: Session, pattern: str, folders: tuple[str, ...]) -> int
       clusterctl agent list '*sql*'
     """
     places = folders_of(folders)
-    names = [each for each in list_all(places) if _fits(each, pattern)]
+    names = [each for each in list_all_agents(places) if _fits(each, pattern)]
     if session.output == "name":
         for each in names:
             session.write(str(each))

@@ -17,8 +17,8 @@ from clusterd.cli.options import complete_agents
 from clusterd.cli.picture import EMPTY, Ink, Line, Picture, Span, line
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Verb
-from clusterd.host.lone_run import LoneRun, run_alone
 from clusterd.host.runner_client import RunnerSettings
+from clusterd.host.standalone_run import StandaloneResult, run_standalone
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import Operation
@@ -98,7 +98,7 @@ def _ask(agent: AgentHere, params: dict[str, str], level: int) -> None:
         agent=str(agent.name),
         params={**params, CHECK_LEVEL: str(level)},
     )
-    done = run_alone(operation, RunnerSettings(folders=agent.folders))
+    done = run_standalone(operation, RunnerSettings(agent_directories=agent.folders))
     result = done.result
     is_mute = result.code is ExitCode.UNIMPLEMENTED
     if result.outcome is Outcome.DONE and (not result.code or is_mute):
@@ -107,7 +107,7 @@ def _ask(agent: AgentHere, params: dict[str, str], level: int) -> None:
     raise ApiError(_fault(agent, f"validate-all says {int(result.code)}: {told}"))
 
 
-def _last_words(done: LoneRun) -> str:
+def _last_words(done: StandaloneResult) -> str:
     lines = (done.stderr or done.stdout).strip().splitlines()
     return lines[-1] if lines else ""
 

@@ -22,8 +22,8 @@ from clusterd.cli.options import Duration, complete_agents
 from clusterd.cli.picture import EMPTY, Ink, Line, Picture, Span, line
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Verb
-from clusterd.host.lone_run import LoneRun, run_alone
 from clusterd.host.runner_client import RunnerSettings
+from clusterd.host.standalone_run import StandaloneResult, run_standalone
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import Operation
@@ -144,7 +144,7 @@ def trace(session: Session, **given: Unpack[RunOptions]) -> int:
     return exit_of(done)
 
 
-def exit_of(done: LoneRun) -> int:
+def exit_of(done: StandaloneResult) -> int:
     """Return how a command that ran an agent ends."""
     result = done.result
     if result.outcome is Outcome.TIMEOUT:
@@ -196,12 +196,14 @@ def _advised(agent: AgentHere, action: str) -> float:
     return max(advised, default=DEFAULT_LIMIT)
 
 
-def _carried_out(agent: AgentHere, given: RunOptions) -> LoneRun:
-    settings = RunnerSettings(folders=agent.folders)
-    return run_alone(operation_of(agent, given), settings)
+def _carried_out(agent: AgentHere, given: RunOptions) -> StandaloneResult:
+    settings = RunnerSettings(agent_directories=agent.folders)
+    return run_standalone(operation_of(agent, given), settings)
 
 
-def _tell(session: Session, agent: AgentHere, given: RunOptions, done: LoneRun) -> None:
+def _tell(
+    session: Session, agent: AgentHere, given: RunOptions, done: StandaloneResult
+) -> None:
     params = pairs((*given["plain"], *given["named"]))
     if params and not given["show_secrets"]:
         done = veiled(done, params, secret_names(agent, params))
@@ -213,7 +215,7 @@ def _tell(session: Session, agent: AgentHere, given: RunOptions, done: LoneRun) 
 
 
 def _document(
-    agent: AgentHere, done: LoneRun, told: dict[str, str]
+    agent: AgentHere, done: StandaloneResult, told: dict[str, str]
 ) -> AgentRunDocument:
     result = done.result
     shown: AgentRunDocument = {
@@ -235,7 +237,7 @@ def _document(
     return shown
 
 
-def _picture(agent: AgentHere, done: LoneRun, told: dict[str, str]) -> Picture:
+def _picture(agent: AgentHere, done: StandaloneResult, told: dict[str, str]) -> Picture:
     result = done.result
     ink = Ink.GOOD if exit_of(done) == Exit.DONE else Ink.BAD
     meaning = result.code.name.lower().replace("_", " ")

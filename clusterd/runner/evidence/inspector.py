@@ -17,11 +17,11 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 
-from clusterd.host.agent_addresses import address_of
+from clusterd.host.agent_addresses import third_party_address_record
 from clusterd.host.cgroups import cgroup_members
-from clusterd.host.descent import Descent
 from clusterd.host.guard_protocol import encode, parse_object
 from clusterd.host.process import file_name
+from clusterd.host.process_tracking import TimerSlacks
 from clusterd.host.runner_protocol import Exited, Run
 from clusterd.host.unit_files import uses_systemctl
 from clusterd.host.units import unit_of
@@ -72,7 +72,7 @@ _STOPPED = {"stop": (0,), "migrate_to": (0,), "monitor": (7,), "status": (1, 2, 
 class _Inspection:
     """The state of the host when a run began, and the starts that overlap it."""
 
-    order: Run
+    request: Run
     first_pid: int = 0
     watch_stamp: tuple[int, int] | None = None
     snapshot: Snapshot | None = None
@@ -83,17 +83,17 @@ class _Inspection:
 
     @property
     def is_start(self) -> bool:
-        return self.order.argv[-1] == "start"
+        return self.request.argv[-1] == "start"
 
 
 class Inspector:
     """Adds release evidence to the results of runs that ask for it."""
 
-    def __init__(self, loop: Loop, settings: Settings, descent: Descent) -> None:
+    def __init__(self, loop: Loop, settings: Settings, descent: TimerSlacks) -> None:
         self._loop = loop
         self._settings = settings
         self._finder = ProcessFinder(settings.cgroup, descent)
-        self._store = EvidenceStore(settings.folder / "evidence")
+        self._store = EvidenceStore(settings.directory / "evidence")
         self._inspections: dict[str, _Inspection] = {}
         self._starts: dict[str, Run] = {}
         """All starts under way, also of resources that are not inspected."""
@@ -150,7 +150,7 @@ class Inspector:
             again = partial(self._conclude, inspection, result, report)
             self._loop.after(_POLL_INTERVAL, again)
             return
-        order = inspection.order
+        order = inspection.request
         del self._inspections[order.run]
         detail = "".join(c if c.isprintable() else "?" for c in evidence.detail)
         evidence = replace(evidence, detail=detail[:_MAX_DETAIL])
@@ -161,7 +161,7 @@ class Inspector:
 
     def _classify(self, inspection: _Inspection) -> Evidence | None:
         """Return the evidence; None if it is too early to tell. Raises OSError."""
-        order = inspection.order
+        order = inspection.request
         if inspection.error is not None:
             raise inspection.error
         if _is_address_agent(order):
@@ -189,7 +189,7 @@ class Inspector:
         self, inspection: _Inspection
     ) -> tuple[list[int], Evidence | None] | None:
         """Return the resource's pids and what they imply; None if too early to tell."""
-        order = inspection.order
+        order = inspection.request
         if facts := unit_facts(order):
             if not facts.has_processes:
                 return [], Evidence(STOP, f"killing does not stop unit {facts.name}")
@@ -227,7 +227,7 @@ class Inspector:
 
         With `search`, fall back on a scan for processes that are older than the run.
         """
-        instance, finder = inspection.order.instance, self._finder
+        instance, finder = inspection.request.instance, self._finder
         new = pids_since(inspection.first_pid)
         if not inspection.is_start:
             # What a probe leaves behind is not the service that it found.
@@ -248,7 +248,7 @@ class Inspector:
 
         The pids in an older file may have been reused by unrelated processes.
         """
-        file = self._watch_file(inspection.order)
+        file = self._watch_file(inspection.request)
         is_fresh = _stamp(file) != inspection.watch_stamp
         return lasting(read_pids(file)) if is_fresh else []
 
@@ -284,7 +284,7 @@ def _is_address_agent(order: Run) -> bool:
         environment.get("OCF_RESOURCE_PROVIDER"),
         environment.get("OCF_RESOURCE_TYPE"),
     )
-    return agent == ("clusterd", "VIP") or bool(address_of(environment))
+    return agent == ("clusterd", "VIP") or bool(third_party_address_record(environment))
 
 
 def _attributed_change(inspection: _Inspection) -> Evidence | None:
@@ -298,11 +298,11 @@ def _attributed_change(inspection: _Inspection) -> Evidence | None:
     changes = list(changes_since(inspection.snapshot))
     if not changes:
         return None
-    own = claimed_names(inspection.order)
+    own = claimed_names(inspection.request)
     others = set[str]().union(*map(claimed_names, inspection.overlapping))
     address_starts = filter(_is_address_agent, inspection.overlapping)
     own = own.difference(*map(claimed_names, address_starts))  # It only binds to those.
-    starts_units = uses_systemctl(Path(inspection.order.argv[0]))
+    starts_units = uses_systemctl(Path(inspection.request.argv[0]))
     for change in changes:
         is_suspect = starts_units or not change.needs_claim
         is_unclaimed = is_suspect and change.names.isdisjoint(others)

@@ -13,9 +13,14 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from clusterd.host import procfs
-from clusterd.host.cgroups import cgroup_members, mounted
-from clusterd.host.descent import Descent, Owners, marker_of, slack_of
+from clusterd.host.cgroups import cgroup_members, cgroup_mount_point
 from clusterd.host.process import file_name
+from clusterd.host.process_tracking import (
+    ProcessOwners,
+    TimerSlacks,
+    marker_of,
+    slack_of,
+)
 
 _HELPERS = frozenset(
     {"clusterd-parent", "VIP", "send_arp", "send_ua", "arping", "ndsend"}
@@ -78,9 +83,9 @@ def lasting(pids: Iterable[int]) -> list[Process]:
 class ProcessFinder:
     """Finds processes by the same signs as `host.killing`."""
 
-    def __init__(self, cgroups: Path | None, descent: Descent) -> None:
+    def __init__(self, cgroups: Path | None, descent: TimerSlacks) -> None:
         self._cgroups = cgroups
-        self._descent = descent
+        self._timer_slacks = descent
         self._scan: dict[str, list[int]] = {}
         self._scan_expires = 0.0
 
@@ -92,13 +97,13 @@ class ProcessFinder:
 
     def among(self, instance: str, pids: Iterable[int]) -> set[int]:
         """Return those of `pids` that have the instance's marker or timer slack."""
-        owners = Owners([instance], self._descent)
-        return {pid for pid in pids if owners.of(pid)}
+        owners = ProcessOwners([instance], self._timer_slacks)
+        return {pid for pid in pids if owners.instance_of(pid)}
 
     def anywhere(self, instance: str) -> set[int]:
         """Return all processes with the instance's marker or timer slack."""
         if time.monotonic() >= self._scan_expires:
-            slacks = self._descent.known()
+            slacks = self._timer_slacks.instances_by_slack()
             self._scan = {}
             for pid in procfs.pids():
                 for owner in {marker_of(pid), slacks.get(slack_of(pid) or 0)}:
@@ -125,7 +130,7 @@ class ProcessFinder:
         done: set[int] = set()
         for _ in range(3):  # Again for children that were forked meanwhile.
             for member in sorted(family - done):
-                if not self._descent.adopt(instance, member) and not is_ours:
+                if not self._timer_slacks.adopt(instance, member) and not is_ours:
                     raise AdoptionError(
                         f"process {member} cannot be put under the lease"
                     )
@@ -138,14 +143,14 @@ class ProcessFinder:
     def _check_adoptable(self, pid: int, family: Collection[int]) -> None:
         if os.getpid() in family:
             raise AdoptionError(f"process {pid} is an ancestor of clusterd")
-        slacks = self._descent.known()
+        slacks = self._timer_slacks.instances_by_slack()
         if other := slacks.get(slack_of(pid) or 0):
             raise AdoptionError(f"process {pid} belongs to resource {other}")
         # systemd may restart a service whose processes are killed. A service that has
         # other processes as well (cron, another cluster manager) only launched it.
         cgroup = _cgroup_of(pid)
         if cgroup.endswith(".service") and cgroup != _cgroup_of(os.getpid()):
-            members = cgroup_members(mounted() / cgroup.lstrip("/"))
+            members = cgroup_members(cgroup_mount_point() / cgroup.lstrip("/"))
             if all(member in family for member in members):
                 unit = cgroup.rpartition("/")[2]
                 raise AdoptionError(f"process {pid} is run by systemd as {unit}")

@@ -14,8 +14,8 @@ from typing import NotRequired, TypedDict
 
 from clusterd.agents.fence import TARGET
 from clusterd.host.clock import boot_time
-from clusterd.host.lone_run import LoneRun, run_by
 from clusterd.host.runner_client import RunnerSettings
+from clusterd.host.standalone_run import StandaloneResult, run_with_runner
 from clusterd.model.agent import AgentName
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import ExitCode, Outcome
@@ -76,7 +76,7 @@ def insisted(order: Order) -> dict[str, str]:
     return texts({**variables, **(order.get("env") or {})})
 
 
-def answer(done: LoneRun, standard: str) -> dict[str, str | int]:
+def answer(done: StandaloneResult, standard: str) -> dict[str, str | int]:
     """Return the result as the player of cases wants it."""
     result = done.result
     code: int = result.code
@@ -110,7 +110,7 @@ def _status(outcome: Outcome, code: ExitCode) -> str:
 
 def carry_out(order: Order, standard: str) -> dict[str, str | int]:
     """Let executor and runner do it."""
-    done = run_by(
+    done = run_with_runner(
         operation(order, standard, os.environ.get("AGC_NODE") or socket.gethostname()),
         RunnerSettings(
             socket=_FOLDER / "runner.sock",

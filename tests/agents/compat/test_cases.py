@@ -17,7 +17,7 @@ from clusterd.agents.ocf import environment
 from clusterd.host.runner_protocol import Run
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.status import Operation
-from clusterd.runner.environment import complete
+from clusterd.runner.environment import build_environment
 from clusterd.runner.settings import Settings
 from tests.agents.compat.player import play
 
@@ -102,7 +102,7 @@ def _ours(action: Action) -> dict[str, str]:
     told = environment(operation, operation.node)
     order = Run(run="r", argv=("/a", "b"), instance="i", environment=told)
     added = ("CLUSTERD_", "HA_RSCTMP")
-    whole = complete(order, Settings(socket=Path("/run/r.sock")))
+    whole = build_environment(order, Settings(socket=Path("/run/r.sock")))
     return {
         name: value
         for name, value in whole.items()

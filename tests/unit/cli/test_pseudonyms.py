@@ -3,7 +3,7 @@
 import pytest
 
 from clusterd.cli.pseudonyms import Pseudonyms
-from clusterd.host.masking import without_secrets
+from clusterd.host.masking import mask_secrets
 
 
 @pytest.mark.parametrize(
@@ -17,7 +17,7 @@ from clusterd.host.masking import without_secrets
 )
 def test_values_of_secrets_are_hidden(text: str, shown: str | None) -> None:
     """In YAML, in JSON and in command lines."""
-    found = without_secrets(text)
+    found = mask_secrets(text)
 
     assert "hunter2" not in found
     assert shown in (None, found)
@@ -27,7 +27,7 @@ def test_what_is_no_secret_stays() -> None:
     """A report without facts helps nobody."""
     text = "resources:\n  vip:\n    params: {ip: 203.0.113.10}\n    agent: clusterd:VIP"
 
-    assert without_secrets(text) == text
+    assert mask_secrets(text) == text
 
 
 def test_pseudonyms_are_the_same_everywhere() -> None:

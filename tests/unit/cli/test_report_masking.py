@@ -5,7 +5,7 @@ import json
 import pytest
 
 from clusterd.cli.report_masking import ReportMasker
-from clusterd.host.masking import without_secrets
+from clusterd.host.masking import mask_secrets
 
 TEXT = """\
 nodes: {n1: {attributes: {note: &shared aliased-value}}}
@@ -44,7 +44,7 @@ def test_all_parameters_are_masked_without_metadata(agents):
 
 def test_journal_that_a_node_masked_partly_is_masked_completely():
     masker, _ = masked(TEXT, AGENTS)
-    journal = without_secrets("ran password=first second third; pin was from-a-rule")
+    journal = mask_secrets("ran password=first second third; pin was from-a-rule")
 
     assert masker.mask_text(journal) == "ran password=*** pin was ***"
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from clusterd.daemon.raft_storage import RaftStorage, create_log, open_log
-from clusterd.host.storage_fault import MissingLog, StorageFault
+from clusterd.host.storage_errors import MissingLogError, StorageError
 from clusterd.node.effects import Persist
 from clusterd.raft.entry import ConfState, Entry, EntryKind, HardState, Snapshot
 from clusterd.raft.machine import Restored
@@ -157,7 +157,7 @@ def test_a_missing_log_is_not_made_silently(tmp_path: Path) -> None:
     """An empty log in its place would vote twice in one term."""
     path = tmp_path / "log.db"
 
-    with pytest.raises(MissingLog):
+    with pytest.raises(MissingLogError):
         open_log(path)
 
     assert not path.exists()
@@ -173,7 +173,7 @@ def test_entries_that_cannot_be_read_end_the_membership(tmp_path: Path) -> None:
         database.execute("UPDATE entries SET data = x'00' WHERE id = 4")
     database.close()
 
-    with pytest.raises(StorageFault) as caught:
+    with pytest.raises(StorageError) as caught:
         open_log(path)
 
     assert str(path) in str(caught.value)

@@ -4,28 +4,28 @@ from dataclasses import replace
 
 import pytest
 
-from clusterd.guard.release import POLL, STOP_RETRY, TEARDOWN_MARGIN
+from clusterd.guard.release import POLL_INTERVAL, STOP_RETRY_INTERVAL, TEARDOWN_MARGIN
 from clusterd.host.guard_protocol import Lease
 from clusterd.host.netlink import FOREVER
 from clusterd.model.protection import StopStep
-from tests.unit.guard.kernel import VIP, Kernel, after, lease, switch_on
+from tests.unit.guard.fake_kernel import VIP, FakeKernel, after, lease, make_enforcer
 
 FIVE_SECONDS = StopStep(stop_timeout=5.0, within=5.0)
 
 
 def lease_ended(rule, watchdog=0.0):
     """Return a guard whose lease over `db` ended at 101."""
-    kernel = Kernel(records={"db": 1})
-    switch = switch_on(kernel, watchdog=watchdog)
+    kernel = FakeKernel(records={"db": 1})
+    switch = make_enforcer(kernel, watchdog=watchdog)
     stops = {"db": FIVE_SECONDS}
-    switch.answer(Lease(until=101.0, session=1, exclusive={"db": rule}, stops=stops))
+    switch.handle(Lease(until=101.0, session=1, exclusive={"db": rule}, stops=stops))
     after(1.0, kernel, switch)
     return kernel, switch
 
 
 def restarted(kernel):
     kernel.teardown = None
-    switch = switch_on(kernel, watchdog=kernel.memory.watchdog)
+    switch = make_enforcer(kernel, watchdog=kernel.memory.watchdog)
     until = replace(kernel.memory.lease, until=kernel.until)
     switch.resume(replace(kernel.memory, lease=until))
     return switch
@@ -52,7 +52,7 @@ def test_release_is_reported_only_after_the_teardown(rule):
     during = events(switch)
 
     kernel.end_teardown()
-    after(POLL, kernel, switch)
+    after(POLL_INTERVAL, kernel, switch)
 
     assert during == []
     assert events(switch) == ["released"]
@@ -71,10 +71,10 @@ def test_class_stop_is_killed_only_after_its_time_limit():
 
 
 def test_time_limit_counts_from_the_lease_end_when_the_guard_is_late():
-    kernel = Kernel(records={"db": 1})
-    switch = switch_on(kernel)
+    kernel = FakeKernel(records={"db": 1})
+    switch = make_enforcer(kernel)
     stops = {"db": FIVE_SECONDS}
-    switch.answer(Lease(until=101.0, session=1, exclusive={"db": "stop"}, stops=stops))
+    switch.handle(Lease(until=101.0, session=1, exclusive={"db": "stop"}, stops=stops))
 
     after(30.0, kernel, switch)
 
@@ -85,12 +85,12 @@ def test_failed_stop_starves_the_watchdog_until_a_retry_succeeds():
     kernel, switch = lease_ended("stop", watchdog=6.0)
 
     kernel.end_teardown(failed={"db"})
-    after(POLL, kernel, switch)
+    after(POLL_INTERVAL, kernel, switch)
     failed = events(switch), switch.is_overdue
-    after(STOP_RETRY, kernel, switch)
+    after(STOP_RETRY_INTERVAL, kernel, switch)
     retrying = switch.is_overdue
     kernel.end_teardown()
-    after(POLL, kernel, switch)
+    after(POLL_INTERVAL, kernel, switch)
 
     assert failed == (["stuck"], True)
     assert retrying
@@ -103,7 +103,7 @@ def test_failed_stop_that_no_reset_depends_on_lets_the_node_rejoin(rule, watchdo
     kernel, switch = lease_ended(rule, watchdog)
 
     kernel.end_teardown(failed={"db"})
-    after(POLL, kernel, switch)
+    after(POLL_INTERVAL, kernel, switch)
     lease(switch, 90.0, db=rule)
 
     assert events(switch) == ["stuck", "released", "released"]
@@ -116,7 +116,7 @@ def test_unknown_class_starves_the_watchdog_until_it_has_stopped():
     during = switch.is_overdue
 
     kernel.end_teardown()
-    after(POLL, kernel, switch)
+    after(POLL_INTERVAL, kernel, switch)
 
     assert during
     assert not switch.is_overdue
@@ -128,7 +128,7 @@ def test_resource_started_during_the_teardown_is_stopped_too():
     lease(switch, 90.0, db="stop", late="stop")
 
     kernel.end_teardown()
-    after(POLL, kernel, switch)
+    after(POLL_INTERVAL, kernel, switch)
 
     assert list(kernel.teardown) == ["late"]
     assert events(switch) == []
@@ -147,7 +147,7 @@ def test_new_session_is_refused_while_the_teardown_runs():
 
     lease(switch, 120.0, session=2)
 
-    assert switch.introduce()["forfeited"] == 2
+    assert switch.attached_event()["forfeited"] == 2
 
 
 def test_restarted_guard_continues_the_teardown_with_the_same_time_limit():
@@ -167,14 +167,14 @@ def test_restarted_guard_keeps_starving_the_watchdog(is_stopped):
     kernel, switch = lease_ended("fence", watchdog=6.0)
     if is_stopped:
         kernel.end_teardown()
-        after(POLL, kernel, switch)
+        after(POLL_INTERVAL, kernel, switch)
 
     assert restarted(kernel).is_overdue
 
 
 def test_fence_resource_started_while_no_guard_ran_starves_the_watchdog():
-    kernel = Kernel(records={"disk": 1})
-    switch = switch_on(kernel, watchdog=6.0)
+    kernel = FakeKernel(records={"disk": 1})
+    switch = make_enforcer(kernel, watchdog=6.0)
 
     lease(switch, 90.0, disk="fence")
 
@@ -183,16 +183,16 @@ def test_fence_resource_started_while_no_guard_ran_starves_the_watchdog():
 
 @pytest.mark.parametrize("is_added_later", [False, True])
 def test_address_in_maintenance_outlasts_the_lease(is_added_later):
-    kernel = Kernel()
-    switch = switch_on(kernel)
+    kernel = FakeKernel()
+    switch = make_enforcer(kernel)
     lease(switch, 101.0, vip="suspended" if is_added_later else "kernel")
-    switch.answer(VIP)
+    switch.handle(VIP)
     lease(switch, 102.0, vip="suspended")
 
     after(5.0, kernel, switch)
 
     assert kernel.valid == {VIP.address: FOREVER}
-    assert kernel.memory.held == ()
+    assert kernel.state.held == ()
 
 
 def test_teardown_that_never_exits_counts_as_failed():
@@ -205,8 +205,8 @@ def test_teardown_that_never_exits_counts_as_failed():
 
 @pytest.mark.parametrize("later", [{}, {"db": "suspended"}, {"db": "fence"}])
 def test_guard_that_was_frozen_kills_what_the_log_has_forgotten(later):
-    kernel = Kernel()
-    switch = switch_on(kernel)
+    kernel = FakeKernel()
+    switch = make_enforcer(kernel)
     lease(switch, 101.0, db="process")
     kernel.now = 110.0
 

@@ -4,23 +4,23 @@ from dataclasses import replace
 
 import pytest
 
-from clusterd.guard.release import RETRY
+from clusterd.guard.release import KILL_RETRY_INTERVAL
 from clusterd.host.guard_protocol import (
     Lease,
 )
-from tests.unit.guard.kernel import VIP, Kernel, after, lease, switch_on
+from tests.unit.guard.fake_kernel import VIP, FakeKernel, after, lease, make_enforcer
 
 
 def test_a_released_session_never_gets_anything_again() -> None:
     """The node said "released", and another one may hold everything by now."""
-    kernel = Kernel()
-    switch = switch_on(kernel)
+    kernel = FakeKernel()
+    switch = make_enforcer(kernel)
     lease(switch, 101.0)
     kernel.now = 101.0
-    switch.keep_time()
+    switch.tick()
 
     lease(switch, 120.0)
-    answer = switch.answer(VIP)
+    answer = switch.handle(VIP)
 
     assert answer is not None
     assert answer["ok"] is False
@@ -29,63 +29,63 @@ def test_a_released_session_never_gets_anything_again() -> None:
 
 def test_the_word_given_outlives_the_guard() -> None:
     """A new guard refuses the session that the old one released."""
-    kernel = Kernel()
-    switch = switch_on(kernel)
+    kernel = FakeKernel()
+    switch = make_enforcer(kernel)
     lease(switch, 101.0)
     kernel.now = 101.0
-    switch.keep_time()
+    switch.tick()
 
-    successor = switch_on(kernel)
-    successor.resume(kernel.memory)
+    successor = make_enforcer(kernel)
+    successor.resume(kernel.state)
     lease(successor, 120.0)
 
-    assert successor.introduce()["released"] == 1
-    assert successor.answer(VIP) != {"ok": True}
+    assert successor.attached_event()["released"] == 1
+    assert successor.handle(VIP) != {"ok": True}
 
 
 def test_a_new_session_begins_with_nothing_held() -> None:
     """It exists because the node was evicted: what it held may be elsewhere."""
-    kernel = Kernel()
-    switch = switch_on(kernel)
+    kernel = FakeKernel()
+    switch = make_enforcer(kernel)
     lease(switch, 110.0, db="process")
-    switch.answer(VIP)
+    switch.handle(VIP)
 
     lease(switch, 120.0, session=2)
 
     assert kernel.valid == {}
     assert "kill db" in kernel.log
     assert switch.events == [{"event": "released", "at": 100.0, "session": 1}]
-    assert switch.answer(VIP) == {"ok": True}
+    assert switch.handle(VIP) == {"ok": True}
 
 
 def test_a_message_of_an_earlier_session_changes_nothing() -> None:
     """It was under way while the new one began."""
-    kernel = Kernel()
-    switch = switch_on(kernel)
+    kernel = FakeKernel()
+    switch = make_enforcer(kernel)
     lease(switch, 110.0, session=2)
-    switch.answer(VIP)
+    switch.handle(VIP)
 
     lease(switch, 90.0, session=1)
 
-    assert switch._grip.held == (VIP,)
+    assert switch._addresses.held == (VIP,)
     assert switch.deadline() == 110.0
 
 
 def test_a_session_with_survivors_is_forfeited_but_not_released() -> None:
     """No lease any more, and no word that it is over."""
-    kernel = Kernel(undying={"db"})
-    switch = switch_on(kernel)
+    kernel = FakeKernel(unkillable={"db"})
+    switch = make_enforcer(kernel)
     lease(switch, 101.0, db="process")
     kernel.now = 101.0
 
-    switch.keep_time()
+    switch.tick()
     after(1.0, kernel, switch)
     lease(switch, 120.0)
 
-    assert switch.introduce()["released"] == 0
-    assert switch.introduce()["forfeited"] == 1
+    assert switch.attached_event()["released"] == 0
+    assert switch.attached_event()["forfeited"] == 1
     assert {str(each["event"]) for each in switch.events} == {"stuck"}
-    assert switch.answer(VIP) != {"ok": True}
+    assert switch.handle(VIP) != {"ok": True}
 
 
 def test_what_was_begun_while_the_guard_stood_still_is_killed_as_well() -> None:
@@ -93,11 +93,11 @@ def test_what_was_begun_while_the_guard_stood_still_is_killed_as_well() -> None:
 
     Spared, the process ran on although the node had said "released".
     """
-    kernel = Kernel()
-    switch = switch_on(kernel)
+    kernel = FakeKernel()
+    switch = make_enforcer(kernel)
     lease(switch, 101.0, db="process")
     kernel.now = 105.0
-    switch.keep_time()
+    switch.tick()
     switch.events.clear()
     kernel.log.clear()
 
@@ -112,11 +112,11 @@ def test_what_was_begun_while_the_guard_stood_still_is_killed_as_well() -> None:
 
 def test_what_was_killed_and_begun_again_is_killed_again() -> None:
     """A daemon that has not heard yet that it is over recovers what "failed"."""
-    kernel = Kernel()
-    switch = switch_on(kernel)
+    kernel = FakeKernel()
+    switch = make_enforcer(kernel)
     lease(switch, 101.0, web="process")
     kernel.now = 105.0
-    switch.keep_time()
+    switch.tick()
     kernel.log.clear()
 
     lease(switch, 106.2, web="process")
@@ -127,35 +127,35 @@ def test_what_was_killed_and_begun_again_is_killed_again() -> None:
 
 def test_a_latecomer_that_cannot_be_killed_is_stuck() -> None:
     """And is killed again until it is gone."""
-    kernel = Kernel(undying={"web"})
-    switch = switch_on(kernel)
+    kernel = FakeKernel(unkillable={"web"})
+    switch = make_enforcer(kernel)
     lease(switch, 101.0)
     kernel.now = 105.0
-    switch.keep_time()
+    switch.tick()
 
     lease(switch, 106.0, web="process")
     after(1.0, kernel, switch)
 
     assert switch.events[-1] == {"event": "stuck", "resources": ["web"]}
-    assert switch.deadline() == 106.0 + RETRY
+    assert switch.deadline() == 106.0 + KILL_RETRY_INTERVAL
 
 
 def test_a_question_is_answered_when_all_it_names_is_gone() -> None:
     """The daemon begins nothing more, and knows better what there was."""
-    kernel = Kernel(undying={"web"})
-    switch = switch_on(kernel)
+    kernel = FakeKernel(unkillable={"web"})
+    switch = make_enforcer(kernel)
     lease(switch, 101.0)
     kernel.now = 101.0
-    switch.keep_time()
+    switch.tick()
     switch.events.clear()
 
     question = Lease(until=90.0, session=1, exclusive={"web": "process"}, asked=101.5)
-    switch.answer(question)
+    switch.handle(question)
     after(1.0, kernel, switch)
     stuck = list(switch.events)
-    kernel.undying.clear()
-    kernel.now += RETRY
-    switch.keep_time()
+    kernel.unkillable.clear()
+    kernel.now += KILL_RETRY_INTERVAL
+    switch.tick()
 
     assert stuck == [{"event": "stuck", "resources": ["web"]}]
     (released,) = switch.events[1:]
@@ -164,11 +164,11 @@ def test_a_question_is_answered_when_all_it_names_is_gone() -> None:
 
 def test_a_daemon_that_is_behind_ends_nothing_of_a_later_session() -> None:
     """It has just started, and reads in its log what was long ago."""
-    kernel = Kernel()
-    switch = switch_on(kernel)
+    kernel = FakeKernel()
+    switch = make_enforcer(kernel)
     lease(switch, 101.0, db="process")
     kernel.now = 101.0
-    switch.keep_time()
+    switch.tick()
     lease(switch, 110.0, session=2, db="process")
     kernel.log.clear()
 
@@ -180,15 +180,15 @@ def test_a_daemon_that_is_behind_ends_nothing_of_a_later_session() -> None:
 
 def test_an_agent_that_hung_since_an_earlier_session_gets_no_address() -> None:
     """By now it may have been ordered elsewhere."""
-    kernel = Kernel()
-    switch = switch_on(kernel)
+    kernel = FakeKernel()
+    switch = make_enforcer(kernel)
     lease(switch, 101.0)
     kernel.now = 101.0
-    switch.keep_time()
+    switch.tick()
     lease(switch, 110.0, session=2)
 
-    late = switch.answer(replace(VIP, session=1))
-    prompt = switch.answer(replace(VIP, session=2))
+    late = switch.handle(replace(VIP, session=1))
+    prompt = switch.handle(replace(VIP, session=2))
 
     assert late is not None
     assert late["reason"] == "it was ordered in session 1, which is over"
@@ -197,10 +197,10 @@ def test_an_agent_that_hung_since_an_earlier_session_gets_no_address() -> None:
 
 def test_an_address_the_kernel_would_not_take_is_tried_again() -> None:
     """Nothing is released before it is gone."""
-    kernel = Kernel()
-    switch = switch_on(kernel)
+    kernel = FakeKernel()
+    switch = make_enforcer(kernel)
     lease(switch, 110.0)
-    switch.answer(VIP)
+    switch.handle(VIP)
     kernel.is_locked = True
     lease(switch, 90.0)
     stuck = list(switch.events)
@@ -215,13 +215,13 @@ def test_an_address_the_kernel_would_not_take_is_tried_again() -> None:
 
 def test_what_only_a_reset_ends_is_overdue_with_the_lease() -> None:
     """Class fence: the watchdog is not fed any more."""
-    kernel = Kernel()
-    switch = switch_on(kernel)
+    kernel = FakeKernel()
+    switch = make_enforcer(kernel)
     lease(switch, 101.0, disk="fence")
     during = switch.is_overdue
     kernel.now = 101.0
 
-    switch.keep_time()
+    switch.tick()
 
     assert not during
     assert switch.is_overdue
@@ -229,11 +229,11 @@ def test_what_only_a_reset_ends_is_overdue_with_the_lease() -> None:
 
 def test_what_was_never_begun_under_a_lease_resets_nothing() -> None:
     """A daemon asks about a session in which this machine ran nothing."""
-    kernel = Kernel()
-    switch = switch_on(kernel)
+    kernel = FakeKernel()
+    switch = make_enforcer(kernel)
 
     question = Lease(until=90.0, session=3, exclusive={"disk": "fence"}, asked=99.0)
-    switch.answer(question)
+    switch.handle(question)
 
     assert not switch.is_overdue
     assert switch.events[-1]["event"] == "released"
@@ -242,34 +242,34 @@ def test_what_was_never_begun_under_a_lease_resets_nothing() -> None:
 @pytest.mark.parametrize("is_overtaken", [False, True])
 def test_what_was_begun_while_we_stood_still_is_overdue(*, is_overtaken: bool) -> None:
     """The daemon did not wait until we had read what it may start."""
-    kernel = Kernel()
-    switch = switch_on(kernel)
+    kernel = FakeKernel()
+    switch = make_enforcer(kernel)
     lease(switch, 101.0)
     kernel.now = 102.0
     late = Lease(until=101.5, session=1, exclusive={"disk": "fence"}, sent=100.5)
     asked = Lease(until=101.0, session=1, exclusive={"disk": "fence"}, sent=102.0)
 
     if is_overtaken:
-        switch.heed(late)
-        switch.answer(asked)
+        switch.track_lease(late)
+        switch.handle(asked)
     else:
-        switch.answer(late)
+        switch.handle(late)
 
     assert switch.is_overdue
 
 
 def test_a_process_that_survives_is_overdue_until_it_is_gone() -> None:
     """A hanging disk: the watchdog decides whether to wait for it."""
-    kernel = Kernel(undying={"db"})
-    switch = switch_on(kernel)
+    kernel = FakeKernel(unkillable={"db"})
+    switch = make_enforcer(kernel)
     lease(switch, 101.0, db="process")
     kernel.now = 101.0
-    switch.keep_time()
+    switch.tick()
     after(1.0, kernel, switch)
     first = switch.is_overdue
-    kernel.undying.clear()
-    kernel.now += RETRY
-    switch.keep_time()
+    kernel.unkillable.clear()
+    kernel.now += KILL_RETRY_INTERVAL
+    switch.tick()
 
     assert first
     assert not switch.is_overdue

@@ -5,12 +5,12 @@ from pathlib import Path
 import pytest
 
 from clusterd.host.agent_files import (
-    AgentUnreadable,
-    argv,
+    AgentUnreadableError,
+    agent_argv,
     command_line,
     find_agent,
     list_agents,
-    missing,
+    not_found_message,
     read_metadata,
 )
 from clusterd.model.agent import AgentName
@@ -94,13 +94,13 @@ def test_an_agent_that_does_not_answer_says_why(
     """A hanging one is killed with its children."""
     an_agent(tmp_path, text, mode)
 
-    with pytest.raises(AgentUnreadable, match=why):
+    with pytest.raises(AgentUnreadableError, match=why):
         read_metadata(NAME, [tmp_path], limit=0.2)
 
 
 def test_a_missing_agent_says_where_it_was_looked_for(tmp_path: Path) -> None:
     """The likely mistake is a wrong folder."""
-    with pytest.raises(AgentUnreadable, match=f"not found in {tmp_path}"):
+    with pytest.raises(AgentUnreadableError, match=f"not found in {tmp_path}"):
         read_metadata(NAME, [tmp_path])
 
 
@@ -108,8 +108,8 @@ def test_what_is_missing_was_looked_for_somewhere() -> None:
     """The place helps more than the fact."""
     name = AgentName("fence", "", "fence_nowhere")
 
-    assert argv(name, (), "off") is None
-    assert missing(name, ()) == "not found in /usr/sbin, /sbin"
+    assert agent_argv(name, (), "off") is None
+    assert not_found_message(name, ()) == "not found in /usr/sbin, /sbin"
 
 
 def test_a_fence_agent_gets_no_argument(tmp_path: Path) -> None:
@@ -118,7 +118,7 @@ def test_a_fence_agent_gets_no_argument(tmp_path: Path) -> None:
     own.parent.mkdir()
     own.touch()
 
-    found = argv(AgentName("fence", "", "fence_own"), (tmp_path,), "off")
+    found = agent_argv(AgentName("fence", "", "fence_own"), (tmp_path,), "off")
 
     assert found == (str(own),)
 
@@ -134,8 +134,8 @@ def test_an_init_script_is_asked_for_its_status() -> None:
     script = next(e for e in Path("/etc/init.d").iterdir() if "." not in e.name)
     name = AgentName("lsb", "", script.name)
 
-    assert argv(name, (), "monitor") == (str(script), "status")
-    assert argv(name, (), "stop") == (str(script), "stop")
+    assert agent_argv(name, (), "monitor") == (str(script), "status")
+    assert agent_argv(name, (), "stop") == (str(script), "stop")
 
 
 @pytest.mark.parametrize("standard", ["lsb", "service", "fence", "systemd"])
@@ -148,4 +148,4 @@ def test_an_ocf_agent_is_called_with_one_word(tmp_path: Path) -> None:
     """Several agents reject more."""
     file = an_agent(tmp_path, "exit 0")
 
-    assert argv(NAME, (tmp_path,), "monitor") == (str(file), "monitor")
+    assert agent_argv(NAME, (tmp_path,), "monitor") == (str(file), "monitor")

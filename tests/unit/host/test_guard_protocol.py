@@ -3,13 +3,13 @@
 import pytest
 
 from clusterd.host.guard_protocol import (
-    AskStatus,
     Attach,
     End,
+    GuardProtocolError,
     Hold,
     Lease,
-    MalformedMessage,
     Release,
+    StatusRequest,
     lease_datagram,
     parse_request,
 )
@@ -42,7 +42,7 @@ def test_a_release_needs_only_the_address() -> None:
 
 def test_some_messages_are_a_verb_alone() -> None:
     """Nothing else is asked of them."""
-    assert parse_request(b'{"verb":"status"}') == AskStatus()
+    assert parse_request(b'{"verb":"status"}') == StatusRequest()
     assert parse_request(b'{"verb":"attach"}') == Attach()
     assert parse_request(b'{"verb":"end"}') == End()
 
@@ -82,5 +82,5 @@ def test_what_is_not_a_message_is_refused_with_a_sentence(
     datagram: bytes, said: str
 ) -> None:
     """An agent's author reads it; the guard goes on."""
-    with pytest.raises(MalformedMessage, match=said.replace("[", r"\[")):
+    with pytest.raises(GuardProtocolError, match=said.replace("[", r"\[")):
         parse_request(datagram)

@@ -5,14 +5,14 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.host.log_store import CutTail, LogStore, Record, Save, Stored
-from clusterd.host.storage_fault import (
-    CorruptedLog,
-    MissingLog,
-    NotADatabase,
-    StorageBusy,
-    StorageDenied,
-    UnknownFormat,
+from clusterd.host.log_store import LogStore, Record, Save, StoredLog, TruncatedTail
+from clusterd.host.storage_errors import (
+    CorruptedLogError,
+    MissingLogError,
+    NotADatabaseError,
+    StorageBusyError,
+    StorageDeniedError,
+    UnknownFormatError,
 )
 
 
@@ -35,7 +35,7 @@ def _write(path: Path, *saves: Save) -> None:
     store.close()
 
 
-def _read(path: Path) -> Stored:
+def _read(path: Path) -> StoredLog:
     store = LogStore(path)
     try:
         return store.load()
@@ -52,7 +52,7 @@ def _damage(path: Path, statement: str) -> None:
 
 def test_a_new_store_is_empty(path: Path) -> None:
     """Nothing was promised, so nothing is remembered."""
-    assert _read(path) == Stored()
+    assert _read(path) == StoredLog()
 
 
 def test_what_was_saved_is_loaded_after_opening_anew(path: Path) -> None:
@@ -62,7 +62,7 @@ def test_what_was_saved_is_loaded_after_opening_anew(path: Path) -> None:
     store.save_identity(b"node1")
     store.close()
 
-    assert _read(path) == Stored(
+    assert _read(path) == StoredLog(
         hard_state=b"term 3", entries=_entries(1, 5), identity=b"node1"
     )
 
@@ -103,7 +103,7 @@ def test_a_snapshot_from_the_leader_stands_for_the_whole_log(path: Path) -> None
         Save(snapshot=snapshot, entries=_entries(5, 5, "'"), replaces_log=True),
     )
 
-    assert _read(path) == Stored(snapshot=snapshot, entries=_entries(5, 5, "'"))
+    assert _read(path) == StoredLog(snapshot=snapshot, entries=_entries(5, 5, "'"))
 
 
 def test_a_snapshot_beyond_the_log_replaces_it(path: Path) -> None:
@@ -116,7 +116,7 @@ def test_a_snapshot_beyond_the_log_replaces_it(path: Path) -> None:
         Save(entries=_entries(91, 92)),
     )
 
-    assert _read(path) == Stored(snapshot=snapshot, entries=_entries(91, 92))
+    assert _read(path) == StoredLog(snapshot=snapshot, entries=_entries(91, 92))
 
 
 def test_a_gap_is_never_saved(path: Path) -> None:
@@ -127,7 +127,7 @@ def test_a_gap_is_never_saved(path: Path) -> None:
     with pytest.raises(AssertionError, match="leaves a gap"):
         store.save(Save(hard_state=b"new", entries=_entries(4, 4)))
 
-    assert store.load() == Stored(entries=_entries(1, 2))
+    assert store.load() == StoredLog(entries=_entries(1, 2))
     store.close()
 
 
@@ -140,8 +140,8 @@ def test_a_damaged_last_entry_is_cut_and_told(path: Path) -> None:
     again = _read(path)
 
     assert stored.entries == _entries(1, 4)
-    assert stored.cut == CutTail(first=5, last=5)
-    assert again.cut is None, "told once; from then on the log simply ends there"
+    assert stored.truncated == TruncatedTail(first=5, last=5)
+    assert again.truncated is None, "told once; from then on the log simply ends there"
     assert again.entries == stored.entries
 
 
@@ -150,7 +150,7 @@ def test_vanished_last_entries_are_told(path: Path) -> None:
     _write(path, Save(entries=_entries(1, 5)))
     _damage(path, "DELETE FROM entries WHERE id > 3")
 
-    assert _read(path).cut == CutTail(first=4, last=5)
+    assert _read(path).truncated == TruncatedTail(first=4, last=5)
 
 
 @pytest.mark.parametrize(
@@ -168,10 +168,10 @@ def test_damage_before_a_valid_entry_is_refused_with_place_and_hint(
     _write(path, Save(entries=_entries(1, 5)))
     _damage(path, statement)
 
-    with pytest.raises(CorruptedLog) as caught:
+    with pytest.raises(CorruptedLogError) as caught:
         _read(path)
 
-    assert caught.value.place == "entry 3"
+    assert caught.value.location == "entry 3"
     assert str(path) in str(caught.value)
     assert "join again" in caught.value.hint
 
@@ -183,7 +183,7 @@ def test_entries_that_changed_places_are_refused(path: Path) -> None:
     _damage(path, "UPDATE entries SET id = 2 WHERE id = 3")
     _damage(path, "UPDATE entries SET id = 3 WHERE id = 9")
 
-    with pytest.raises(CorruptedLog):
+    with pytest.raises(CorruptedLogError):
         _read(path)
 
 
@@ -208,17 +208,17 @@ def test_a_damaged_single_record_is_refused(
     store.close()
     _damage(path, statement)
 
-    with pytest.raises(CorruptedLog) as caught:
+    with pytest.raises(CorruptedLogError) as caught:
         _read(path)
 
-    assert caught.value.place == place
+    assert caught.value.location == place
 
 
 def test_another_kind_of_file_is_refused(path: Path) -> None:
     """Somebody's notes are not overwritten."""
     path.write_bytes(b"these are my notes, not a database\n" * 100)
 
-    with pytest.raises(NotADatabase):
+    with pytest.raises(NotADatabaseError):
         LogStore(path)
 
     assert path.read_bytes().startswith(b"these are my notes")
@@ -228,7 +228,7 @@ def test_a_database_of_another_program_is_refused(path: Path) -> None:
     """Its tables are left alone."""
     _damage(path, "CREATE TABLE theirs (x)")
 
-    with pytest.raises(NotADatabase, match="not one of clusterd"):
+    with pytest.raises(NotADatabaseError, match="not one of clusterd"):
         LogStore(path)
 
 
@@ -237,7 +237,7 @@ def test_a_newer_format_is_refused(path: Path) -> None:
     _write(path, Save(hard_state=b"t"))
     _damage(path, "PRAGMA user_version = 99")
 
-    with pytest.raises(UnknownFormat, match="format 99") as caught:
+    with pytest.raises(UnknownFormatError, match="format 99") as caught:
         LogStore(path)
 
     assert "version of clusterd" in caught.value.hint
@@ -251,13 +251,13 @@ def test_a_missing_log_is_a_fault_where_one_must_be(
     if content is not None:
         path.write_bytes(content)
 
-    with pytest.raises(MissingLog):
+    with pytest.raises(MissingLogError):
         LogStore(path, create=False)
 
 
 def test_a_folder_that_does_not_exist_is_a_clear_fault(path: Path) -> None:
     """Place and hint instead of `unable to open database file`."""
-    with pytest.raises(StorageDenied) as caught:
+    with pytest.raises(StorageDeniedError) as caught:
         LogStore(path / "deeper" / "log.db")
 
     assert caught.value.hint
@@ -268,7 +268,7 @@ def test_a_second_opener_is_refused(path: Path) -> None:
     store = LogStore(path)
     store.save(Save(hard_state=b"t"))
 
-    with pytest.raises(StorageBusy, match="locked"):
+    with pytest.raises(StorageBusyError, match="locked"):
         LogStore(path)
 
     store.close()

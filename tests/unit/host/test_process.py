@@ -12,12 +12,12 @@ from clusterd.host.process import (
     Child,
     file_name,
     fork,
-    is_python_on,
+    is_python_script_using,
     kill_group,
     launch,
-    read_fault,
+    process_start_time,
+    read_startup_error,
     reap,
-    started_at,
 )
 
 
@@ -37,7 +37,7 @@ from clusterd.host.process import (
 )
 def test_only_plain_python_on_the_kit_is_ours(program: bytes, *, is_ours: bool) -> None:
     """Options of the interpreter are its author's wish: then it is executed."""
-    assert is_python_on("clusterd.ocf", program) is is_ours
+    assert is_python_script_using("clusterd.ocf", program) is is_ours
 
 
 @pytest.mark.parametrize("instance", ["vip", "haproxy:1", "../x", "a.b", "ü%2E"])
@@ -52,8 +52,8 @@ def test_any_instance_has_a_file_name_that_leads_back(instance: str) -> None:
 
 def test_a_process_is_named_by_pid_and_start() -> None:
     """Nobody has a pid that cannot exist."""
-    assert started_at(os.getpid()) == started_at(os.getpid())
-    assert started_at(1 << 22) is None
+    assert process_start_time(os.getpid()) == process_start_time(os.getpid())
+    assert process_start_time(1 << 22) is None
 
 
 def test_an_exec_that_fails_is_told_apart_from_an_agent_that_fails() -> None:
@@ -76,7 +76,7 @@ def test_a_fork_that_cannot_begin_says_why() -> None:
     child = fork(lambda: os._exit(0), fail)
 
     assert reap(child).status == 127
-    fault = read_fault(child)
+    fault = read_startup_error(child)
     assert fault is not None
     assert fault.errno == 28
     close(child)
@@ -109,6 +109,6 @@ def test_without_descriptors_nothing_is_left_behind(left: int) -> None:
 
 def close(child: Child) -> None:
     """Close what belongs to it."""
-    for each in (child.pidfd, child.stdout, child.stderr, child.fault):
+    for each in (child.pidfd, child.stdout, child.stderr, child.error_pipe):
         if each is not None:
             os.close(each)

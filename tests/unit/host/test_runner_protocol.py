@@ -9,13 +9,13 @@ from clusterd.host.runner_protocol import (
     Collected,
     End,
     Exited,
-    Garbled,
     Hello,
     Kill,
     List,
     Message,
     Noticed,
     Run,
+    RunnerProtocolError,
     Trouble,
     Unwatch,
     decode,
@@ -66,7 +66,7 @@ def test_every_message_survives_the_wire(message: Message) -> None:
 )
 def test_a_wrong_line_is_refused_with_a_reason(line: bytes, why: str) -> None:
     """Neither end may fall over what the other says."""
-    with pytest.raises(Garbled, match=why):
+    with pytest.raises(RunnerProtocolError, match=why):
         decode(line)
 
 

@@ -5,11 +5,11 @@ from pathlib import Path
 import pytest
 
 from clusterd.host.transition_store import (
-    OtherProgram,
+    CorruptInputError,
+    IncompatibleInputError,
     SavedHeader,
-    TornInput,
     TransitionStore,
-    UnknownTransition,
+    UnknownTransitionError,
     transition_digest,
 )
 from clusterd.model.cluster import ClusterState
@@ -111,13 +111,13 @@ def test_an_unknown_one_names_what_may_be_meant(tmp_path: Path) -> None:
     store = TransitionStore(tmp_path)
     _save(store, "12-31", "12-32", "7-5")
 
-    with pytest.raises(UnknownTransition) as near:
+    with pytest.raises(UnknownTransitionError) as near:
         store.load("12-33")
-    with pytest.raises(UnknownTransition) as far:
+    with pytest.raises(UnknownTransitionError) as far:
         store.load("../secret")
 
-    assert set(near.value.near) == {"12-31", "12-32"}
-    assert far.value.near == ("12-32", "12-31", "7-5")
+    assert set(near.value.suggestions) == {"12-31", "12-32"}
+    assert far.value.suggestions == ("12-32", "12-31", "7-5")
 
 
 def test_nothing_is_saved_under_a_name_that_is_none(tmp_path: Path) -> None:
@@ -138,7 +138,7 @@ def test_a_torn_file_is_a_fault_that_names_it(tmp_path: Path, kept: int) -> None
     path = tmp_path / "1-1.input"
     path.write_bytes(path.read_bytes()[:kept])
 
-    with pytest.raises(TornInput, match=r"1-1\.input"):
+    with pytest.raises(CorruptInputError, match=r"1-1\.input"):
         store.load("1-1")
 
 
@@ -151,7 +151,7 @@ def test_one_wrong_bit_is_noticed(tmp_path: Path) -> None:
     content[-10] ^= 1
     path.write_bytes(bytes(content))
 
-    with pytest.raises(TornInput, match="checksum"):
+    with pytest.raises(CorruptInputError, match="checksum"):
         store.load("1-1")
 
 
@@ -162,7 +162,7 @@ def test_a_later_format_is_left_to_the_later_program(tmp_path: Path) -> None:
     path = tmp_path / "1-1.input"
     path.write_bytes(path.read_bytes().replace(b'"format":1', b'"format":9'))
 
-    with pytest.raises(OtherProgram, match="format 9, this version reads 1"):
+    with pytest.raises(IncompatibleInputError, match="format 9, this version reads 1"):
         store.load("1-1")
 
 
@@ -177,7 +177,11 @@ def test_the_list_reads_first_lines_only_and_tells_what_is_wrong(
 
     found = list(store.headers())
 
-    assert [type(each) for each in found] == [TornInput, SavedHeader, SavedHeader]
+    assert [type(each) for each in found] == [
+        CorruptInputError,
+        SavedHeader,
+        SavedHeader,
+    ]
 
 
 def test_a_folder_that_is_not_there_is_empty(tmp_path: Path) -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from clusterd.net.faults import BadToken
+from clusterd.net.errors import InvalidTokenError
 from clusterd.net.token import (
     Token,
     create_secret,
@@ -39,7 +39,7 @@ def test_every_truncation_is_recognised() -> None:
     text = token_text(TOKEN)
 
     for length in range(len("cluster1-"), len(text)):
-        with pytest.raises(BadToken, match="cut off"):
+        with pytest.raises(InvalidTokenError, match="cut off"):
             parse_token(text[:length])
 
 
@@ -49,14 +49,14 @@ def test_every_altered_letter_is_recognised() -> None:
 
     for place in range(len("cluster1-"), len(text) - 1):
         other = "A" if text[place] != "A" else "B"
-        with pytest.raises(BadToken, match="altered"):
+        with pytest.raises(InvalidTokenError, match="altered"):
             parse_token(text[:place] + other + text[place + 1 :])
 
 
 @pytest.mark.parametrize("text", ["", "hello", "cluster2-abc", "Cluster1-abc"])
 def test_what_is_no_token_says_so(text: str) -> None:
     """Something else was in the clipboard."""
-    with pytest.raises(BadToken, match="not a join token"):
+    with pytest.raises(InvalidTokenError, match="not a join token"):
         parse_token(text)
 
 

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from clusterd.host.runner_protocol import Run
-from clusterd.runner.environment import complete
+from clusterd.runner.environment import build_environment
 from clusterd.runner.settings import Settings
 
 SETTINGS = Settings(socket=Path("/run/c/runner.sock"), guard=Path("/run/c/guard.sock"))
@@ -18,7 +18,7 @@ def test_an_order_may_name_another_path_but_not_another_resource() -> None:
         environment={"PATH": "/opt", "CLUSTERD_RESOURCE": "other", "OCF_RESKEY_x": "1"},
     )
 
-    environment = complete(order, SETTINGS)
+    environment = build_environment(order, SETTINGS)
 
     assert environment["PATH"] == "/opt"
     assert environment["CLUSTERD_RESOURCE"] == "vip"
@@ -31,7 +31,7 @@ def test_watched_and_leased_runs_are_told_where() -> None:
     """One file per instance; one guard per node."""
     order = Run(run="1", argv=("/a", "start"), instance="a:1", watch=True, leased=True)
 
-    environment = complete(order, SETTINGS)
+    environment = build_environment(order, SETTINGS)
 
     assert environment["CLUSTERD_WATCH"] == "/run/c/runner.d/watch/a:1"
     assert environment["CLUSTERD_GUARD"] == "/run/c/guard.sock"

@@ -8,7 +8,7 @@ import pytest
 
 from clusterd.agents.cluster_commands import CLUSTER_COMMANDS
 from clusterd.api.server import LocalServer
-from clusterd.host.tool_folder import write_tool_folder
+from clusterd.host.tool_directory import write_tool_directory
 from clusterd.model.status import HoldKind
 from clusterd.tools.program import TOOLS, run
 from tests.fakes.backend import FakeBackend
@@ -270,7 +270,7 @@ def test_every_tool_is_in_the_folder_of_agents(tmp_path: Path) -> None:
     """Written twice: a daemon that starts again finds it there."""
     folder = tmp_path / "tools"
     for _ in range(2):
-        write_tool_folder(folder, tmp_path / "api.sock")
+        write_tool_directory(folder, tmp_path / "api.sock")
 
     assert set(CLUSTER_COMMANDS) == set(TOOLS)
     assert all((folder / name).is_file() for name in TOOLS)

@@ -14,7 +14,7 @@ from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.resource import Clone, Group, Meta, Primitive, Resource, Role
 from clusterd.model.result import ExitCode, OperationResult
 from clusterd.wire.codec import Codec, decode, encode, from_data, to_data
-from clusterd.wire.faults import DecodeFault
+from clusterd.wire.errors import DecodingError
 
 Metres = NewType("Metres", float)
 
@@ -85,9 +85,9 @@ VIP = Primitive(
 )
 
 
-def fault_in(kind: type, data: object) -> DecodeFault:
+def decoding_error(kind: type, data: object) -> DecodingError:
     """Return the fault that reading these data raises."""
-    with pytest.raises(DecodeFault) as caught:
+    with pytest.raises(DecodingError) as caught:
         from_data(kind, data)
     return caught.value
 
@@ -209,9 +209,9 @@ def test_wrong_data_are_refused_with_their_place(
     data: object, place: str, cause: str
 ) -> None:
     """Strict on reading: whoever wrote this meant something else."""
-    fault = fault_in(Everything, data)
+    fault = decoding_error(Everything, data)
 
-    assert fault.place == place
+    assert fault.location == place
     assert cause in fault.cause
 
 
@@ -219,7 +219,7 @@ def test_the_place_of_a_fault_is_a_path() -> None:
     """Deep inside a document one must be told where."""
     data = {"trees": [{"@": "Leaf", "colour": "red"}, {"@": "Leaf", "colour": "pink"}]}
 
-    fault = fault_in(Everything, {"name": "x", "height": 1, **data})
+    fault = decoding_error(Everything, {"name": "x", "height": 1, **data})
 
     assert str(fault) == "trees[1].colour: 'pink' is not one of Colour: red, blue"
 
@@ -229,21 +229,21 @@ def test_a_union_without_a_known_tag_is_refused(tag: dict[str, object]) -> None:
     """Guessing by the fields would read the wrong thing one day."""
     data = {"name": "x", "height": 1, "trees": [{**tag, "colour": "red"}]}
 
-    fault = fault_in(Everything, data)
+    fault = decoding_error(Everything, data)
 
-    assert fault.place == "trees[0]"
+    assert fault.location == "trees[0]"
     assert "Branch, Leaf" in fault.cause
 
 
 def test_bytes_that_are_no_json_are_a_decode_fault() -> None:
     """Callers catch one kind of fault."""
-    with pytest.raises(DecodeFault, match="not JSON"):
+    with pytest.raises(DecodingError, match="not JSON"):
         decode(Everything, b"{")
 
 
 def test_json_nested_without_end_is_a_decode_fault() -> None:
     """Depth is an attack, not a reason to fall over."""
-    with pytest.raises(DecodeFault, match="not JSON"):
+    with pytest.raises(DecodingError, match="not JSON"):
         decode(Everything, b"[" * 100_000)
 
 
@@ -255,7 +255,7 @@ def test_unknown_fields_pass_only_when_asked_to() -> None:
     tolerated = codec.decode(data, tolerant=True)
 
     assert tolerated == Leaf(Colour.RED)
-    with pytest.raises(DecodeFault, match="no field `shade`"):
+    with pytest.raises(DecodingError, match="no field `shade`"):
         codec.decode(data)
 
 

@@ -12,7 +12,7 @@ from clusterd.wire.command import (
     state_from_bytes,
     state_to_bytes,
 )
-from clusterd.wire.faults import DecodeFault
+from clusterd.wire.errors import DecodingError
 
 
 def test_a_command_has_this_form_on_disk() -> None:
@@ -38,5 +38,5 @@ def test_a_state_survives() -> None:
 
 def test_an_unknown_command_is_refused() -> None:
     """Skipping it would make this replica differ from the others."""
-    with pytest.raises(DecodeFault, match="'Explode', expected one of AddMember"):
+    with pytest.raises(DecodingError, match="'Explode', expected one of AddMember"):
         command_from_bytes(b'1.0 {"command":{"@":"Explode"},"request":"r"}')

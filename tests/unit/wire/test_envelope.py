@@ -5,7 +5,7 @@ from dataclasses import dataclass
 import pytest
 
 from clusterd.wire.envelope import Envelope, Version
-from clusterd.wire.faults import DecodeFault, ForeignVersion
+from clusterd.wire.errors import DecodingError, UnsupportedVersionError
 
 
 @dataclass(frozen=True, slots=True)
@@ -52,7 +52,7 @@ def test_a_new_field_is_a_foreign_version_for_the_log() -> None:
     """Replicas that skip different things no longer agree."""
     packed = envelope(New, 1).pack(New(1, 2))
 
-    with pytest.raises(ForeignVersion, match=r"a thing has format 1\.1"):
+    with pytest.raises(UnsupportedVersionError, match=r"a thing has format 1\.1"):
         envelope(Old).unpack(packed)
 
 
@@ -65,13 +65,13 @@ def test_a_new_field_is_skipped_where_that_is_harmless() -> None:
 
 def test_an_unknown_field_of_the_same_version_is_a_fault() -> None:
     """Nobody may have written it: the bytes are wrong, not new."""
-    with pytest.raises(DecodeFault, match="no field `b`"):
+    with pytest.raises(DecodingError, match="no field `b`"):
         envelope(Old, tolerant=True).unpack(b'1.0 {"a":1,"b":2}')
 
 
 def test_another_major_version_says_what_to_do() -> None:
     """Not an obscure fault about fields."""
-    with pytest.raises(ForeignVersion) as caught:
+    with pytest.raises(UnsupportedVersionError) as caught:
         envelope(Old).unpack(b'2.0 {"a":1}')
 
     assert str(caught.value) == (
@@ -83,5 +83,5 @@ def test_another_major_version_says_what_to_do() -> None:
 @pytest.mark.parametrize("data", [b"", b'{"a":1}', b"1.0", b'1.0{"a":1}', b"x" * 99])
 def test_bytes_without_version_are_refused(data: bytes) -> None:
     """What does not say its version was not written by us."""
-    with pytest.raises(DecodeFault, match="does not begin with its version"):
+    with pytest.raises(DecodingError, match="does not begin with its version"):
         envelope(Old).unpack(data)

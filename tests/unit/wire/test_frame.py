@@ -5,7 +5,7 @@ import pytest
 from clusterd.membership.heartbeat import Refusal, Renew, RenewAck
 from clusterd.model.names import NodeName
 from clusterd.raft.message import Message, MessageKind
-from clusterd.wire.faults import DecodeFault
+from clusterd.wire.errors import DecodingError
 from clusterd.wire.frame import (
     PROTOCOL_MAX,
     PROTOCOL_MIN,
@@ -53,7 +53,7 @@ def test_every_frame_survives_the_journey(frame: Frame) -> None:
 @pytest.mark.parametrize("data", [b"", b"\xff\xff\xff", b"\xfa\x07\x00"])
 def test_what_is_no_frame_is_refused(data: bytes) -> None:
     """Empty, broken, and of a kind that this version does not know."""
-    with pytest.raises(DecodeFault):
+    with pytest.raises(DecodingError):
         frame_from_bytes(data)
 
 

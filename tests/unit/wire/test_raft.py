@@ -4,17 +4,17 @@ import pytest
 
 from clusterd.raft.entry import ConfState, Entry, EntryKind, HardState, Snapshot
 from clusterd.raft.message import LOCAL_KINDS, Message, MessageKind
-from clusterd.wire.faults import DecodeFault
+from clusterd.wire.errors import DecodingError
 from clusterd.wire.raft import (
     entry_from_bytes,
     entry_to_bytes,
+    estimate_size,
     hard_state_from_bytes,
     hard_state_to_bytes,
     message_from_wire,
     message_to_wire,
     snapshot_from_bytes,
     snapshot_to_bytes,
-    weight,
 )
 from clusterd.wire.v1 import raft_pb2
 
@@ -70,7 +70,7 @@ def test_what_a_node_says_to_itself_has_no_form_on_the_wire(kind: MessageKind) -
 
 def test_an_unknown_kind_from_the_wire_is_refused() -> None:
     """Number 0 is what a message without kind decodes to."""
-    with pytest.raises(DecodeFault, match="kind 0"):
+    with pytest.raises(DecodingError, match="kind 0"):
         message_from_wire(raft_pb2.RaftMessage(to=1))
 
 
@@ -94,7 +94,7 @@ def test_entries_and_hard_state_and_snapshots_survive_the_disk() -> None:
 
 def test_broken_records_are_decode_faults() -> None:
     """The log store reports them as corruption."""
-    with pytest.raises(DecodeFault, match="kind Entry"):
+    with pytest.raises(DecodingError, match="kind Entry"):
         entry_from_bytes(b"\xff\xff\xff")
 
 
@@ -102,4 +102,4 @@ def test_the_weight_is_never_below_the_size() -> None:
     """By the weight it is decided what fits on the stream."""
     size = len(message_to_wire(FULL).SerializeToString())
 
-    assert size <= weight(FULL) <= size + 512
+    assert size <= estimate_size(FULL) <= size + 512

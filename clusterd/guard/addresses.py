@@ -1,0 +1,436 @@
+"""The IP addresses held under this node's lease.
+
+Two kernel timers run for each address: its lifetime (whole seconds) and the timeout of
+its element in the nftables set `leased` (milliseconds). A renewal extends both. An
+address is deleted before its elements are, so it is never present and unguarded.
+
+An address is *expected* while a third-party agent may add or remove it. The filter has
+it before any interface does, and keeps it after the lease in case the agent is late.
+
+A resource owns its address on one interface. Copies on other interfaces are the host's.
+"""
+
+import math
+from collections.abc import Callable, Collection, Iterable, Mapping
+from contextlib import suppress
+from typing import Protocol
+
+from clusterd.guard.host_network import HostNetwork
+from clusterd.host.guard_protocol import Expect, Hold
+from clusterd.host.netlink import FOREVER, Address, Lifetime, Removal
+from clusterd.host.reserved_addresses import reserved_reason
+
+MIN_REMAINING_LEASE = 0.050
+"""Seconds of lease an address must have left to be worth bringing up."""
+
+_MAX_REQUEST_TIME = 0.010
+"""Seconds after which a kernel request counts as interrupted and is repeated."""
+_REQUEST_TIME_PER_ADDRESS = 0.000_02
+"""Added to that for each address in a filter update."""
+_ATTEMPTS = 3
+_ADDRESSES_PER_SLACK, _SLACK_MAX = 250, 2
+"""Behind a filter, lifetimes get an extra second per so many addresses, up to a limit.
+Setting one takes the kernel longer the more there are, so they take turns."""
+_IDLE_SWEEP = 5.0
+"""Seconds between removals of stale filter elements while no address is held."""
+
+
+class AddressRefusedError(Exception):
+    """An address cannot be held; the message is meant for the agent's user."""
+
+
+class AddressTable(Protocol):
+    """The part of `clusterd.host.netlink.Addresses` that `Grip` uses."""
+
+    @property
+    def port(self) -> int:
+        """Identifies our own removals in notifications."""
+
+    def put(self, address: Address, *, valid: int) -> None:
+        """Add `address`, or set its lifetime: whole seconds."""
+
+    def delete(self, address: Address) -> bool:
+        """Remove `address`; False when it was not there."""
+
+    def all(self) -> list[Lifetime]:
+        """Return every address of every interface."""
+
+    def locate(self, ip: str, nic: str) -> list[Lifetime]:
+        """Return the copies of `ip` that a resource on `nic` ("": unknown) owns."""
+
+
+class Filter(Protocol):
+    """The part of `clusterd.host.nft.LeaseFilter` that `Grip` uses."""
+
+    def install(
+        self, ips: Collection[str], seconds: float, pinned: Collection[str]
+    ) -> None:
+        """Rebuild the tables with exactly these addresses."""
+
+    def renew(
+        self, ips: Collection[str], seconds: float, pinned: Collection[str]
+    ) -> bool:
+        """Replace all elements; False when the tables are gone."""
+
+    def admit(
+        self, ips: Collection[str], seconds: float, pinned: Collection[str]
+    ) -> bool:
+        """Add or update these elements; False when the tables are gone."""
+
+    def withdraw(self, ips: Collection[str]) -> None:
+        """Remove these elements."""
+
+
+class LeasedAddresses:
+    """The addresses held now, all under the same lease.
+
+    `host` protects the host's routes and addresses; None where there is no real host.
+    """
+
+    def __init__(
+        self,
+        addresses: AddressTable,
+        lease_filter: Filter | None,
+        clock: Callable[[], float],
+        host: HostNetwork | None = None,
+    ) -> None:
+        self._addresses = addresses
+        self._filter = lease_filter
+        self._clock = clock
+        self._host = host
+        self._held: dict[str, Hold] = {}
+        self._expected: dict[str, str] = {}
+        self._expiry: dict[str, float] = {}
+        """When the lifetime of a held address ends, where that is known."""
+        self._next_sweep = 0.0
+
+    @property
+    def held(self) -> tuple[Hold, ...]:
+        """What is held, oldest first."""
+        return tuple(self._held.values())
+
+    @property
+    def expected(self) -> Mapping[str, str]:
+        """The addresses that foreign agents may add now, each with its instance."""
+        return dict(self._expected)
+
+    def holds(self, wanted: Hold) -> bool:
+        """Return whether `hold` would change nothing."""
+        known = self._held.get(wanted.address.ip)
+        return (
+            known is not None
+            and known.resource == wanted.resource
+            and _interface_and_prefix(known.address)
+            == _interface_and_prefix(wanted.address)
+            and wanted.address.ip not in self._expected
+        )
+
+    def adopt(
+        self, held: Iterable[Hold], expected: Mapping[str, str], until: float
+    ) -> None:
+        """Continue to hold what a previous guard held and is still present."""
+        known = list(held)
+        self._expected = dict(expected)
+        present = self._present()
+        for each in known:
+            if (each.address.ip, each.address.nic) in present:
+                self._held[each.address.ip] = each
+        self._install(until)
+        for each in self.held:
+            self._extend(each, until)
+        if self._host:
+            self._host.resume([each.address for each in known], self._expected)
+
+    def check(self, wanted: Hold, until: float) -> None:
+        """Raise Refused when `wanted` may not be held now."""
+        self._check(wanted.address.ip, until)
+        known = self._held.get(wanted.address.ip)
+        if known is not None and _interface_and_prefix(
+            known.address
+        ) != _interface_and_prefix(wanted.address):
+            raise AddressRefusedError(
+                f"{known.address.ip}/{known.address.prefix} is already held on"
+                f" {known.address.nic} for `{known.resource}`"
+            )
+
+    def expect(self, coming: Expect, until: float) -> None:
+        """Let an agent add or remove an address until `until`; raises Refused."""
+        ip = coming.ip
+        self._check(ip, until)
+        self._expected[ip] = coming.resource
+        try:
+            self._admit(ip, until)
+        except OSError as error:
+            del self._expected[ip]
+            raise AddressRefusedError(f"cannot guard {ip}: {error.strerror}") from None
+        if self._host:
+            self._host.before_agent(ip, coming.nic)
+
+    def release_expected(self) -> None:
+        """Release what was expected: the agents that could add it are gone."""
+        for ip in self.expected:
+            with suppress(OSError):
+                self.release(ip)
+
+    def hold(self, wanted: Hold, until: float) -> None:
+        """Add an address, or take over one that is up, until `until`.
+
+        Raises Refused. The address is then gone, unless it was up and is unchanged.
+        """
+        address, ip = wanted.address, wanted.address.ip
+        is_ours = ip in self._held or ip in self._expected
+        self._held[ip] = wanted
+        try:
+            if self._host:
+                self._host.before_lease(address)
+            self._admit(ip, until)
+            self._put(address, until)
+            is_ours = True
+            if self._host:
+                self._host.after_lease(address)
+        except OSError as error:
+            if is_ours:
+                self.release(ip)
+            else:
+                self._forget([ip], ())
+            raise AddressRefusedError(
+                f"cannot add {ip}/{address.prefix} to {address.nic}: {error.strerror}"
+            ) from None
+        self._expected.pop(ip, None)
+        if self._clock() >= until:
+            self.release(ip)
+            raise AddressRefusedError("the lease ended while the address was added")
+
+    def release(self, ip: str, nic: str = "") -> None:
+        """Remove a resource's address if it is present. Raises OSError.
+
+        `nic` is used only if the interface is not known from `hold` or `expect`.
+        """
+        held = self._held.get(ip)
+        removed = self._delete(ip, nic)
+        self._expected.pop(ip, None)
+        self._forget([ip], [held.address] if held else removed)
+
+    def suspend(self, instances: Collection[str]) -> None:
+        """Make the addresses of these instances permanent, and stop managing them.
+
+        No packet is lost. An address that cannot be made permanent stays held.
+        """
+        names = set(instances)
+        ips = [ip for ip, resource in self._expected.items() if resource in names]
+        ips = [ip for ip in ips if ip not in self._held]
+        held = [each.address for each in self.held if each.resource in names]
+        present = self._present() if held else set()
+        for address in held:
+            with suppress(OSError):
+                if (address.ip, address.nic) in present:  # Do not bring it back.
+                    self._addresses.put(address, valid=FOREVER)
+                ips.append(address.ip)
+        for ip in ips:
+            self._held.pop(ip, None)
+            self._expected.pop(ip, None)
+            self._expiry.pop(ip, None)
+        self._withdraw(ips)
+        if self._host and ips:
+            self._host.suspend(ips)
+
+    def renew(self, until: float) -> tuple[Hold, ...]:
+        """Hold everything until `until`; return what could not be held any longer."""
+        if self._clock() >= until:
+            return ()  # Too late; the caller lets go of everything.
+        try:
+            self._renew_filter(until)
+        except OSError:
+            lost = self.held
+        else:
+            lost = tuple(each for each in self.held if not self._extend(each, until))
+        for each in lost:
+            with suppress(OSError):  # Otherwise its lifetime ends it.
+                self._delete(each.address.ip, "")
+        self._forget_holds(lost)
+        return lost
+
+    def final_renewal_time(self, until: float) -> float | None:
+        """Return when lifetimes that were rounded down must be renewed once more."""
+        last = until - 1.0
+        return last if self._filter is None and self._clock() < last else None
+
+    def release_all(self) -> tuple[Hold, ...]:
+        """Remove every address; return those that the kernel refused to remove.
+
+        They are still held, and the next call tries again.
+        """
+        if not self._held and not self._expected:
+            return ()
+        if self._filter is not None:
+            with suppress(OSError):  # One request silences all, however many.
+                self._filter.renew(self._timed(), 0.0, self._expected)
+        if self._host:
+            self._host.before_removal(self._held)
+        stuck, gone = [], []
+        # Newest first: removing a primary makes the kernel rework all its secondaries.
+        for each in reversed(self.held):
+            try:
+                self._addresses.delete(each.address)
+                gone.append(each)
+            except OSError:
+                stuck.append(each)
+        for ip in self._expected:
+            with suppress(OSError):  # Whoever kills their agents checks again.
+                self._delete(ip, "")
+        self._forget_holds(gone)
+        return tuple(stuck)
+
+    def handle_removals(self, removals: Iterable[Removal] | None) -> tuple[Hold, ...]:
+        """Forget held addresses that others removed; return the unexpected losses.
+
+        Otherwise the next renewal would bring back an address that an operator, an
+        agent or its own lifetime took away. None: notifications were dropped.
+        """
+        if not self._held:
+            return ()
+        if removals is None:
+            lost = self._missing(list(self.held))
+        else:
+            port = self._addresses.port
+            ips = {each.ip for each in removals if each.port != port}
+            lost = self._missing([self._held[ip] for ip in ips & self._held.keys()])
+        self._forget_holds(lost)
+        return tuple(each for each in lost if each.address.ip not in self._expected)
+
+    def _check(self, ip: str, until: float) -> None:
+        if self._host and self._host.is_reserved(ip):
+            raise AddressRefusedError(reserved_reason(ip))
+        remaining = until - self._clock()
+        if remaining < MIN_REMAINING_LEASE:
+            raise AddressRefusedError(
+                f"this node has no valid lease (it ended {-remaining:.2f} s ago)"
+                if until
+                else "this node has no lease yet"
+            )
+
+    def _present(self) -> set[tuple[str, str]]:
+        return {(each.address.ip, each.address.nic) for each in self._addresses.all()}
+
+    def _missing(self, held: list[Hold]) -> list[Hold]:
+        if len(held) <= 1:
+            locate = self._addresses.locate
+            return [e for e in held if not locate(e.address.ip, e.address.nic)]
+        present = self._present()
+        return [e for e in held if (e.address.ip, e.address.nic) not in present]
+
+    def _delete(self, ip: str, nic: str) -> list[Address]:
+        """Delete the resource's copy of `ip`; return what was deleted."""
+        if ip in self._held:
+            nic = self._held[ip].address.nic
+        elif self._host:
+            if self._host.is_reserved(ip):
+                return []
+            nic = self._host.nic_of(ip) or nic
+        found = self._addresses.locate(ip, nic)
+        if self._host and found:
+            self._host.before_removal([ip], found)
+        for each in found:
+            self._addresses.delete(each.address)
+        return [each.address for each in found]
+
+    def _forget_holds(self, lost: Collection[Hold]) -> None:
+        if lost:
+            addresses = [each.address for each in lost]
+            self._forget([each.ip for each in addresses], addresses)
+
+    def _forget(self, ips: list[str], removed: Collection[Address]) -> None:
+        """Stop holding these addresses. Those still expected stay in the filter."""
+        for ip in ips:
+            self._held.pop(ip, None)
+            self._expiry.pop(ip, None)
+        done = [ip for ip in ips if ip not in self._expected]
+        self._withdraw(done)
+        if self._host:
+            self._host.after_removal(removed, done)
+
+    def _withdraw(self, ips: list[str]) -> None:
+        if self._filter is not None and ips:
+            with suppress(OSError):  # The next renewal removes them.
+                self._filter.withdraw(ips)
+
+    def _timed(self) -> list[str]:
+        """Return the addresses that are certain to have a lifetime."""
+        return [ip for ip in self._held if ip not in self._expected]
+
+    def _install(self, until: float) -> None:
+        if self._filter is not None:
+            self._filter.install(self._timed(), until - self._clock(), self._expected)
+
+    def _admit(self, ip: str, until: float) -> None:
+        if self._filter is not None:
+            timed, pinned = ([], [ip]) if ip in self._expected else ([ip], [])
+            if not self._filter.admit(timed, until - self._clock(), pinned):
+                self._install(until)
+
+    def _renew_filter(self, until: float) -> None:
+        if self._filter is None:
+            return
+        if not self._held and not self._expected:
+            if self._clock() >= self._next_sweep:
+                self._next_sweep = self._clock() + _IDLE_SWEEP
+                self._filter.renew((), 0.0, ())
+            return
+        timed = self._timed()
+        prompt = _MAX_REQUEST_TIME + _REQUEST_TIME_PER_ADDRESS * (
+            len(timed) + len(self._expected)
+        )
+        for _ in range(_ATTEMPTS):
+            started = self._clock()
+            if not self._filter.renew(timed, until - started, self._expected):
+                self._install(until)
+            if self._clock() - started < prompt:
+                return
+
+    def _extend(self, held: Hold, until: float) -> bool:
+        """Extend the lifetime of an address if needed; False if that fails."""
+        expiry = self._expiry.get(held.address.ip, 0.0)
+        if self._filter is not None and until <= expiry < until + 1.0 + self._slack:
+            return True  # The last extension already covers this renewal.
+        try:
+            if self._clock() < until:
+                self._put(held.address, until)
+        except OSError:
+            return False
+        return True
+
+    def _put(self, address: Address, until: float) -> None:
+        """Set the lifetime of an address, again if the request was interrupted."""
+        slack = self._slack
+        if self._expiry.pop(address.ip, None) is None:
+            slack = len(self._expiry) % (slack + 1)  # Spread the first extensions.
+        for _ in range(_ATTEMPTS):
+            started = self._clock()
+            valid = self._lifetime(until - started) + slack
+            self._addresses.put(address, valid=valid)
+            now = self._clock()
+            if now - started < _MAX_REQUEST_TIME:
+                self._expiry[address.ip] = started + valid
+                return
+            if now >= until:
+                return
+
+    @property
+    def _slack(self) -> int:
+        if self._filter is None:
+            return 0
+        return min(_SLACK_MAX, len(self._held) // _ADDRESSES_PER_SLACK)
+
+    def _lifetime(self, remaining: float) -> int:
+        """Return the lifetime for an address in whole seconds.
+
+        With a filter it is rounded up: it never ends early, and the filter is exact.
+        Without one it is rounded down, so that even the latest removal (0.25 s late,
+        1 s when another address changed just before) is within 1.25 s; see `trim_at`.
+        """
+        rounded = math.floor if self._filter is None else math.ceil
+        return max(1, rounded(remaining))
+
+
+def _interface_and_prefix(address: Address) -> tuple[str, int]:
+    return address.nic, address.prefix

@@ -1,0 +1,510 @@
+"""The guard's decision logic: one lease, the resources under it, and its end.
+
+It does no I/O of its own: requests come in as types, answers go out as objects, and
+what the daemon must hear without asking is collected in `events`.
+"""
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Protocol
+
+from clusterd.guard.addresses import AddressRefusedError
+from clusterd.guard.release import KILL_RETRY_INTERVAL, Host, SessionRelease, Unreleased
+from clusterd.guard.state_file import GuardState
+from clusterd.host.guard_protocol import (
+    PROTOCOL,
+    Attach,
+    End,
+    Enforcement,
+    Expect,
+    Hold,
+    JsonObject,
+    Lease,
+    Release,
+    Request,
+    StatusRequest,
+    has_same_resources,
+)
+from clusterd.model.protection import GuardRule
+
+_NAMES_MAX = 20
+"""Resource names in one event."""
+
+_OK: JsonObject = {"ok": True}
+
+
+class StateStore(Protocol):
+    """What the switch needs of `clusterd.guard.state_file.StateFile`."""
+
+    def save(self, memory: GuardState) -> None:
+        """Remember what is held."""
+
+    def save_deadline(self, until: float) -> None:
+        """Remember the end of the lease."""
+
+
+class AddressHolder(Protocol):
+    """What the switch needs of `clusterd.guard.addresses.LeasedAddresses`, which has the contracts."""
+
+    @property
+    def held(self) -> tuple[Hold, ...]:
+        """The addresses under the lease."""
+
+    @property
+    def expected(self) -> Mapping[str, str]:
+        """The addresses that foreign agents may add now, each with its instance."""
+
+    def holds(self, wanted: Hold) -> bool:
+        """Return whether `hold` would change nothing."""
+
+    def adopt(
+        self, held: Iterable[Hold], expected: Mapping[str, str], until: float
+    ) -> None:
+        """Continue to hold what a previous guard held."""
+
+    def check(self, wanted: Hold, until: float) -> None:
+        """Raise Refused when `wanted` may not be held now."""
+
+    def expect(self, coming: Expect, until: float) -> None:
+        """Let an agent add or remove an address. Raises Refused."""
+
+    def release_expected(self) -> None:
+        """Release what was expected."""
+
+    def hold(self, wanted: Hold, until: float) -> None:
+        """Add an address, or take over one that is up. Raises Refused."""
+
+    def release(self, ip: str, nic: str = "") -> None:
+        """Remove an address if it is present. Raises OSError."""
+
+    def suspend(self, instances: Collection[str]) -> None:
+        """Make the addresses of these instances permanent, and stop managing them."""
+
+    def renew(self, until: float) -> tuple[Hold, ...]:
+        """Hold everything until `until`; return what was lost."""
+
+    def final_renewal_time(self, until: float) -> float | None:
+        """Return when lifetimes must be renewed once more."""
+
+    def release_all(self) -> tuple[Hold, ...]:
+        """Remove every address; return those that could not be removed."""
+
+
+@dataclass(slots=True)
+class Statistics:
+    """How punctual we are. Times in seconds."""
+
+    renewals: int = 0
+    late_renewals: int = 0
+    """Came when the lease before them had already ended."""
+    releases: int = 0
+    worst_delay: float = 0.0
+    """From the daemon's send to our looking at it, or from a deadline to acting."""
+    worst_renewal: float = 0.0
+    """What a renewal took."""
+
+
+class LeaseEnforcer:
+    """Holds by the lease, lets go at its end."""
+
+    def __init__(
+        self,
+        *,
+        grip: AddressHolder,
+        diary: StateStore,
+        enforcement: Enforcement,
+        host: Host,
+        clock: Callable[[], float],
+        watchdog: float = 0.0,
+    ) -> None:
+        self._addresses = grip
+        self._store = diary
+        self._enforcement = enforcement
+        self._host = host
+        self._clock = clock
+        self.watchdog = watchdog
+        """Its timeout in seconds; 0: there is none."""
+        self._leased: Mapping[str, str] = {}
+        """What the last lease named that was in force when it was sent: only that can
+        have been begun."""
+        self._needs_reset = False
+        """A lease ended over class `fence`: the watchdog starves until the reset."""
+        self._lease = Lease(until=0.0, session=0)
+        self._forfeited = 0
+        self._released = 0
+        self._asked = 0.0
+        self._in_force = False
+        self._final_renewal_at: float | None = None
+        self._release: SessionRelease | None = None
+        """Of the last session, until a new one begins."""
+        self._is_release_reported = True
+        """The daemon was told of the end of the release since it last asked."""
+        self._stuck_addresses: Sequence[str] = ()
+        self._reported_stuck: Sequence[str] = ()
+        self._retry_at = 0.0
+        self._statistics = Statistics()
+        self.events: list[JsonObject] = []
+
+    def resume(self, memory: GuardState) -> None:
+        """Take over from an earlier guard, with the deadline it had."""
+        self._lease = memory.lease
+        self._forfeited, self._released = memory.forfeited, memory.released
+        self._in_force = memory.lease.session > memory.forfeited
+        self._leased = memory.lease.exclusive if self._in_force else {}
+        self._needs_reset = memory.needs_reset
+        self._addresses.adopt(memory.held, memory.expected, self._until)
+        if memory.unreleased is not None and not self._in_force:
+            self._release_resources(memory.unreleased)
+        self.tick()
+
+    def deadline(self) -> float | None:
+        """Return when `keep_time` must be called next (boot-time seconds)."""
+        if self._in_force:
+            return (
+                self._final_renewal_at
+                if self._final_renewal_at is not None
+                else self._lease.until
+            )
+        due = None if self._release is None else self._release.deadline()
+        if self._stuck_addresses:
+            return min(due or self._retry_at, self._retry_at)
+        return due
+
+    def tick(self) -> None:
+        """Do what is due by now: end the lease, renew lifetimes, or go on releasing."""
+        now = self._clock()
+        if self._in_force:
+            self._check_lease(now)
+        elif (due := self.deadline()) is not None and now >= due:
+            if self._stuck_addresses and now >= self._retry_at:
+                self._remove_addresses()
+            self._advance()
+
+    @property
+    def is_overdue(self) -> bool:
+        """Tell whether something is left for which the watchdog must starve."""
+        release = self._release
+        return self._needs_reset or (release is not None and release.is_overdue)
+
+    @property
+    def is_holding(self) -> bool:
+        """Tell whether anything runs under the lease, or is still being released."""
+        if not self._in_force:
+            return not self._is_release_reported
+        return any(r != GuardRule.SUSPENDED for r in self._lease.exclusive.values())
+
+    @property
+    def is_releasing(self) -> bool:
+        """Tell whether a release is in progress and has not got stuck."""
+        return not self._is_release_reported and not self._reported_stuck
+
+    def attached_event(self) -> JsonObject:
+        """Return what a daemon that just connected must know."""
+        return {
+            "event": "attached",
+            "enforcement": self._enforcement.value,
+            "forfeited": self._forfeited,
+            "released": self._released,
+            "watchdog": self.watchdog,
+            "protocol": PROTOCOL,
+        }
+
+    def handle(self, request: Request) -> JsonObject | None:
+        """Carry out a request; None when nothing is answered."""
+        match request:
+            case Attach():
+                return self.attached_event()
+            case End():
+                self._end_session()
+                self._addresses.release_expected()
+                self._try_save(self._save_state)
+                return None
+            case Lease():
+                self._renew(request)
+                return None
+            case Hold() | Expect():
+                return self._hold(request)
+            case Release():
+                return self._release_address(request)
+            case StatusRequest():
+                return self._status(request.resource)
+
+    def track_lease(self, lease: Lease) -> None:
+        """Note what may have been begun under a lease; also if a newer one followed.
+
+        The daemon starts what it names without waiting for us. When it asks about a
+        session that is over, it names what it never began: that means nothing.
+        """
+        sent = self._clock() if lease.sent is None else lease.sent
+        if lease.until <= sent:
+            return
+        if lease.session > self._forfeited:
+            self._leased = lease.exclusive
+        elif GuardRule.FENCE in lease.exclusive.values():
+            self._needs_reset = True
+
+    def report_lost(self, lost: Iterable[Hold]) -> None:
+        """Record that these addresses are gone, and not by our doing."""
+        gone = list(lost)
+        self.events += [
+            {"event": "lost", "resource": each.resource, "address": each.address.ip}
+            for each in gone
+        ]
+        if gone:
+            self._try_save(self._save_state)
+
+    @property
+    def _until(self) -> float:
+        return self._lease.until if self._in_force else 0.0
+
+    def _check_lease(self, now: float) -> None:
+        if now >= self._lease.until:
+            self._observe_delay(now - self._lease.until)
+            self._end_session()
+        elif self._final_renewal_at is not None and now >= self._final_renewal_at:
+            self._renew_kernel_timers()
+
+    def _renew(self, lease: Lease) -> None:
+        now = self._clock()
+        if lease.sent is not None:
+            self._observe_delay(now - lease.sent)
+        if lease.session < self._lease.session and self._in_force:
+            # A daemon that is behind. What it names belongs to the new session.
+            return
+        self._asked = lease.asked
+        if lease.session > self._lease.session and self._in_force:
+            # What the former session held may belong to another node already.
+            self._end_session()
+        if not self._is_release_reported:
+            # The release in progress would kill or stop what a new session starts.
+            self._forfeited = max(self._forfeited, lease.session)
+        if lease.session <= self._forfeited:
+            # The daemon starts a resource without waiting for us. If we stood still,
+            # we released less than there was.
+            self.track_lease(lease)
+            self._release_resources(_to_unreleased(lease, self._clock()))
+            return
+        if not self._in_force:
+            self._addresses.release_expected()
+            self._release = None
+        self.track_lease(lease)
+        now = self._clock()
+        before, was_in_force = self._lease, self._in_force
+        changed = lease.session != before.session or not has_same_resources(
+            lease, before
+        )
+        was_late = was_in_force and now >= before.until
+        if lease.until <= now and was_in_force:
+            lease = _merge_running_resources(lease, self._leased, before)
+        self._lease = lease
+        self._in_force = True
+        if lease.until <= now:
+            self._end_session(min(now, before.until) if was_in_force else now)
+            return
+        self._statistics.renewals += 1
+        self._statistics.late_renewals += was_late
+        if changed:
+            self._suspend()
+        self._renew_kernel_timers()
+        self._try_save(self._save_deadline)
+        if changed:
+            self._try_save(self._save_state)
+
+    def _suspend(self) -> None:
+        """Take the addresses of resources in maintenance out of the lease."""
+        rules = self._lease.exclusive
+        names = {each.resource for each in self._addresses.held}
+        if suspended := {n for n in names if rules.get(n) == GuardRule.SUSPENDED}:
+            self._addresses.suspend(suspended)
+            self._try_save(self._save_state)
+
+    def _renew_kernel_timers(self) -> None:
+        """Wind up what the kernel has of us; let go if that came too late."""
+        started = self._clock()
+        self.report_lost(self._addresses.renew(self._lease.until))
+        now = self._clock()
+        spent = now - started
+        self._statistics.worst_renewal = max(self._statistics.worst_renewal, spent)
+        if now >= self._lease.until:
+            self._end_session()
+        else:
+            self._final_renewal_at = self._addresses.final_renewal_time(
+                self._lease.until
+            )
+
+    def _hold(self, wanted: Hold | Expect) -> JsonObject:
+        if wanted.session is not None and wanted.session != self._lease.session:
+            # An agent that hung since: by now the address may belong elsewhere.
+            reason = f"it was ordered in session {wanted.session}, which is over"
+            return {"ok": False, "reason": reason}
+        try:
+            if isinstance(wanted, Expect):
+                self._addresses.expect(wanted, self._until)
+                self._save_state()
+            else:
+                self._addresses.check(wanted, self._until)
+                if self._addresses.holds(wanted):
+                    return _OK
+                # Noted first: an address that is up and not noted would outlive us.
+                self._save_state(wanted)
+                self._addresses.hold(wanted, self._until)
+                self._suspend()
+        except AddressRefusedError as refusal:
+            self._try_save(self._save_state)
+            return {"ok": False, "reason": str(refusal)}
+        except OSError as error:
+            return {"ok": False, "reason": f"cannot remember it: {error.strerror}"}
+        return _OK
+
+    def _release_address(self, unwanted: Release) -> JsonObject:
+        try:
+            self._addresses.release(unwanted.ip, unwanted.nic)
+        except OSError as error:
+            return {"ok": False, "reason": f"{unwanted.ip}: {error.strerror}"}
+        finally:
+            self._try_save(self._save_state)
+        return _OK
+
+    def _end_session(self, ended: float | None = None) -> None:
+        """End the session and begin to release all that it had."""
+        lease = self._lease
+        self._in_force = False
+        self._final_renewal_at = None
+        if GuardRule.FENCE in self._leased.values():
+            self._needs_reset = True
+        self._leased = {}
+        self._forfeited = max(self._forfeited, lease.session)
+        self._statistics.releases += 1
+        self._lease = replace(lease, exclusive={}, stops={})
+        if ended is None:
+            ended = min(self._clock(), lease.until)
+        self._release_resources(_to_unreleased(lease, ended))
+
+    def _release_resources(self, left: Unreleased) -> None:
+        """Remove the addresses, then kill and stop these resources."""
+        self._remove_addresses()
+        if self._release is None:
+            has_watchdog = bool(self.watchdog)
+            self._release = SessionRelease(
+                self._host, left.ended, has_watchdog=has_watchdog
+            )
+        self._release.add(left, self._addresses.expected.values(), self._clock())
+        self._is_release_reported = False
+        self._advance()
+        if not self._is_release_reported:
+            self._try_save(self._save_state)
+
+    def _remove_addresses(self) -> None:
+        self._stuck_addresses = [
+            each.resource for each in self._addresses.release_all()
+        ]
+        self._retry_at = self._clock() + KILL_RETRY_INTERVAL
+
+    def _advance(self) -> None:
+        """Go on with the release, and tell the daemon when it is done or stuck."""
+        release = self._release
+        assert release is not None, "a release is in progress"
+        release.advance(self._clock())
+        if release.needs_reset and not self._needs_reset:
+            self._needs_reset = True
+            self._try_save(self._save_state)
+        if release.teardown_error:
+            self.events.append({"event": "trouble", "text": release.teardown_error})
+            release.teardown_error = ""
+        stuck = [*self._stuck_addresses, *release.survivors, *release.failed_stops]
+        if stuck and stuck != self._reported_stuck:
+            self.events.append({"event": "stuck", "resources": stuck[:_NAMES_MAX]})
+        self._reported_stuck = stuck
+        if release.is_done and not self._stuck_addresses:
+            self._is_release_reported = True
+            self._released = self._forfeited
+            question = {"asked": self._asked} if self._asked else {}
+            released = {"event": "released", "at": self._clock(), **question}
+            left = {"left": stuck[:_NAMES_MAX]} if stuck else {}
+            self.events.append({**released, "session": self._released, **left})
+            self._try_save(self._save_state)
+
+    def _save_state(self, *wanted: Hold) -> None:
+        held = {each.address.ip: each for each in (*self._addresses.held, *wanted)}
+        come = {each.address.ip for each in wanted}
+        expected = {
+            ip: of for ip, of in self._addresses.expected.items() if ip not in come
+        }
+        release = None if self._is_release_reported else self._release
+        self._store.save(
+            GuardState(
+                held=tuple(held.values()),
+                expected=expected,
+                lease=self._lease,
+                forfeited=self._forfeited,
+                released=self._released,
+                unreleased=None if release is None else release.unreleased,
+                needs_reset=self._needs_reset and bool(self.watchdog),
+                watchdog=self.watchdog,
+            )
+        )
+
+    def _save_deadline(self) -> None:
+        self._store.save_deadline(self._lease.until)
+
+    def _try_save(self, note: Callable[[], None]) -> None:
+        """Note what has already happened: a full disk must not stop us here."""
+        try:
+            note()
+        except OSError as error:
+            text = f"a new guard would not know what is held: {error.strerror}"
+            self.events.append({"event": "trouble", "text": text})
+
+    def _observe_delay(self, delay: float) -> None:
+        self._statistics.worst_delay = max(self._statistics.worst_delay, delay)
+
+    def _status(self, only: str) -> JsonObject:
+        statistics = self._statistics
+        rules = self._lease.exclusive
+        return {
+            "ok": True,
+            "enforcement": self._enforcement.value,
+            "in_force": self._in_force,
+            "session": self._lease.session,
+            "released": self._released,
+            "until": self._lease.until,
+            "remaining": self._lease.until - self._clock(),
+            "held": [
+                {
+                    "resource": each.resource,
+                    "address": each.address.ip,
+                    "prefix": each.address.prefix,
+                    "nic": each.address.nic,
+                }
+                for each in self._addresses.held
+                if only in ("", each.resource)
+            ],
+            "exclusive": {n: r for n, r in rules.items() if only in ("", n)},
+            "surviving": []
+            if self._is_release_reported
+            else list(self._reported_stuck),
+            "renewals": statistics.renewals,
+            "late_renewals": statistics.late_renewals,
+            "releases": statistics.releases,
+            "worst_delay_s": statistics.worst_delay,
+            "worst_renewal_s": statistics.worst_renewal,
+        }
+
+
+def _merge_running_resources(
+    lease: Lease, leased: Mapping[str, str], before: Lease
+) -> Lease:
+    """Return an expired lease that also names what ran under the last valid one.
+
+    If we were frozen, the log may by now have forgotten what runs here.
+    """
+    ran = {n: r for n, r in leased.items() if r != GuardRule.SUSPENDED}
+    return replace(
+        lease,
+        exclusive={**lease.exclusive, **ran},
+        stops={**lease.stops, **before.stops},
+    )
+
+
+def _to_unreleased(lease: Lease, ended: float) -> Unreleased:
+    return Unreleased(ended=ended, exclusive=lease.exclusive, stops=lease.stops)

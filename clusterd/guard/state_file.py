@@ -1,0 +1,135 @@
+"""What a restarted guard must know: what it holds, and until when.
+
+Two files beside the socket, in a folder that a reboot empties. The deadline has
+its own, because it changes several times a second: 8 bytes written in place cost
+a microsecond. Both are worthless after a reboot, and carry the boot's identity.
+"""
+
+import contextlib
+import json
+import os
+import struct
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from clusterd.guard.release import Unreleased
+from clusterd.host.files import write_atomically
+from clusterd.host.guard_protocol import (
+    GuardProtocolError,
+    Hold,
+    Lease,
+    hold_object,
+    parse_request,
+    parse_stops,
+    stops_object,
+)
+
+_DEADLINE = struct.Struct("=d")
+_BOOT = Path("/proc/sys/kernel/random/boot_id")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class GuardState:
+    """What was in force: addresses by resource, exclusive instances, deadline.
+
+    `forfeited`: the newest session that gets nothing any more; `released`: the
+    newest one of which certainly nothing is left. `expected`: as of `Grip`.
+    """
+
+    held: tuple[Hold, ...] = ()
+    expected: Mapping[str, str] = field(default_factory=dict)
+    lease: Lease = field(default_factory=lambda: Lease(until=0.0, session=0))
+    forfeited: int = 0
+    released: int = 0
+    unreleased: Unreleased | None = None
+    """A release that has not finished."""
+    needs_reset: bool = False
+    """The watchdog must starve until the machine resets."""
+    watchdog: float = 0.0
+    """The timeout of the watchdog, for a guard that must not open it."""
+
+
+class StateFile:
+    """The two files, `<socket>.held` and `<socket>.until`."""
+
+    def __init__(self, socket_path: Path) -> None:
+        self._held = socket_path.with_name(f"{socket_path.name}.held")
+        self._boot = _BOOT.read_text(encoding="ascii").strip()
+        self._until = os.open(
+            socket_path.with_name(f"{socket_path.name}.until"),
+            os.O_RDWR | os.O_CREAT | os.O_CLOEXEC,
+            0o600,
+        )
+
+    def load(self) -> GuardState:
+        """Return what the guard before us knew; nothing if that is unreadable."""
+        try:
+            return self._read()
+        except (OSError, ValueError, TypeError, KeyError, struct.error):
+            # Lifetimes and timeouts in the kernel end without our help.
+            return GuardState()
+
+    def save_deadline(self, until: float) -> None:
+        """Remember the end of the lease."""
+        os.pwrite(self._until, _DEADLINE.pack(until), 0)
+
+    def save(self, memory: GuardState) -> None:
+        """Remember what is held; called before it is taken and after it is gone."""
+        content = {
+            "boot": self._boot,
+            "held": [hold_object(each) for each in memory.held],
+            "expected": dict(memory.expected),
+            "exclusive": dict(memory.lease.exclusive),
+            "session": memory.lease.session,
+            "forfeited": memory.forfeited,
+            "released": memory.released,
+            "stops": stops_object(memory.lease.stops),
+            "needs_reset": memory.needs_reset,
+            "watchdog": memory.watchdog,
+        }
+        if (left := memory.unreleased) is not None:
+            content["unreleased"] = {
+                "ended": left.ended,
+                "exclusive": dict(left.exclusive),
+                "stops": stops_object(left.stops),
+            }
+        write_atomically(self._held, json.dumps(content).encode(), durable=False)
+
+    def close(self) -> None:
+        """Close the files; they stay."""
+        os.close(self._until)
+
+    def _read(self) -> GuardState:
+        content = json.loads(self._held.read_bytes())
+        if content["boot"] != self._boot:
+            return GuardState()
+        (until,) = _DEADLINE.unpack(os.pread(self._until, _DEADLINE.size, 0))
+        held = []
+        for each in content["held"]:
+            with contextlib.suppress(GuardProtocolError):
+                request = parse_request(json.dumps(each).encode())
+                if isinstance(request, Hold):
+                    held.append(request)
+        left = content.get("unreleased")
+        return GuardState(
+            held=tuple(held),
+            expected=dict(content.get("expected", {})),
+            lease=Lease(
+                until=until,
+                session=int(content["session"]),
+                exclusive=dict(content["exclusive"]),
+                stops=parse_stops(content.get("stops", {})),
+            ),
+            forfeited=int(content["forfeited"]),
+            released=int(content["released"]),
+            unreleased=None
+            if left is None
+            else Unreleased(
+                ended=float(left["ended"]),
+                exclusive=dict(left["exclusive"]),
+                stops=parse_stops(left["stops"]),
+            ),
+            needs_reset=bool(content.get("needs_reset")),
+            watchdog=float(content.get("watchdog", 0.0)),
+        )

@@ -1,0 +1,89 @@
+"""What agents of all standards say of themselves, or their files say for them."""
+
+import os
+from collections.abc import Sequence
+from pathlib import Path
+
+from clusterd.agents import fence, lsb
+from clusterd.agents.metadata import parse_metadata
+from clusterd.agents.unit_name import SUFFIXES
+from clusterd.host.agent_files import (
+    METADATA_TIMEOUT,
+    AgentUnreadableError,
+    find_agent,
+    list_agents,
+    not_found_message,
+    read_metadata,
+)
+from clusterd.host.unit_files import list_units
+from clusterd.model.agent import AgentMetadata, AgentName
+
+_TEXT_MAX = 1 << 20
+
+
+def load_agent_metadata(
+    name: AgentName, folders: Sequence[Path], limit: float = METADATA_TIMEOUT
+) -> AgentMetadata:
+    """Return the metadata of an agent; `ocf` and `fence` agents are executed for it.
+
+    Raises AgentUnreadable, or MetadataError where it makes no sense.
+    """
+    if name.standard in ("ocf", "fence"):
+        metadata = parse_metadata(read_metadata(name, folders, limit), name)
+        return fence.adapt_metadata(metadata) if name.standard == "fence" else metadata
+    file = find_agent(name, folders)
+    if file is None:
+        raise AgentUnreadableError(name, not_found_message(name, folders))
+    return metadata_from_file(name, file)
+
+
+def metadata_from_file(name: AgentName, file: Path) -> AgentMetadata:
+    """Return what an init script or a unit's file says; raises AgentUnreadable."""
+    try:
+        with file.open("rb") as stream:
+            text = stream.read(_TEXT_MAX).decode(errors="replace")
+    except OSError as fault:
+        raise AgentUnreadableError(name, f"{file}: {fault.strerror}") from fault
+    if str(file.parent) == lsb.DIRECTORY:
+        return lsb.metadata(name, text)
+    lines = (each.partition("=") for each in text.splitlines())
+    found = [value.strip() for key, _, value in lines if key.strip() == "Description"]
+    return AgentMetadata(
+        name=name,
+        version="1.0",
+        summary=found[-1] if found else name.type,
+        description=f"The systemd unit of {file}.",
+        operations=lsb.OPERATIONS,
+    )
+
+
+def list_all_agents(folders: Sequence[Path]) -> tuple[AgentName, ...]:
+    """Return every agent of every standard on this machine, sorted."""
+    found = set(list_agents(folders))
+    found |= {
+        AgentName("lsb", "", each) for each in _list_executables(Path(lsb.DIRECTORY))
+    }
+    found |= {
+        AgentName("fence", "", each)
+        for folder in fence.DIRECTORIES
+        for each in _list_executables(Path(folder))
+        if each.startswith("fence_")
+    }
+    found |= {AgentName("systemd", "", each) for each in list_units()}
+    services = {each.type for each in found if each.standard in ("lsb", "systemd")}
+    found |= {
+        AgentName("service", "", each)
+        for each in services
+        if not each.endswith(SUFFIXES)
+    }
+    return tuple(sorted(found))
+
+
+def _list_executables(folder: Path) -> list[str]:
+    if not folder.is_dir():
+        return []
+    return [
+        file.name
+        for file in folder.iterdir()
+        if not file.name.startswith(".") and file.is_file() and os.access(file, os.X_OK)
+    ]

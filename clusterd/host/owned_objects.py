@@ -1,0 +1,116 @@
+"""Record the systemd unit or foreign address of a resource, and end it by force.
+
+Neither is found by following the agent's processes. The runner records it before the
+agent can bring it up, and the guard reads the record when the lease ends.
+
+A record is `unit NAME` or `address IP`. This format is frozen, because runners and
+guards of different versions work together during an upgrade. Anything else that is
+known about an address goes into a second file, `INSTANCE.address`.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import closing
+from functools import cache
+from pathlib import Path
+
+from clusterd.host.agent_addresses import remove_address, third_party_address_record
+from clusterd.host.netlink import Addresses
+from clusterd.host.process import file_name
+from clusterd.host.process_tracking import TimerSlacks
+from clusterd.host.unit_files import is_systemd_running
+from clusterd.host.units import UnitLease, unit_of
+
+_ADDRESS, _UNIT = "address ", "unit "
+_DETAILS = ".address"
+
+
+class OwnedObjects:
+    """One record per instance, in a directory that a reboot empties."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        self.timer_slacks = TimerSlacks(folder.with_name("slacks"))
+        """The timer slack that identifies each instance's processes."""
+
+    @classmethod
+    def beside(cls, socket: Path) -> "OwnedObjects":
+        """Return the records of the node whose runner or guard has this socket."""
+        return cls(socket.with_name("runner.d") / "belongings")
+
+    def record_call(
+        self, instance: str, argv: Sequence[str], environment: Mapping[str, str]
+    ) -> None:
+        """Record what this agent call may bring up. Raises OSError."""
+        file = self._folder / file_name(instance)
+        if unit := unit_of(argv, environment):
+            _write(file, f"{_UNIT}{unit}")
+        elif address := third_party_address_record(environment):
+            ip = address.partition(" ")[0]
+            if address == ip:
+                file.with_suffix(_DETAILS).unlink(missing_ok=True)
+            else:
+                _write(file.with_suffix(_DETAILS), address)
+            _write(file, f"{_ADDRESS}{ip}")
+        elif argv[-1] == "start":
+            # The name may have belonged to a resource with another agent, whose unit
+            # or address is now the host's own.
+            file.unlink(missing_ok=True)
+
+    def remove(self, instance: str) -> bool:
+        """Remove it by force; return False if something was left, or on an error."""
+        return not self.remove_all([instance])
+
+    def remove_all(self, instances: Iterable[str]) -> set[str]:
+        """Remove all by force; return the instances that had something, or failed."""
+        remaining = set()
+        local_ips = cache(_local_ips)  # One dump, however many addresses are gone.
+        for instance in instances:
+            try:
+                record = self._read_record(instance)
+                if record.startswith(_ADDRESS):
+                    ip = record.removeprefix(_ADDRESS)
+                    is_gone = ip not in local_ips() or self._remove_address(
+                        instance, ip
+                    )
+                else:
+                    unit = _unit_in(record)
+                    is_gone = unit is None or unit.kill()
+            except OSError:
+                is_gone = False
+            if not is_gone:
+                remaining.add(instance)
+        return remaining
+
+    def _read_record(self, instance: str) -> str:
+        return _read(self._folder / file_name(instance))
+
+    def _remove_address(self, instance: str, ip: str) -> bool:
+        details = _read(self._folder / f"{file_name(instance)}{_DETAILS}")
+        # An older runner changes the record without updating the details.
+        return remove_address(details if details.startswith(f"{ip} ") else ip)
+
+
+def _read(file: Path) -> str:
+    try:
+        return file.read_text(encoding="utf-8")
+    except FileNotFoundError:
+        return ""
+
+
+def _write(file: Path, text: str) -> None:
+    if _read(file) != text:
+        file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        draft = file.with_suffix(".new")
+        draft.write_text(text, encoding="utf-8")
+        draft.replace(file)
+
+
+def _local_ips() -> set[str]:
+    with closing(Addresses()) as addresses:
+        return {each.address.ip for each in addresses.all()}
+
+
+def _unit_in(record: str) -> UnitLease | None:
+    if record.startswith(_UNIT) and is_systemd_running():
+        return UnitLease(record.removeprefix(_UNIT))
+    return None

@@ -1,0 +1,150 @@
+"""Recognise what an agent started, whatever it did to look like somebody else.
+
+Databases are started through `runuser -`: that empties the environment and, where
+systemd runs, moves the process into a cgroup of its user. What the kernel hands down
+through all of it is the timer slack: by how many nanoseconds a timer may be late.
+Agents begin with one of their resource's own, 50 to 100 microseconds; 50 are usual.
+Source: prctl(2), PR_SET_TIMERSLACK; proc(5).
+"""
+
+import contextlib
+import ctypes
+import os
+from collections.abc import Collection, Iterator
+from pathlib import Path
+from urllib.parse import unquote
+from zlib import crc32
+
+from clusterd.host import procfs
+from clusterd.host.process import file_name
+
+_DEFAULT_SLACK, _MAX_SLACK = 50_000, 100_000
+_PR_SET_TIMERSLACK = 29
+_MARKER = b"\0CLUSTERD_RESOURCE="
+_TEARDOWN = b"\0CLUSTERD_TEARDOWN=1\0"
+_libc = ctypes.CDLL(None, use_errno=True)
+
+
+class TimerSlacks:
+    """The slack of each resource, noted in a folder that a reboot empties.
+
+    Each is a link named after the instance, which leads to its number: it is there as
+    a whole or not at all for the others who read the folder, and it never changes.
+    """
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+        self._slacks: dict[str, int] = {}
+        """What was read so far, by instance."""
+        self._spawner = folder.with_suffix(".spawner")
+        self._is_registered = False
+
+    def get(self, instance: str) -> int | None:
+        """Return the slack of what belongs to an instance; None: it has none."""
+        if instance not in self._slacks:
+            with contextlib.suppress(FileNotFoundError):
+                self._read(file_name(instance))
+        return self._slacks.get(instance)
+
+    def instances_by_slack(self) -> dict[int, str]:
+        """Return the instance of every slack."""
+        with contextlib.suppress(FileNotFoundError):
+            for name in os.listdir(self._folder):  # noqa: PTH208  # At each start.
+                if unquote(name) not in self._slacks:
+                    self._read(name)
+        return {slack: instance for instance, slack in self._slacks.items()}
+
+    def _read(self, name: str) -> None:
+        self._slacks[unquote(name)] = int((self._folder / name).readlink().name)
+
+    @contextlib.contextmanager
+    def inherited_by_children(self, instance: str) -> Iterator[None]:
+        """Let what this thread starts now belong to `instance`. Raises OSError."""
+        slack = self.get(instance) or self._allocate(instance)
+        self._register_spawner()
+        _libc.prctl(_PR_SET_TIMERSLACK, slack, 0, 0, 0)
+        try:
+            yield
+        finally:
+            _libc.prctl(_PR_SET_TIMERSLACK, _DEFAULT_SLACK, 0, 0, 0)
+
+    def is_spawner(self, pid: int) -> bool:
+        """Tell whether a process has a slack only to hand it down: it is the runner."""
+        try:
+            return self._spawner.read_bytes() == _identity(pid)
+        except OSError:
+            return False
+
+    def _register_spawner(self) -> None:
+        if not self._is_registered:
+            with contextlib.suppress(OSError):  # A full disk must not fail a stop.
+                self._spawner.write_bytes(_identity(os.getpid()))
+                self._is_registered = True
+
+    def adopt(self, instance: str, pid: int) -> bool:
+        """Give all threads of a running process the instance's slack.
+
+        Returns False if that had no effect: it needs CAP_SYS_NICE, and real-time
+        threads have no slack. Raises OSError if the slack cannot be recorded.
+        """
+        slack = self.get(instance) or self._allocate(instance)
+        for thread in procfs.threads(pid):
+            with contextlib.suppress(OSError):
+                Path(f"/proc/{thread}/timerslack_ns").write_bytes(b"%d" % slack)
+        return slack_of(pid) == slack or not procfs.threads(pid)
+
+    def _allocate(self, instance: str) -> int:
+        """Note a slack that no other instance has, nor, most likely, another node."""
+        self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        taken = self.instances_by_slack()
+        first = crc32(str(self._folder).encode())
+        slack = _DEFAULT_SLACK + 1 + first % (_MAX_SLACK - _DEFAULT_SLACK - 1)
+        while slack in taken:
+            slack = slack + 1 if slack < _MAX_SLACK else _DEFAULT_SLACK + 1
+        (self._folder / file_name(instance)).symlink_to(f"{slack}")
+        return slack
+
+
+class ProcessOwners:
+    """Attribute processes to some instances, by timer slack or environment marker."""
+
+    def __init__(self, instances: Collection[str], descent: TimerSlacks) -> None:
+        self._instances = frozenset(instances)
+        self._descent = descent
+        self._slacks = {
+            slack: name
+            for name in instances
+            if (slack := descent.get(name)) is not None
+        }
+
+    def instance_of(self, pid: int) -> str:
+        """Return the instance of a process; empty for others and teardown agents."""
+        environment = b"\0" + procfs.read(pid, "environ")
+        if _TEARDOWN in environment:
+            return ""
+        if (marked := _marker_in(environment)) in self._instances:
+            return marked
+        owner = self._slacks.get(slack_of(pid) or 0, "") if self._slacks else ""
+        return "" if owner and self._descent.is_spawner(pid) else owner
+
+
+def _identity(pid: int) -> bytes:
+    """Return the pid and start time of a process; a reused pid has another one."""
+    fields = procfs.read(pid, "stat").rpartition(b")")[2].split()  # From field 3.
+    return b" ".join([b"%d" % pid, *fields[19:20]])
+
+
+def marker_of(pid: int) -> str:
+    """Return the value of CLUSTERD_RESOURCE that a process inherited, or nothing."""
+    return _marker_in(b"\0" + procfs.read(pid, "environ"))
+
+
+def _marker_in(environment: bytes) -> str:
+    value = environment.partition(_MARKER)[2]
+    return os.fsdecode(value.partition(b"\0")[0]) if value else ""
+
+
+def slack_of(pid: int) -> int | None:
+    """Return the timer slack of a process; None if it cannot be read."""
+    content = procfs.read(pid, "timerslack_ns")
+    return int(content) if content else None

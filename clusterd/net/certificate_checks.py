@@ -1,0 +1,145 @@
+"""Is this certificate good, here and now? Faults that say what to do."""
+
+import datetime
+import functools
+from dataclasses import replace
+from datetime import timedelta
+
+from cryptography import x509
+from cryptography.exceptions import InvalidSignature
+from cryptography.hazmat.primitives import serialization
+
+from clusterd.model.names import NodeName
+from clusterd.net.errors import CertificateError
+from clusterd.net.tls import (
+    CertificateAuthority,
+    Credentials,
+    common_name,
+    load_certificate,
+    load_certificates,
+)
+
+
+def check_credentials(
+    credentials: Credentials, node: NodeName, now_wall: float
+) -> None:
+    """Raise CertificateFault unless `node` can live with these credentials now."""
+    certificate = load_certificate(credentials.certificate)
+    authority = _issuer(certificate, load_certificates(credentials.trusted_cas))
+    found = common_name(credentials.certificate)
+    if found != node:
+        raise CertificateError(
+            f"the certificate belongs to `{found}`, this node is `{node}`",
+            "give each node its own data folder and certificate",
+        )
+    check_issuer(certificate, authority, f"the certificate of `{node}`")
+    check_dates(authority, "the cluster's authority", now_wall)
+    check_dates(certificate, f"the certificate of `{node}`", now_wall)
+    _check_key(credentials)
+
+
+def needs_renewal(
+    credentials: Credentials,
+    authority: CertificateAuthority,
+    now_wall: float,
+    before: timedelta,
+) -> bool:
+    """Tell whether a new certificate is needed, and the authority can give a good one.
+
+    `before` its end; or when it has not begun: it was made while the clock was wrong.
+    One of another cluster is no case for that: it lies here by mistake.
+    """
+    now = datetime.datetime.fromtimestamp(now_wall, datetime.UTC)
+    shown, signer = map(
+        load_certificate, (credentials.certificate, authority.certificate)
+    )
+    is_good = shown.not_valid_before_utc <= now < shown.not_valid_after_utc - before
+    can_sign = signer.not_valid_before_utc <= now < signer.not_valid_after_utc
+    believed = load_certificates(credentials.trusted_cas)
+    is_ours = any(_has_issued(each, shown) for each in believed)
+    return can_sign and is_ours and not is_good
+
+
+@functools.lru_cache(maxsize=1024)
+def is_trusted(certificate: bytes, believed: bytes) -> bool:
+    """Tell whether one of these authorities issued a certificate (both PEM)."""
+    shown = load_certificate(certificate)
+    return any(_has_issued(each, shown) for each in load_certificates(believed))
+
+
+def add_trusted_ca(credentials: Credentials, authority: bytes) -> Credentials:
+    """Return credentials that believe this authority, too."""
+    if authority in credentials.trusted_cas:
+        return credentials
+    return replace(credentials, trusted_cas=credentials.trusted_cas + authority)
+
+
+def trust_only_ca(credentials: Credentials, authority: bytes) -> Credentials:
+    """Return credentials that believe no other authority any more."""
+    return replace(credentials, trusted_cas=authority)
+
+
+def with_issuer(credentials: Credentials) -> Credentials:
+    """Return credentials that show their authority, too: for who cannot know it."""
+    certificate = load_certificate(credentials.certificate)
+    issuer = _issuer(certificate, load_certificates(credentials.trusted_cas))
+    chain = credentials.certificate + issuer.public_bytes(serialization.Encoding.PEM)
+    return replace(credentials, certificate=chain)
+
+
+def _issuer(
+    certificate: x509.Certificate, believed: list[x509.Certificate]
+) -> x509.Certificate:
+    """Return which of these authorities issued it; if none did, the first."""
+    return next((e for e in believed if _has_issued(e, certificate)), believed[0])
+
+
+def _has_issued(authority: x509.Certificate, certificate: x509.Certificate) -> bool:
+    try:
+        certificate.verify_directly_issued_by(authority)
+    except (InvalidSignature, ValueError, TypeError):
+        return False
+    return True
+
+
+def check_issuer(
+    certificate: x509.Certificate, authority: x509.Certificate, whose: str
+) -> None:
+    """Raise CertificateFault unless `authority` signed `certificate`."""
+    if not _has_issued(authority, certificate):
+        raise CertificateError(
+            f"{whose} was not issued by this cluster's authority",
+            "join again with a new token",
+        )
+
+
+def check_dates(certificate: x509.Certificate, whose: str, now_wall: float) -> None:
+    """Raise CertificateFault if it has expired, or our clock is before its time."""
+    now = datetime.datetime.fromtimestamp(now_wall, datetime.UTC)
+    if now > certificate.not_valid_after_utc:
+        raise CertificateError(
+            f"{whose} expired on {certificate.not_valid_after_utc:%Y-%m-%d %H:%M} UTC; "
+            f"this machine's clock says {now:%Y-%m-%d %H:%M} UTC",
+            "join again with a new token, or set the clock if it is wrong",
+        )
+    if now < certificate.not_valid_before_utc:
+        raise CertificateError(
+            f"{whose} is valid from {certificate.not_valid_before_utc:%Y-%m-%d %H:%M} "
+            f"UTC; this machine's clock says {now:%Y-%m-%d %H:%M} UTC",
+            "set the clock of this machine",
+        )
+
+
+def _check_key(credentials: Credentials) -> None:
+    try:
+        key = serialization.load_pem_private_key(credentials.key, password=None)
+    except (ValueError, TypeError) as error:
+        raise CertificateError(f"unreadable private key: {error}") from None
+    ours = key.public_key().public_bytes(
+        serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
+    )
+    certified = load_certificate(credentials.certificate).public_key()
+    if ours != certified.public_bytes(
+        serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
+    ):
+        raise CertificateError("the private key does not belong to the certificate")

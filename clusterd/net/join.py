@@ -1,0 +1,215 @@
+"""Joining: from a token to a certificate and the list of members.
+
+1. Fetch the chain the enrol port shows; its last must be the token's authority.
+2. Connect again, believing that authority only.
+3. Only now say the secret, with a signing request for a key that stays here.
+"""
+
+import asyncio
+import os
+import ssl
+import sys
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import grpc
+from cryptography import x509
+from cryptography.hazmat.primitives.serialization import Encoding
+
+from clusterd.model.names import NodeName
+from clusterd.net.addresses import split_address
+from clusterd.net.certificate_checks import check_credentials, check_dates, check_issuer
+from clusterd.net.channels import CONNECT_DEADLINE, MESSAGE_MAX
+from clusterd.net.errors import (
+    CertificateError,
+    FingerprintMismatchError,
+    JoinError,
+    JoinRefusedError,
+    NetworkError,
+    NoReachableMemberError,
+)
+from clusterd.net.join_server import JOIN_SERVICE
+from clusterd.net.tls import (
+    Credentials,
+    common_name,
+    create_key,
+    fingerprint,
+    load_certificate,
+    signing_request,
+)
+from clusterd.net.token import Token
+from clusterd.wire.errors import WireError
+from clusterd.wire.join import (
+    JoinRefused,
+    JoinReply,
+    JoinRequest,
+    request_to_bytes,
+    response_from_bytes,
+)
+
+
+async def fetch_chain(address: str, seconds: float) -> tuple[bytes, ...]:
+    """Return the PEM certificates a server shows, its own first.
+
+    Nothing is verified: the caller compares a fingerprint, and says nothing
+    secret before. Raises OSError, TimeoutError or JoinFault.
+    """
+    host, port = split_address(address)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
+    context.set_alpn_protocols(["h2"])
+    async with asyncio.timeout(seconds):
+        _, writer = await asyncio.open_connection(host, port, ssl=context)
+    try:
+        shown = writer.get_extra_info("ssl_object")
+        chain = _unverified_chain(shown)
+    finally:
+        # No farewell: the server speaks gRPC, and has nothing to say to us.
+        writer.transport.abort()
+    if len(chain) < 2:
+        raise JoinError(
+            f"{address} does not show a cluster's authority",
+            "is that the enrol port of a member?",
+        )
+    return tuple(_pem(each) for each in chain)
+
+
+def _unverified_chain(shown: ssl.SSLObject) -> list[bytes]:
+    if sys.version_info >= (3, 13):
+        return list(shown.get_unverified_chain())
+    # Public since 3.13; before, the same thing under a private name.
+    inner = shown._sslobj  # type: ignore[attr-defined]  # noqa: SLF001
+    return [each.public_bytes(_DER) for each in inner.get_unverified_chain()]
+
+
+_DER = 2  # _ssl.ENCODING_DER
+
+
+def _pem(der: bytes) -> bytes:
+    return x509.load_der_x509_certificate(der).public_bytes(Encoding.PEM)
+
+
+JOIN_DEADLINE = 15.0
+"""Seconds for the cluster to decide: it commits the new member in the log."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class JoinResult:
+    """This machine is a member: its credentials, and what the cluster told it."""
+
+    credentials: Credentials
+    reply: JoinReply
+
+
+async def join(
+    token: Token,
+    node: NodeName,
+    address: str,
+    *,
+    now_wall: float,
+    version: str = "",
+    is_witness: bool = False,
+) -> JoinResult:
+    """Join as `node`, which others will reach at `address` (`host:port`).
+
+    The members of the token are tried in turn until one answers. Raises
+    NobodyReached, WrongFingerprint, Refused, CertificateFault (a wrong clock) or
+    JoinFault. After JoinFault without answer the token may be used up for others,
+    but admits this node again.
+    """
+    key = create_key()
+    request = JoinRequest(
+        node=node,
+        address=address,
+        request=signing_request(key, node),
+        secret=token.secret,
+        version=version,
+        is_witness=is_witness,
+    )
+    reply = await _try_members(token, request, now_wall)
+    credentials = Credentials(
+        certificate=reply.certificate, key=key, trusted_cas=reply.authority_certificate
+    )
+    check_credentials(credentials, node, now_wall)
+    return JoinResult(credentials=credentials, reply=reply)
+
+
+async def _try_members(
+    token: Token, request: JoinRequest, now_wall: float
+) -> JoinReply:
+    causes: dict[str, str] = {}
+    for address in token.addresses:
+        try:
+            chain = await _fetch_verified_chain(address, token, now_wall)
+        except TimeoutError:
+            causes[address] = "no answer"
+        except OSError as error:
+            causes[address] = _describe_connect_error(error)
+        except NetworkError as fault:
+            if isinstance(fault, (FingerprintMismatchError, CertificateError)):
+                raise
+            causes[address] = fault.text
+        else:
+            return await _send_join_request(address, chain, request)
+    raise NoReachableMemberError(causes)
+
+
+def _describe_connect_error(error: OSError) -> str:
+    # asyncio and ssl put their own words where the system's are clearer.
+    if isinstance(error, ssl.SSLError):
+        return "what answers there does not speak TLS"
+    if error.errno is not None and error.errno > 0:
+        return os.strerror(error.errno).lower()
+    return error.strerror or str(error)
+
+
+async def _fetch_verified_chain(
+    address: str, token: Token, now_wall: float
+) -> Sequence[bytes]:
+    chain = await fetch_chain(address, CONNECT_DEADLINE)
+    found = fingerprint(chain[-1])
+    if found != token.fingerprint:
+        raise FingerprintMismatchError(address, token.fingerprint, found)
+    member, authority = load_certificate(chain[0]), load_certificate(chain[-1])
+    check_issuer(member, authority, f"the certificate shown at {address}")
+    check_dates(authority, "the cluster's authority", now_wall)
+    check_dates(member, f"the certificate of `{common_name(chain[0])}`", now_wall)
+    return chain
+
+
+async def _send_join_request(
+    address: str, chain: Sequence[bytes], request: JoinRequest
+) -> JoinReply:
+    options: list[tuple[str, str | int]] = [
+        ("grpc.ssl_target_name_override", common_name(chain[0])),
+        ("grpc.use_local_subchannel_pool", 1),
+        ("grpc.enable_http_proxy", 0),
+        ("grpc.max_receive_message_length", MESSAGE_MAX),
+    ]
+    believed = grpc.ssl_channel_credentials(root_certificates=chain[-1])
+    async with grpc.aio.secure_channel(address, believed, options=options) as channel:
+        call = channel.unary_unary(f"/{JOIN_SERVICE}/Join", None, None)
+        try:
+            data = await call(request_to_bytes(request), timeout=JOIN_DEADLINE)
+            answer = response_from_bytes(data)
+        except grpc.aio.AioRpcError as error:
+            raise _to_join_error(address, error) from None
+        except WireError as fault:
+            raise JoinError(f"{address}: {fault}", "do the versions fit?") from None
+    if isinstance(answer, JoinRefused):
+        raise JoinRefusedError(answer.reason, answer.hint)
+    return answer
+
+
+def _to_join_error(address: str, error: grpc.aio.AioRpcError) -> JoinError:
+    if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
+        return JoinError(
+            f"{address} did not decide within {JOIN_DEADLINE:.0f} s",
+            "the cluster may be without quorum; look at `clusterctl status` on a "
+            "member, then join again with the same token",
+        )
+    return JoinError(
+        f"{address}: {error.details() or error.code().name.lower()}",
+        "look into the log of that member, then join again with the same token",
+    )

@@ -1,0 +1,91 @@
+"""One run under way: its process, its output, its end."""
+
+import os
+import time
+from dataclasses import dataclass
+from pathlib import Path
+
+from clusterd.host.clock import wall_time
+from clusterd.host.process import Child, ExitStatus, read_startup_error, reap
+from clusterd.host.runner_protocol import Exited, Run
+from clusterd.runner.loop import Loop, Timer
+from clusterd.runner.output import Output
+from clusterd.runner.secrets import SecretResolver
+from clusterd.runner.warm import Start
+from clusterd.runner.workers import Worker
+
+
+@dataclass(frozen=True, slots=True)
+class Job:
+    """An order that can begin. `told` is what its agent hears, secrets included."""
+
+    request: Run
+    resolved: Run
+    start: Start
+    secrets: SecretResolver
+
+
+@dataclass(frozen=True, slots=True)
+class StartedProcess:
+    """A process at work; `record` is the note of it for the next runner.
+
+    `cgroup`: where it was put; None: nowhere else. `worker`: it may be asked again.
+    """
+
+    child: Child
+    record: str
+    cgroup: Path | None
+    worker: Worker | None = None
+
+
+class ActiveRun:
+    """What is known of a run until its result is."""
+
+    def __init__(
+        self, loop: Loop, job: Job, started: StartedProcess, limit: Timer
+    ) -> None:
+        self._loop = loop
+        self._secrets = job.secrets
+        self._timeout_timer = limit
+        self._began = time.monotonic()
+        self.request = job.request
+        self.child = started.child
+        self.record = started.record
+        self.cgroup = started.cgroup
+        self.worker = started.worker
+        self.timed_out = False
+        self.too_late = False
+        self.stdout = Output(loop, self.child.stdout)
+        self.stderr = Output(loop, self.child.stderr)
+
+    def collect_exit(self) -> Exited:
+        """Take in the end of the process."""
+        ending = reap(self.child)
+        fault = read_startup_error(self.child)
+        os.close(self.child.pidfd)
+        return self._result(ending, fault)
+
+    def collect_response(self, status: int) -> Exited:
+        """Take in the answer of a process that goes on."""
+        return self._result(ExitStatus(status, None), None)
+
+    def _result(self, ending: ExitStatus, fault: OSError | None) -> Exited:
+        self._timeout_timer.cancel()
+        if self.child.error_pipe is not None:
+            os.close(self.child.error_pipe)
+        self.stdout.finish()
+        self.stderr.finish()
+        result = Exited(
+            run=self.request.run,
+            status=None if fault or self.timed_out else ending.status,
+            signal=ending.signal,
+            timed_out=self.timed_out,
+            too_late=self.too_late,
+            errno=fault.errno if fault else None,
+            stdout=self.stdout.text(),
+            stderr=self.stderr.text(),
+            lost_bytes=self.stdout.lost_bytes + self.stderr.lost_bytes,
+            duration=time.monotonic() - self._began,
+            wall=wall_time(),
+        )
+        return self._secrets.redact(result)

@@ -1,0 +1,74 @@
+"""Parameters whose values are files of this node and no part of the configuration.
+
+`secret:NAME` stands for the content of the file NAME in the folder of secrets. It is
+read for each run, reaches the agent alone, and is struck out of what that prints.
+"""
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from pathlib import Path
+
+from clusterd.host.runner_protocol import Exited, Run
+from clusterd.host.secret_files import PREFIX, SecretUnavailableError, read_secret
+
+HIDDEN = "***"
+_NOT_INSTALLED = 5
+"""OCF's word for "not on this node": another one is tried."""
+_RUN_WITHOUT_SECRET = frozenset({"stop", "monitor", "demote", "notify"})
+"""What runs must be found and stopped also without its secret."""
+
+
+class SecretResolver:
+    """The secrets one run was given."""
+
+    def __init__(self, folder: Path) -> None:
+        """Begin with none."""
+        self._folder = folder
+        self._known: set[str] = set()
+
+    def resolve(self, order: Run) -> Run:
+        """Return the order with the values its agent needs. Raises NoSecret."""
+        if PREFIX not in order.stdin and not any(
+            value.startswith(PREFIX) for value in order.environment.values()
+        ):
+            return order
+        is_lenient = not order.stdin and order.argv[-1] in _RUN_WITHOUT_SECRET
+        environment = dict(self._values(order.environment, is_lenient=is_lenient))
+        lines = (self._line(each) for each in order.stdin.splitlines(keepends=True))
+        return replace(order, environment=environment, stdin="".join(lines))
+
+    def redact(self, result: Exited) -> Exited:
+        """Return the result without any secret."""
+        stdout, stderr = result.stdout, result.stderr
+        for each in sorted(self._known, key=len, reverse=True):
+            stdout, stderr = stdout.replace(each, HIDDEN), stderr.replace(each, HIDDEN)
+        return replace(result, stdout=stdout, stderr=stderr)
+
+    def _values(
+        self, environment: Mapping[str, str], *, is_lenient: bool
+    ) -> Iterator[tuple[str, str]]:
+        for name, value in environment.items():
+            try:
+                yield name, self._value(value)
+            except SecretUnavailableError:
+                if not is_lenient:
+                    raise
+
+    def _line(self, line: str) -> str:
+        name, mark, value = line.partition("=")
+        return f"{name}{mark}{self._value(value.rstrip())}\n"
+
+    def _value(self, text: str) -> str:
+        if not text.startswith(PREFIX):
+            return text
+        value = read_secret(self._folder, text.removeprefix(PREFIX))
+        self._known |= {value} - {""}
+        return value
+
+
+def missing_secret_result(
+    order: Run, fault: SecretUnavailableError, wall: float
+) -> Exited:
+    """Return how a run ends that cannot begin: as an agent would say it."""
+    said = f"ocf-exit-reason:{fault}\n"
+    return Exited(run=order.run, status=_NOT_INSTALLED, stderr=said, wall=wall)

@@ -1,0 +1,330 @@
+"""Who is let in, who is not, and what they are told."""
+
+import asyncio
+from dataclasses import replace
+
+import grpc
+import pytest
+
+from clusterd.membership.heartbeat import Renew
+from clusterd.model.note import Level
+from clusterd.net.channels import open_channel
+from clusterd.net.errors import CertificateError, NetworkError
+from clusterd.net.streams import StreamKind
+from clusterd.net.tls import Credentials, create_ca, issue_user_credentials
+from clusterd.wire.bulk import request_to_bytes
+from clusterd.wire.frame import Frame, Hello, Ping, frame_to_bytes
+from tests.process.net_cluster import (
+    CA,
+    LOOPBACK,
+    N1,
+    N2,
+    N3,
+    NOW,
+    OTHER_CA,
+    Endpoint,
+    credentials,
+    meshed,
+    run,
+    running,
+)
+
+pytestmark = pytest.mark.process
+
+YEAR = 365 * 86_400.0
+
+
+async def refused(station: Endpoint, *frames: Frame) -> grpc.aio.AioRpcError:
+    """Dial as node2 with a good certificate, say these, and return the refusal."""
+    channel = open_channel(station.address, station.name, credentials(N2))
+    async with channel:
+        call = channel.stream_stream(StreamKind.LINK.method, None, None)(None)
+        for frame in frames:
+            await call.write(frame_to_bytes(frame))
+        try:
+            while isinstance(await call.read(), bytes):
+                pass
+        except grpc.aio.AioRpcError as error:
+            return error
+    raise AssertionError("it was not refused")
+
+
+def test_a_foreign_cluster_is_recognised_by_both() -> None:
+    """Same name, same addresses, another authority: two clusters on one network."""
+
+    async def scene() -> None:
+        one, other = Endpoint(N1), Endpoint(N2, credentials(N2, OTHER_CA))
+        async with running(one, other):
+            one.network.set_peers({N2: other.address})
+            other.network.set_peers({N1: one.address})
+            ours = await one.wait_for_note("peer-unreachable")
+            theirs = await other.wait_for_note("peer-unreachable")
+
+        assert "issued by another cluster's authority" in ours.text
+        assert "issued by another cluster's authority" in theirs.text
+
+    run(scene)
+
+
+def test_a_certificate_of_another_authority_is_not_let_in() -> None:
+    """Knowing our authority's certificate is not enough: it is public."""
+
+    async def scene() -> None:
+        stranger = credentials(N2, OTHER_CA)
+        shown = Credentials(
+            certificate=stranger.certificate,
+            key=stranger.key,
+            trusted_cas=CA.certificate,
+        )
+        one = Endpoint(N1)
+        async with running(one):
+            channel = open_channel(one.address, N1, shown)
+            async with channel:
+                ask = channel.unary_unary("/clusterd.wire.v1.Peers/Ask", None, None)
+                with pytest.raises(grpc.aio.AioRpcError) as caught:
+                    await ask(b"", timeout=2.0)
+
+        assert caught.value.code() is grpc.StatusCode.UNAVAILABLE
+
+    run(scene)
+
+
+def test_an_expired_certificate_is_refused_and_both_are_told() -> None:
+    """The one that dials says whose it is; its owner says until when it was good."""
+
+    async def scene() -> None:
+        founded = NOW - 3 * YEAR
+        authority = create_ca("blue", founded)
+        one = Endpoint(N1, credentials(N1, authority))
+        # Good when its daemon started, a year and more ago.
+        clock = iter([NOW - 2 * YEAR])
+        old = credentials(N2, authority, founded)
+        two = Endpoint(N2, old, clock=lambda: next(clock, NOW))
+        async with running(one, two):
+            one.network.set_peers({N2: two.address})
+            two.network.set_peers({N1: one.address})
+            from_one = await one.wait_for_note("peer-unreachable")
+            from_two = await two.wait_for_note("peer-unreachable")
+
+        assert "its certificate has expired" in from_one.text
+        assert "it rejects our certificate" in from_two.text
+        assert "the certificate of `node2` expired on" in from_two.text
+
+    run(scene)
+
+
+def test_a_node_with_expired_credentials_does_not_start() -> None:
+    """It could reach nobody; better said at once than after a night of retries."""
+
+    async def scene() -> None:
+        later = Endpoint(N1, clock=lambda: NOW + 3 * YEAR)
+        with pytest.raises(CertificateError, match="expired on"):
+            await later.network.start()
+
+    run(scene)
+
+
+def test_a_node_with_anothers_certificate_does_not_start() -> None:
+    """A copied data folder."""
+
+    async def scene() -> None:
+        copied = Endpoint(N1, credentials(N2))
+        with pytest.raises(CertificateError, match="belongs to `node2`"):
+            await copied.network.start()
+
+    run(scene)
+
+
+def test_another_node_at_the_address_is_recognised() -> None:
+    """Addresses were swapped: nothing may be said to the wrong node."""
+
+    async def scene() -> None:
+        one, three = Endpoint(N1), Endpoint(N2)
+        async with running(one, three):
+            one.network.set_peers({N2: one.address})
+            note = await one.wait_for_note("peer-unreachable")
+
+        assert "another node answers there" in note.text
+
+    run(scene)
+
+
+def test_plain_text_is_not_answered() -> None:
+    """No fallback, whatever a client offers."""
+
+    async def scene() -> None:
+        one = Endpoint(N1)
+        async with running(one), grpc.aio.insecure_channel(one.address) as channel:
+            ask = channel.unary_unary("/clusterd.wire.v1.Peers/Ask", None, None)
+            with pytest.raises(grpc.aio.AioRpcError) as caught:
+                await ask(b"", timeout=2.0)
+
+        assert caught.value.code() is grpc.StatusCode.UNAVAILABLE
+
+    run(scene)
+
+
+def test_a_server_without_tls_is_named_as_such() -> None:
+    """Something else took the port."""
+
+    async def scene() -> None:
+        async def chat(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            writer.write(b"HTTP/1.1 400 Bad Request\r\n\r\n")
+            writer.close()
+
+        server = await asyncio.start_server(chat, LOOPBACK, 0)
+        port = server.sockets[0].getsockname()[1]
+        one = Endpoint(N1)
+        async with running(one), server:
+            one.network.set_peers({N2: f"{LOOPBACK}:{port}"})
+            note = await one.wait_for_note("peer-unreachable")
+
+        assert "does not speak TLS" in note.text
+
+    run(scene)
+
+
+def test_a_hello_in_anothers_name_is_refused() -> None:
+    """The certificate says who it is, not the message."""
+
+    async def scene() -> None:
+        one = Endpoint(N1)
+        async with running(one):
+            error = await refused(one, Hello(node=N1, instance="x"))
+            note = await one.wait_for_note("peer-refused")
+
+        assert error.code() is grpc.StatusCode.PERMISSION_DENIED
+        assert error.details() == "this is `node2` by its certificate, not `node1`"
+        assert note.level is Level.ERROR
+
+    run(scene)
+
+
+def test_a_user_is_no_node() -> None:
+    """One authority signs both; what a person was given must not vote."""
+
+    async def scene() -> None:
+        person = issue_user_credentials(CA, "alice", 3600.0, NOW)
+        one = Endpoint(N1)
+        async with running(one):
+            channel = open_channel(one.address, N1, person)
+            async with channel:
+                ask = channel.unary_unary("/clusterd.wire.v1.Peers/Ask", None, None)
+                with pytest.raises(grpc.aio.AioRpcError) as caught:
+                    await ask(b"", timeout=2.0)
+
+        assert caught.value.code() is grpc.StatusCode.PERMISSION_DENIED
+        assert caught.value.details() == "`user:alice` is a user, not a node"
+
+    run(scene)
+
+
+def test_a_heartbeat_in_anothers_name_is_refused() -> None:
+    """Or one node could keep the lease of another alive."""
+
+    async def scene() -> None:
+        one = Endpoint(N1)
+        false = Renew(sender=N1, session=1, sequence=1, sent_at=1.0, boot="b")
+        async with running(one):
+            error = await refused(one, Hello(node=N2, instance="x"), false)
+
+        assert error.details() == "this is `node2` by its certificate, not `node1`"
+        assert one.links == []
+
+    run(scene)
+
+
+def test_a_stream_without_hello_is_refused() -> None:
+    """Nothing is heard before it is known who speaks."""
+
+    async def scene() -> None:
+        one = Endpoint(N1)
+        async with running(one):
+            error = await refused(one, Ping(1.0))
+
+        assert error.details() == "a stream begins with Hello"
+
+    run(scene)
+
+
+def test_a_protocol_from_the_future_is_refused_with_both_ranges() -> None:
+    """Two versions apart: the upgrade skipped one."""
+
+    async def scene() -> None:
+        one = Endpoint(N1)
+        hello = Hello(node=N2, instance="x", protocol_min=7, protocol_max=9)
+        async with running(one):
+            error = await refused(one, hello)
+
+        assert "`node2` speaks 7 to 9, this node 1 to 1" in str(error.details())
+
+    run(scene)
+
+
+def test_a_second_daemon_of_the_same_name_is_refused_and_the_first_stays() -> None:
+    """A cloned machine: the same certificate, the same name, both alive."""
+
+    async def scene() -> None:
+        one, first, second = Endpoint(N1), Endpoint(N2), Endpoint(N2)
+        async with meshed(one, first), running(second):
+            second.network.set_peers({N1: one.address})
+            told = await second.wait_for_note("peer-refuses")
+            seen = await one.wait_for_note("peer-refused")
+            one_is_there = first.is_connected(N1)
+
+        assert "another daemon called `node2` is connected" in told.text
+        assert told.level is Level.ERROR
+        assert "must not share a name" in seen.text
+        assert one_is_there
+        assert [each.name for each in first.notes] == ["peer-connected"]
+
+    run(scene)
+
+
+def test_a_taken_port_is_named_at_the_start() -> None:
+    """Two daemons on one machine would share the connections by lot."""
+
+    async def scene() -> None:
+        one = Endpoint(N1)
+        async with running(one):
+            two = Endpoint(N2, port=one.network.port)
+            with pytest.raises(NetworkError, match="cannot listen on"):
+                await two.network.start()
+
+    run(scene)
+
+
+def test_who_came_in_by_the_old_authority_is_put_out() -> None:
+    """Members meet anew before, so their heartbeats go on."""
+    new = create_ca("blue", NOW)
+
+    async def scene() -> None:
+        one, other = Endpoint(N1), Endpoint(N2)
+        async with meshed(one, other):
+            intruder = open_channel(one.address, N1, credentials(N3))
+            async with intruder:
+                call = intruder.stream_stream(StreamKind.LINK.method, None, None)(None)
+                await call.write(frame_to_bytes(Hello(node=N3, instance="x")))
+                assert isinstance(await call.read(), bytes), "it is greeted"
+
+                for each in (one, other):
+                    both = CA.certificate + new.certificate
+                    each.network.set_credentials(
+                        replace(credentials(each.name, new), trusted_cas=both)
+                    )
+                for each in (one, other):
+                    await each.network.reconnect_all()
+                for each in (one, other):
+                    each.network.set_credentials(credentials(each.name, new))
+
+                while isinstance(await call.read(), bytes):
+                    pass
+                ask = intruder.unary_unary("/clusterd.wire.v1.Peers/Ask", None, None)
+                with pytest.raises(grpc.aio.AioRpcError, match="an old authority"):
+                    await ask(request_to_bytes(b"who"), timeout=5.0)
+
+            assert one.is_connected(N2)
+            assert other.is_connected(N1)
+            assert await one.network.request(N2, b"well", 5.0) == b"well for node1"
+
+    run(scene)

@@ -1,0 +1,184 @@
+"""One operation without a cluster, through executor and runner."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+from clusterd.host.process import process_start_time
+from clusterd.host.runner_client import RunnerSettings
+from clusterd.host.standalone_run import StandaloneResult, run_standalone
+from clusterd.model.names import InstanceName, NodeName
+from clusterd.model.result import ExitCode, Outcome
+from clusterd.model.status import Operation
+from tests.waiting import wait_for_exit, wait_for_text
+
+pytestmark = pytest.mark.process
+
+
+def run(
+    folder: Path,
+    text: str,
+    *,
+    action: str = "start",
+    timeout: float = 10.0,
+    tools: Path | None = None,
+    **params: str,
+) -> StandaloneResult:
+    """Write an agent and run one of its actions."""
+    file = folder / "test" / "Agent"
+    file.parent.mkdir(exist_ok=True)
+    file.write_text(f"#!/bin/sh\n{text}\n")
+    file.chmod(0o755)
+    operation = Operation(
+        operation_id="1",
+        node=NodeName("n1"),
+        session=0,
+        instance=InstanceName("r"),
+        operation=action,
+        timeout=timeout,
+        agent="ocf:test:Agent",
+        params=params,
+    )
+    return run_standalone(
+        operation, RunnerSettings(agent_directories=(folder,), tools=tools)
+    )
+
+
+def test_it_is_what_the_daemon_would_do(tmp_path: Path) -> None:
+    """Environment in, meaning and everything printed out."""
+    text = """echo "$OCF_RESOURCE_INSTANCE $OCF_RESKEY_x"
+    echo 'ocf-exit-reason:no paper' >&2
+    exit 5"""
+
+    done = run(tmp_path, text, x="a 'b' \"c\"\nd ü")
+
+    assert done.stdout == "r a 'b' \"c\"\nd ü\n"
+    assert done.result.code is ExitCode.NOT_INSTALLED
+    assert done.result.reason == "no paper"
+    assert done.environment["OCF_RESKEY_x"] == "a 'b' \"c\"\nd ü"
+
+
+@pytest.mark.parametrize("status", [10, 42, 126, 127, 255])
+def test_undefined_exit_codes_are_errors_that_name_the_number(
+    status: int, tmp_path: Path
+) -> None:
+    """OCF.md section 1: they become 1 before anything looks at them."""
+    result = run(tmp_path, f"exit {status}").result
+
+    assert (result.outcome, result.code) == (Outcome.DONE, ExitCode.GENERIC_ERROR)
+    assert str(status) in result.reason
+
+
+def test_one_that_ignores_sigterm_dies_at_its_limit_with_its_children(
+    tmp_path: Path,
+) -> None:
+    """The whole group, by SIGKILL, with what it had printed."""
+    text = """trap '' TERM INT HUP
+    (trap '' TERM; sleep 300) & echo $!
+    sleep 300"""
+
+    done = run(tmp_path, text, timeout=0.5)
+
+    assert done.result.outcome is Outcome.TIMEOUT
+    assert "did not complete within 0.5s" in done.result.reason
+    wait_for_exit(int(done.stdout))
+
+
+def test_what_has_a_session_of_its_own_survives(tmp_path: Path) -> None:
+    """A service that was started well is for the recovery to stop."""
+    text = "setsid sh -c 'echo $$ >pid; exec sleep 300' >/dev/null 2>&1 & sleep 300"
+
+    run(tmp_path, f"cd {tmp_path}; {text}", timeout=0.7)
+
+    pid = int((tmp_path / "pid").read_text())
+    assert process_start_time(pid) is not None
+    os.kill(pid, 9)
+
+
+def test_a_daemon_that_keeps_the_pipe_may_still_write(tmp_path: Path) -> None:
+    """The result does not wait for it, nor does it die of SIGPIPE when we leave."""
+    gate, alive = tmp_path / "gate", tmp_path / "alive"
+    os.mkfifo(gate)
+    text = f"(read go <{gate}; echo late; echo alive >{alive}) & exit 0"
+
+    done = run(tmp_path, text)
+
+    assert (done.result.outcome, done.result.code) == (Outcome.DONE, 0)
+    with gate.open("r+b", buffering=0) as opened:
+        opened.write(b"go\n")
+        assert wait_for_text(alive) == "alive"
+
+
+def test_a_stop_that_fails_is_called_once(tmp_path: Path) -> None:
+    """What the daemon does about it would hide what is wrong with the agent."""
+    text = f"echo call >>{tmp_path}/calls; [ $(wc -l <{tmp_path}/calls) -gt 1 ]"
+
+    done = run(tmp_path, text, action="stop")
+
+    assert done.result.code is ExitCode.GENERIC_ERROR
+    assert (tmp_path / "calls").read_text() == "call\n"
+
+
+def test_binary_output_is_text_with_marks(tmp_path: Path) -> None:
+    """What is no UTF-8 becomes U+FFFD; nothing else is lost."""
+    done = run(tmp_path, r"printf 'a\377\000b'; exit 1")
+
+    assert done.stdout == "a\ufffd\0b"
+
+
+def test_64_kib_in_a_parameter_arrive(tmp_path: Path) -> None:
+    """The kernel takes 128 KiB for one variable."""
+    done = run(tmp_path, 'printf %s "$OCF_RESKEY_x" | wc -c', x="x" * 65536)
+
+    assert done.stdout.strip() == "65536"
+
+
+def test_a_parameter_beyond_the_kernels_bound_is_an_error(tmp_path: Path) -> None:
+    """E2BIG is a result like others, not a crash."""
+    result = run(tmp_path, "exit 0", x="x" * 200_000).result
+
+    assert result.code is ExitCode.GENERIC_ERROR
+    assert "E2BIG" in result.reason
+
+
+def test_no_value_stands_in_any_command_line(tmp_path: Path) -> None:
+    """Everybody may read /proc/PID/cmdline. The pattern does not find itself."""
+    text = "cat /proc/[0-9]*/cmdline | tr '\\0' ' ' | grep -c hunter[2]; exit 0"
+
+    assert run(tmp_path, text, password="hunter2").stdout.strip() == "0"  # noqa: S106  # Nobody's.
+
+
+def test_helper_commands_are_first_in_the_path(tmp_path: Path) -> None:
+    """By name, or by HA_SBIN_DIR: agents do both."""
+    tools = tmp_path / "tools"
+    tools.mkdir()
+    tool = tools / "crm_node"
+    tool.write_text("#!/bin/sh\necho ours\n")
+    tool.chmod(0o755)
+
+    done = run(tmp_path, "crm_node -n; $HA_SBIN_DIR/crm_node -n", tools=tools)
+
+    assert done.stdout == "ours\nours\n"
+
+
+def test_an_agent_that_vanishes_while_it_runs_is_missing_the_next_time(
+    tmp_path: Path,
+) -> None:
+    """The running one goes on: the kernel has it."""
+    done = run(tmp_path, 'rm "$0"; exit 0')
+
+    assert done.result.code is ExitCode.SUCCESS
+    operation = Operation(
+        operation_id="2",
+        node=NodeName("n1"),
+        session=0,
+        instance=InstanceName("r"),
+        operation="monitor",
+        agent="ocf:test:Agent",
+    )
+    result = run_standalone(
+        operation, RunnerSettings(agent_directories=(tmp_path,))
+    ).result
+    assert result.code is ExitCode.NOT_INSTALLED
+    assert f"not found in {tmp_path}" in result.reason

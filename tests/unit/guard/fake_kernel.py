@@ -1,0 +1,161 @@
+"""A kernel that the guard's switch can hold things in, and let go."""
+
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field
+
+from clusterd.guard.addresses import LeasedAddresses
+from clusterd.guard.enforcer import LeaseEnforcer
+from clusterd.guard.state_file import GuardState
+from clusterd.host.guard_protocol import (
+    Enforcement,
+    Hold,
+    Lease,
+)
+from clusterd.host.netlink import Address, Lifetime, NetlinkError
+
+VIP = Hold(resource="vip", address=Address(ip="192.0.2.9", prefix=24, nic="eth0"))
+OTHER = Hold(resource="web", address=Address(ip="2001:db8::9", prefix=64, nic="eth0"))
+
+
+@dataclass
+class FakeKernel:
+    """Addresses, filter, processes and the diary; `log` is the order of events."""
+
+    now: float = 100.0
+    log: list[str] = field(default_factory=list)
+    valid: dict[Address, int] = field(default_factory=dict)
+    leased: dict[str, float] = field(default_factory=dict)
+    is_flushed: bool = False
+    slow: float = 0.0
+    slow_filter: float = 0.0
+    broken_nic: str = ""
+    unkillable: set[str] = field(default_factory=set)
+    state: GuardState = field(default_factory=GuardState)
+    until: float = 0.0
+    port: int = 7
+    is_full: bool = False
+    is_locked: bool = False
+    records: dict[str, int] = field(default_factory=dict)
+    """Stop records, by resource."""
+    teardown: Mapping[str, object] | None = None
+
+    def clock(self) -> float:
+        """Return the time, as it was set."""
+        return self.now
+
+    def put(self, address: Address, *, valid: int) -> None:
+        """Add or wind up; takes `slow` seconds."""
+        self.now += self.slow
+        if address.nic == self.broken_nic:
+            raise NetlinkError(19, "No such device")
+        self.log.append(f"put {address.ip} {valid}")
+        self.valid[address] = valid
+
+    def delete(self, address: Address) -> bool:
+        """Remove."""
+        if self.is_locked:
+            raise NetlinkError(16, "Device or resource busy")
+        self.log.append(f"delete {address.ip}")
+        return self.valid.pop(address, None) is not None
+
+    def all(self) -> list[Lifetime]:
+        """Return every address."""
+        return [Lifetime(address=a, valid=v, mark=0) for a, v in self.valid.items()]
+
+    def locate(self, ip: str, nic: str) -> list[Lifetime]:
+        """Return the address on `nic`, or on any interface but `lo`."""
+        found = [each for each in self.all() if each.address.ip == ip]
+        if nic:
+            return [each for each in found if each.address.nic == nic]
+        return [each for each in found if each.address.nic != "lo"]
+
+    def install(
+        self, ips: Collection[str], seconds: float, pinned: Collection[str]
+    ) -> None:
+        """Rebuild the filter."""
+        self.is_flushed = False
+        self.renew(ips, seconds, pinned)
+        self.log.append("install")
+
+    def renew(
+        self, ips: Collection[str], seconds: float, pinned: Collection[str]
+    ) -> bool:
+        """Replace all elements; refused after a flush."""
+        self.leased = {}
+        self.now += self.slow_filter
+        return self.admit(ips, seconds, pinned)
+
+    def admit(
+        self, ips: Collection[str], seconds: float, pinned: Collection[str]
+    ) -> bool:
+        """Add elements; refused after a flush."""
+        if self.is_flushed:
+            return False
+        self.leased.update(dict.fromkeys([*ips, *pinned], seconds))
+        return True
+
+    def withdraw(self, ips: Iterable[str]) -> None:
+        """Forget."""
+        for ip in ips:
+            self.leased.pop(ip, None)
+            self.log.append(f"withdraw {ip}")
+
+    def kill(self, instances: Iterable[str]) -> tuple[str, ...]:
+        """Kill all but the undying."""
+        doomed = tuple(instances)
+        self.log += [f"kill {each}" for each in doomed]
+        return tuple(each for each in doomed if each in self.unkillable)
+
+    def unstopped(self, resources):
+        return {each: self.records[each] for each in resources if each in self.records}
+
+    def start_teardown(self, steps, start):
+        self.teardown = steps
+        self.log.append(f"teardown {' '.join(steps)} from {start:g}")
+
+    def is_tearing_down(self):
+        return self.teardown is not None
+
+    def end_teardown(self, failed=()):
+        for name in self.teardown.keys() - failed:
+            del self.records[name]
+        self.teardown = None
+
+    def save(self, memory: GuardState) -> None:
+        """Keep the newest memory."""
+        if self.is_full:
+            raise OSError(28, "No space left on device")
+        self.state = memory
+        self.log.append(f"note {len(memory.held)}")
+
+    def save_deadline(self, until: float) -> None:
+        """Keep the newest deadline."""
+        self.until = until
+
+
+def make_enforcer(
+    kernel: FakeKernel, *, with_nft: bool = True, watchdog: float = 0.0
+) -> LeaseEnforcer:
+    """Return the switch of that machine."""
+    return LeaseEnforcer(
+        grip=LeasedAddresses(kernel, kernel if with_nft else None, kernel.clock),
+        diary=kernel,
+        enforcement=Enforcement.NFT if with_nft else Enforcement.KERNEL_LIFETIME,
+        host=kernel,
+        clock=kernel.clock,
+        watchdog=watchdog,
+    )
+
+
+def lease(
+    switch: LeaseEnforcer, until: float, session: int = 1, **exclusive: str
+) -> None:
+    """Prolong the lease, under which these live, each with its release class."""
+    longer = Lease(until=until, session=session, exclusive=exclusive)
+    assert switch.handle(longer) is None
+
+
+def after(seconds, kernel, switch):
+    """Let time pass, and the switch do what is due."""
+    kernel.now += seconds
+    switch.tick()

@@ -23,7 +23,8 @@ import struct
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
-from clusterd.host.netlink import (
+from clusterd.host.netlink import packed
+from clusterd.netlink.messages import (
     NLM_F_ACK,
     NLM_F_APPEND,
     NLM_F_CREATE,
@@ -31,7 +32,6 @@ from clusterd.host.netlink import (
     NetlinkSocket,
     attribute,
     frame,
-    packed,
 )
 
 TABLE = "clusterd"

@@ -1,7 +1,64 @@
-"""The kit for authors of OCF resource agents.
+"""The SDK for writing OCF resource agents in Python.
 
-Standard library only, nothing else of clusterd, and nothing heavy: a monitor runs
-every few seconds for ever, so each import here is paid millions of times. That is
-why this room does without `dataclasses`, `enum`, `typing`, `re` and `socket`
-(together 40 ms of start-up) where the rest of the house uses them.
+`__all__` lists the public modules; import names from them, as in
+`from clusterd.ocf.agent import Agent`. The pytest plugin is `clusterd.ocf.testing`.
+
+Under other cluster managers every monitor starts a new interpreter, so imports are
+kept cheap: no `dataclasses`, `enum`, `typing`, `re` or `socket` (together 40 ms).
 """
+
+import sys
+
+TYPE_CHECKING = False  # Importing `typing` costs 5 ms.
+if TYPE_CHECKING:
+    from importlib.machinery import ModuleSpec
+
+__all__ = [
+    "agent",
+    "attempt",
+    "background",
+    "board",
+    "call",
+    "cluster_tool",
+    "command",
+    "connection",
+    "daemon",
+    "exit_code",
+    "faults",
+    "http_check",
+    "journal",
+    "launch",
+    "members",
+    "metadata",
+    "parameter",
+    "parent",
+    "process",
+    "program",
+    "promotion",
+    "readiness",
+    "safe_files",
+    "service",
+    "strikes",
+    "termination",
+    "which",
+]
+
+
+class _AliasFinder:
+    """Import hook for submodules that have moved; see `_aliases`."""
+
+    def find_spec(self, name: str, *_: object) -> "ModuleSpec | None":
+        package, _dot, module = name.rpartition(".")
+        if package != __name__ or module == "_aliases":
+            return None
+        from importlib.machinery import ModuleSpec  # noqa: PLC0415  # Rarely needed.
+
+        from clusterd.ocf._aliases import ALIASES, AliasLoader  # noqa: PLC0415
+
+        if module not in ALIASES:
+            return None
+        # Subclassing `importlib.abc.Loader` would import `typing` and `pathlib`.
+        return ModuleSpec(name, AliasLoader())  # type: ignore[arg-type]
+
+
+sys.meta_path.append(_AliasFinder())

@@ -82,7 +82,7 @@ class Daemon(Agent):
 
     def check_parameters(self) -> None:
         """Raise NotConfigured for what parsing alone cannot find."""
-        from clusterd.ocf.ending import signal_number  # noqa: PLC0415  # 4 ms.
+        from clusterd.ocf.termination import signal_number  # noqa: PLC0415  # 4 ms.
 
         for name in (self.stop_signal, self.reload_signal):
             signal_number(name)
@@ -90,8 +90,7 @@ class Daemon(Agent):
 
     def to_launch(self) -> "Launch":
         """Return what `start` launches. Raises NotConfigured."""
-        from clusterd.ocf.launch import Launch  # noqa: PLC0415  # Not for monitors.
-        from clusterd.ocf.limits import parse_limits  # noqa: PLC0415  # As above.
+        from clusterd.ocf.launch import Launch, parse_limits  # noqa: PLC0415  # Not for monitors.
 
         is_umask = len(self.umask) in (3, 4) and not self.umask.strip("01234567")
         if not is_umask:

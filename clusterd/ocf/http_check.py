@@ -1,7 +1,8 @@
-"""Ask a health URL one question: HTTP/1.1 over one new connection, in time.
+"""HTTP health checks: one request on a new connection, with an overall deadline.
 
-No proxy, no redirects, at most 64 KiB of answer: a check looks at this service and
-nothing else. `http.client` would cost 20 ms of imports per check.
+A check uses no proxy, follows no redirect and reads at most 64 KiB of the body, so it
+tests this service and nothing else. The protocol is handled by h11, the SDK's only
+third-party dependency. clusterd's runner preloads it; elsewhere `fetch` imports it.
 """
 
 # The C half of `socket`: the other half imports `enum` and `selectors`, 6 ms.
@@ -9,11 +10,14 @@ import _socket
 import time
 
 from clusterd.ocf.connection import connect, connect_unix, left
+from clusterd.ocf.faults import NotInstalled
 
 TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
 if TYPE_CHECKING:
     import ssl
     from collections.abc import Mapping
+
+    import h11
 
 BODY_LIMIT = 65536
 _HEAD_LIMIT = 65536
@@ -145,27 +149,29 @@ def fetch(
     headers: "Mapping[str, str] | None" = None,
     at: str = "",
 ) -> Answer:
-    """Ask once; `seconds` is for everything.
+    """Send one request and return the final response, all within `seconds`.
 
-    `at`: the address, or the path of the unix socket, to connect to whatever the host
-    of the URL is. Raises OSError (TimeoutError when the time is over) or ValueError
-    (not HTTP).
+    `at` is an address or unix socket path to connect to instead of the URL's host.
+    Raises OSError (TimeoutError at the deadline), ValueError for a malformed or
+    truncated response, and NotInstalled if h11 is missing.
     """
+    client = _new_client()
+    request = _encode_request(client, url, method, headers or {})
     until = time.monotonic() + seconds
     if at.startswith("/"):
         connection = connect_unix(at, until)
     else:
         connection = connect(at or url.host, url.port, until)
+    stream = _Stream(connection, until)
     try:
-        stream = _Stream(connection, until)
         if url.scheme == "https":
-            stream.secure(trust, url.host)
-        stream.send(_request(url, method, headers or {}))
-        answer = _read_answer(stream, has_body=method != "HEAD")
-        answer.trusted_until = stream.trusted_until
-        return answer
+            stream.start_tls(trust, url.host)
+        stream.send(request)
+        response = _read_response(client, stream)
+        response.trusted_until = stream.trusted_until
+        return response
     finally:
-        connection.close()
+        stream.close()
 
 
 def complaint_about(text: str, seconds: float) -> str:
@@ -177,21 +183,42 @@ def complaint_about(text: str, seconds: float) -> str:
     return "" if 200 <= answer.status < 400 else f"{text} answers {answer.status}"
 
 
-def _request(url: Url, method: str, headers: "Mapping[str, str]") -> bytes:
-    """Return the whole request: no header of ours that `headers` has."""
-    ours = {
+def _new_client() -> "h11.Connection":
+    try:
+        import h11  # noqa: PLC0415  # Slow to import; only for a check with a URL.
+    except ModuleNotFoundError:
+        raise NotInstalled("HTTP checks need the Python package h11") from None
+    return h11.Connection(h11.CLIENT, max_incomplete_event_size=_HEAD_LIMIT)
+
+
+def _encode_request(
+    client: "h11.Connection", url: Url, method: str, headers: "Mapping[str, str]"
+) -> bytes:
+    """Return a request without a body; `headers` override the default ones."""
+    import h11  # noqa: PLC0415  # See `_new_client`.
+
+    defaults = {
         "Host": url.authority,
         "User-Agent": "clusterd-check",
         "Accept": "*/*",
         "Connection": "close",
     }
     if method == "POST":
-        ours["Content-Length"] = "0"
+        defaults["Content-Length"] = "0"
     given = {name.lower() for name in headers}
-    lines = [f"{method} {url.path} HTTP/1.1"]
-    lines += [f"{name}: {ours[name]}" for name in ours if name.lower() not in given]
-    lines += [f"{name}: {value}" for name, value in headers.items()]
-    return "\r\n".join([*lines, "", ""]).encode()
+    fields = [each for each in defaults.items() if each[0].lower() not in given]
+    fields += headers.items()
+    encoded = [(name.encode(), value.strip().encode()) for name, value in fields]
+    # h11 accepts only printable ASCII in the request target.
+    target = "".join(
+        chr(byte) if 0x20 < byte < 0x7F else f"%{byte:02X}"
+        for byte in url.path.encode()
+    )
+    try:
+        return client.send(h11.Request(method=method, target=target, headers=encoded))
+    except h11.LocalProtocolError:
+        # The message of h11 quotes the header, which may hold a secret.
+        raise ValueError("invalid method or header in the HTTP request") from None
 
 
 class _Stream:
@@ -202,7 +229,7 @@ class _Stream:
         self._until = until
         self.trusted_until: float | None = None
 
-    def secure(self, trust: Trust, host: str) -> None:
+    def start_tls(self, trust: Trust, host: str) -> None:
         """Continue in TLS; verification is against `host`."""
         import socket  # noqa: PLC0415  # `ssl` needs the Python half; it imports it anyway.
         import ssl  # noqa: PLC0415  # 15 ms, only for https.
@@ -226,68 +253,33 @@ class _Stream:
         self._connection.settimeout(left(self._until))
         return self._connection.recv(16384)
 
-
-def _read_answer(stream: _Stream, *, has_body: bool) -> Answer:
-    data = b""
-    while b"\r\n\r\n" not in data:
-        more = stream.receive()
-        if not more or len(data) > _HEAD_LIMIT:
-            raise ValueError("the answer is not HTTP" if data else "no answer")
-        data += more
-    head, _, body = data.partition(b"\r\n\r\n")
-    lines = head.decode("latin-1").split("\r\n")
-    status = _status(lines[0])
-    if not has_body:
-        return Answer(status, b"")
-    headers = dict(_header(line) for line in lines[1:])
-    if headers.get("transfer-encoding", "").lower().endswith("chunked"):
-        return Answer(status, _chunked(stream, body))
-    length = headers.get("content-length", "")
-    wanted = min(BODY_LIMIT, int(length)) if length.isdigit() else BODY_LIMIT
-    return Answer(status, _exactly(stream, body, wanted))
+    def close(self) -> None:
+        self._connection.close()
 
 
-def _status(line: str) -> int:
-    words = line.split()
-    if len(words) < 2 or not words[0].startswith("HTTP/") or not words[1].isdigit():
-        raise ValueError("the answer is not HTTP")
-    return int(words[1])
+def _read_response(client: "h11.Connection", stream: _Stream) -> Answer:
+    """Read the final response (not `103 Early Hints`), up to BODY_LIMIT bytes."""
+    import h11  # noqa: PLC0415  # See `_new_client`.
 
-
-def _header(line: str) -> tuple[str, str]:
-    name, _, value = line.partition(":")
-    return name.strip().lower(), value.strip()
-
-
-def _exactly(stream: _Stream, body: bytes, wanted: int) -> bytes:
-    while len(body) < wanted and (more := stream.receive()):
-        body += more
-    return body[:wanted]
-
-
-def _chunked(stream: _Stream, data: bytes) -> bytes:
-    """Join the chunks of a body (RFC 9112, 7.1) up to the limit."""
-    body = b""
+    status, body, has_data = 0, b"", False
     while len(body) < BODY_LIMIT:
-        while b"\r\n" not in data and (more := stream.receive()):
-            data += more
-        line, _, data = data.partition(b"\r\n")
         try:
-            size = int(line.split(b";")[0] or b"0", 16)
-        except ValueError:
-            raise ValueError("the answer is not HTTP: bad chunk") from None
-        if size == 0:
+            event = client.next_event()
+        except h11.RemoteProtocolError as error:
+            raise ValueError(f"invalid HTTP response: {str(error)[:200]}") from None
+        if event is h11.NEED_DATA:
+            data = stream.receive()
+            if not data and not has_data:
+                raise ValueError("connection closed without a response")
+            has_data = True
+            client.receive_data(data)
+        elif isinstance(event, (h11.InformationalResponse, h11.Response)):
+            status = event.status_code
+        elif isinstance(event, h11.Data):
+            body += event.data
+        else:  # The end of the message, or PAUSED after `101 Switching Protocols`.
             break
-        data = _at_least(stream, data, min(size, BODY_LIMIT) + 2)
-        body += data[:size]
-        data = data[size + 2 :]
-    return body[:BODY_LIMIT]
-
-
-def _at_least(stream: _Stream, data: bytes, wanted: int) -> bytes:
-    while len(data) < wanted and (more := stream.receive()):
-        data += more
-    return data
+    return Answer(status, body[:BODY_LIMIT])
 
 
 def _split_port(authority: str) -> tuple[str, str]:

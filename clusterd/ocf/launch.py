@@ -15,8 +15,13 @@ import signal
 
 from clusterd.ocf.background import in_background
 from clusterd.ocf.call import Call
-from clusterd.ocf.ending import dismiss_parent
-from clusterd.ocf.faults import BadArguments, Failed, NoPermission, NotInstalled
+from clusterd.ocf.faults import (
+    BadArguments,
+    Failed,
+    NoPermission,
+    NotConfigured,
+    NotInstalled,
+)
 from clusterd.ocf.parent import stand_by
 from clusterd.ocf.process import (
     MARK,
@@ -33,6 +38,7 @@ from clusterd.ocf.safe_files import (
     open_file,
     replace_file,
 )
+from clusterd.ocf.termination import kill_parent
 from clusterd.ocf.which import SEARCH, find_program
 
 TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
@@ -42,6 +48,7 @@ if TYPE_CHECKING:
 
 JOURNAL = "journal"
 _INHERITED = ("LC_ALL", "LANG", "TZ", "LD_LIBRARY_PATH")
+_UNLIMITED = ("unlimited", "infinity")
 
 
 class Launch:
@@ -105,7 +112,7 @@ def launch(call: Call, what: Launch) -> Process:
     if process is None:
         raise Failed(f"this machine has no room for the process of `{what.argv[0]}`")
     if complaint:
-        dismiss_parent(process, call)
+        kill_parent(process, call)
         forget(call)
         raise _fault(complaint)
     return process
@@ -250,3 +257,34 @@ def _fault(complaint: str) -> Exception:
     if number == "13":
         return NoPermission(sentence)
     return BadArguments(sentence)
+
+
+def parse_limits(text: str) -> dict[str, tuple[int, int]]:
+    """Return soft and hard limit by the names that `resource` has for them.
+
+    `nofile=1024:65536` names both, a single value is for both. Raises NotConfigured.
+    """
+    limits = {}
+    for word in text.split():
+        name, _, value = word.partition("=")
+        soft, mark, hard = value.partition(":")
+        try:
+            constant = _constant(name)
+            limits[constant] = (_number(soft), _number(hard if mark else soft))
+        except ValueError:
+            raise NotConfigured(
+                f"parameter `limits`: `{word}` is none such as nofile=65536, "
+                "core=unlimited or nproc=100:200"
+            ) from None
+    return limits
+
+
+def _constant(name: str) -> str:
+    constant = f"RLIMIT_{name.upper()}"
+    if not hasattr(resource, constant):
+        raise ValueError(name)
+    return constant
+
+
+def _number(text: str) -> int:
+    return resource.RLIM_INFINITY if text in _UNLIMITED else int(text)

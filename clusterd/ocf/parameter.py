@@ -9,7 +9,13 @@ A parameter is a class attribute of an agent and reads as a value of its type:
 
 TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
 if TYPE_CHECKING:
-    from clusterd.ocf.agent import Agent
+    from typing import Protocol
+
+    class _HasValues(Protocol):
+        """An agent, as its parameters see it."""
+
+        values: dict[str, object]
+
 
 _TRUE = ("1", "true", "yes", "on", "y")
 _FALSE = ("0", "false", "no", "off", "n")
@@ -76,7 +82,7 @@ class Text(Parameter):
         """Strip the blanks that creep in by copying."""
         return text.strip()
 
-    def __get__(self, agent: "Agent", owner: type | None = None) -> str:
+    def __get__(self, agent: "_HasValues", owner: type | None = None) -> str:
         """Return the value on this agent."""
         value = agent.values[self.name]
         assert isinstance(value, str)
@@ -152,7 +158,7 @@ class Integer(Parameter):
             raise ValueError(f"must be at most {self.maximum}")
         return number
 
-    def __get__(self, agent: "Agent", owner: type | None = None) -> int:
+    def __get__(self, agent: "_HasValues", owner: type | None = None) -> int:
         """Return the value on this agent."""
         value = agent.values[self.name]
         assert isinstance(value, int)
@@ -173,7 +179,7 @@ class Flag(Parameter):
             return False
         raise ValueError("must be yes or no")
 
-    def __get__(self, agent: "Agent", owner: type | None = None) -> bool:
+    def __get__(self, agent: "_HasValues", owner: type | None = None) -> bool:
         """Return the value on this agent."""
         value = agent.values[self.name]
         assert isinstance(value, bool)
@@ -190,7 +196,7 @@ class Seconds(Parameter):
         """Read a number with an optional unit; never negative."""
         return parse_seconds(text) if text.strip() else 0.0
 
-    def __get__(self, agent: "Agent", owner: type | None = None) -> float:
+    def __get__(self, agent: "_HasValues", owner: type | None = None) -> float:
         """Return the value on this agent."""
         value = agent.values[self.name]
         assert isinstance(value, float)

@@ -118,19 +118,19 @@ class Service:
         return f"; its last words: {said}" if said and said != before else ""
 
     def _daemon_of(self, program: Process, pidfile: str) -> Process:
-        from clusterd.ocf.ending import dismiss_parent  # noqa: PLC0415  # See above.
         from clusterd.ocf.readiness import await_daemon  # noqa: PLC0415  # See above.
+        from clusterd.ocf.termination import kill_parent  # noqa: PLC0415  # See above.
 
         process = await_daemon(program, pidfile, self._call)
         remember(self._call, process)
-        dismiss_parent(program, self._call)
+        kill_parent(program, self._call)
         return process
 
     def signal(self, name: str) -> None:
         """Send the main process a signal (HUP, USR2); raises NotRunning."""
-        from clusterd.ocf.ending import send  # noqa: PLC0415  # See above.
+        from clusterd.ocf.termination import send_signal  # noqa: PLC0415  # See above.
 
-        send(self.require(), name)
+        send_signal(self.require(), name)
 
     def stop(self, *, polite: "tuple[tuple[str, float], ...]") -> None:
         """End the process and everything in its session, within the runner's limit.
@@ -139,16 +139,20 @@ class Service:
         each may take; then all that is left gets TERM, then KILL. Raises Failed
         if even that leaves something.
         """
-        from clusterd.ocf.ending import dismiss_parent, end_all, end_main  # noqa: PLC0415  # See above.
+        from clusterd.ocf.termination import (  # noqa: PLC0415  # See above.
+            kill_parent,
+            stop_main_process,
+            stop_session,
+        )
 
         process = recall(self._call)
         if process is not None:
             known = relatives(self._call, process)
             for name, limit in polite:
-                if not end_main(process, name, limit, self._call):
+                if not stop_main_process(process, name, limit, self._call):
                     break
-            end_all(process, known, self._call)
-            dismiss_parent(process, self._call)
+            stop_session(process, known, self._call)
+            kill_parent(process, self._call)
         forget(self._call)
 
     def _clear_remains(self) -> None:

@@ -20,7 +20,8 @@ import signal
 import socket
 import sys
 import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -32,6 +33,9 @@ from clusterd.host.process import is_python_script_using
 from clusterd.host.unit_files import is_systemd_running
 from clusterd.runner import unit
 
+_SDK = "clusterd.ocf"
+_SDK_COMPANIONS = ("clusterd.builtin_agents", "clusterd.netlink")
+"""Packages that the shipped agents import besides the SDK."""
 _SCRIPT_MAX = 1 << 20
 """Bytes of an agent that are looked at; larger ones are executed as they are."""
 _KNOWN_MAX = 256
@@ -72,7 +76,7 @@ class WarmStart:
 
     def __init__(self, package: str) -> None:
         self._package = package
-        self._imported = _import_all(package) if package else {}
+        self._imported = _preload(package) if package else {}
         if self._imported and is_systemd_running():
             self._imported |= _import_unit_program()
         self._known: dict[tuple[str, int, int], Program | None] = {}
@@ -124,20 +128,33 @@ class WarmStart:
         )
 
 
-def _import_all(package: str) -> dict[str, int | None]:
-    """Import a package with all its modules; return when their files changed last."""
+def _preload(package: str) -> dict[str, int | None]:
+    """Import the SDK and the code built on it; return the mtime of each file."""
+    is_sdk = package == _SDK
     try:
-        root = importlib.import_module(package)
-        names = [
-            each.name
-            for each in pkgutil.iter_modules(root.__path__, f"{package}.")
-            if not each.ispkg  # Tools for authors, which no agent imports.
+        modules = [
+            module
+            for name in (package, *(_SDK_COMPANIONS if is_sdk else ()))
+            for module in _import_tree(name)
         ]
-        modules = [root, *map(importlib.import_module, names)]
     except ImportError:
         return {}
+    if is_sdk:
+        # h11 imports all its modules at once, so a fork cannot mix two versions and
+        # its files need no freshness check. If it is missing, the agent reports that.
+        with suppress(ImportError):
+            importlib.import_module("h11")
     files = [each.__file__ for each in modules if each.__file__]
     return {file: _changed_at(file) for file in files}
+
+
+def _import_tree(name: str) -> Iterator[ModuleType]:
+    """Import a module and its submodules, except the pytest plugin."""
+    module = importlib.import_module(name)
+    yield module
+    for each in pkgutil.iter_modules(getattr(module, "__path__", [])):
+        if each.name != "testing":
+            yield from _import_tree(f"{name}.{each.name}")
 
 
 def _import_unit_program() -> dict[str, int | None]:

@@ -19,7 +19,7 @@ pytestmark = [
 
 ASK = """
 import sys
-from clusterd.ocf.erlang import ErlangNode
+from clusterd.builtin_agents.rabbitmq.erlang import ErlangNode
 name, cookie, *words = sys.argv[1:]
 with ErlangNode(name, cookie=cookie, seconds=60) as node:
     print(node.call(*words), node.call(*words))

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.ocf.mariadb import ask_mariadb
+from clusterd.builtin_agents.galera.mariadb import query_mariadb
 from clusterd.ocf.testing.cluster import Cluster
 from tests.agents.namespaces import two_machines
 from tests.agents.runner import AGENTS, PATH, Resource
@@ -102,7 +102,7 @@ def _must(node: Resource, *actions: str) -> None:
 
 
 def _sql(node: Resource, text: str) -> set[str]:
-    return set(ask_mariadb(node.parameters["socket"], text, seconds=20))
+    return set(query_mariadb(node.parameters["socket"], text, seconds=20))
 
 
 def _client(node: Resource, text: str) -> subprocess.Popen[bytes]:

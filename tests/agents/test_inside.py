@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from clusterd.builtin_agents.container.inner_agent import MOUNT_POINT, InnerAgent
 from clusterd.ocf.call import Call
-from clusterd.ocf.inside import MOUNTED, Inside
 
 pytestmark = pytest.mark.process
 
@@ -17,7 +17,7 @@ printf '%s\\n' "$@" >{{folder}}/argv
 until [ "$1" = box ]; do shift; done
 program=$2
 shift 2
-exec setsid sh "{{folder}}/db.inside${{{{program#{MOUNTED}}}}}" "$@"
+exec setsid sh "{{folder}}/db.inside${{{{program#{MOUNT_POINT}}}}}" "$@"
 """
 TOOL = """#!/bin/sh
 printf '%s|' "$OCF_RESOURCE_INSTANCE" "$@"
@@ -51,7 +51,7 @@ class Box:
             "OCF_RESKEY_crm_feature_set": "3.19.7",
         }
         call = Call(action, environment)
-        inside = Inside(call, [str(self.folder / "engine")], "box", "test:Box")
+        inside = InnerAgent(call, [str(self.folder / "engine")], "box", "test:Box")
         return inside.run({"password": "hidden77"}, seconds)
 
     def read(self, name: str) -> str:

@@ -9,8 +9,10 @@ from collections.abc import Iterator
 import pytest
 
 from clusterd.guard.host_network import HostNetwork
-from clusterd.host.netlink import MARK, Address, Addresses, NetlinkError
+from clusterd.host.netlink import Address, Addresses
 from clusterd.host.nft import LeaseFilter
+from clusterd.netlink.messages import NetlinkError
+from clusterd.netlink.route import MARK
 from tests.lab.two_hosts import NIC, TwoHosts, inside
 
 pytestmark = [

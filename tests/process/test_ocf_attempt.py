@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from clusterd.ocf.attempt import answer, attempt
-from clusterd.ocf.ending import await_ends
 from clusterd.ocf.process import identify
+from clusterd.ocf.termination import wait_for_exit
 
 pytestmark = pytest.mark.process
 
@@ -28,7 +28,7 @@ def test_who_works_for_it_ends_with_it(tmp_path: Path) -> None:
     worker = identify(int(os.read(reader, 20)))
     os.close(reader)
     if worker is not None:  # SIGKILL was sent and takes a moment.
-        await_ends([worker], 30)
+        wait_for_exit([worker], 30)
 
     assert complaint == "not done within 2 s"
     assert worker is None or not worker.is_alive

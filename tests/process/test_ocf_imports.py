@@ -11,7 +11,7 @@ pytestmark = pytest.mark.process
 
 ROOT = Path(__file__).resolve().parents[2]
 HEAVY = {
-    "argparse", "asyncio", "ctypes", "dataclasses", "difflib", "enum", "http",
+    "argparse", "asyncio", "ctypes", "dataclasses", "difflib", "enum", "h11", "http",
     "inspect", "json", "logging", "pathlib", "re", "shlex", "signal", "socket", "ssl",
     "subprocess", "threading", "typing", "urllib",
 }  # fmt: skip
@@ -54,3 +54,20 @@ def test_a_monitor_imports_nothing_heavy(name: str, tmp_path: Path) -> None:
     assert done.returncode == 7
     assert "clusterd" in imported
     assert imported & HEAVY == set()
+
+
+def test_http_check_without_h11_reports_the_missing_package() -> None:
+    program = (
+        "from clusterd.ocf.http_check import complaint_about\n"
+        "complaint_about('http://127.0.0.1/', 1)"
+    )
+
+    done = subprocess.run(
+        [sys.executable, "-S", "-E", "-c", program],
+        cwd=ROOT,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+
+    assert "NotInstalled: HTTP checks need the Python package h11" in done.stderr

@@ -1,11 +1,14 @@
 """Warm start: an agent on our kit must not be able to tell it from an exec."""
 
+import os
+import shutil
 import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+import clusterd
 from clusterd.host.runner_protocol import Exited
 from tests.process.runner_harness import RunnerProcess, run_request, running_runner
 
@@ -179,3 +182,33 @@ def test_a_hanging_warm_agent_is_killed(runner: RunnerProcess) -> None:
     exited = runner.connect().run(run_request(agent, timeout=0.2))
 
     assert exited.timed_out
+
+
+def test_agent_internals_and_h11_are_preloaded_but_not_pytest(
+    runner: RunnerProcess,
+) -> None:
+    wanted = {"clusterd.builtin_agents.vip.neighbours", "clusterd.netlink.route", "h11"}
+    text = f"import sys\nprint({wanted} - set(sys.modules), 'pytest' in sys.modules)\n"
+
+    exited = runner.connect().run(order(runner.agent("A", KIT + text)))
+
+    assert exited.stdout == "set() False\n"
+
+
+@pytest.mark.parametrize(
+    "changed", ["ocf/agent.py", "builtin_agents/galera/election.py", "netlink/route.py"]
+)
+def test_agents_are_executed_once_a_preloaded_file_changes(
+    tmp_path: Path, changed: str
+) -> None:
+    package = tmp_path / "tree/clusterd"
+    shutil.copytree(Path(clusterd.__file__).parent, package)
+    with a_runner(tmp_path, prefix=("env", "-C", str(package.parent))) as runner:
+        text = "import sys\nprint('clusterd.runner' in sys.modules)\n"
+        agent, daemon = runner.agent("A", KIT + text), runner.connect()
+
+        before = daemon.run(order(agent, run="1"))
+        os.utime(package / changed, (1, 1))
+        after = daemon.run(order(agent, run="2"))
+
+    assert (before.stdout, after.stdout) == ("True\n", "False\n")

@@ -19,6 +19,8 @@ from clusterd.ocf.http_check import (
     parse_url,
 )
 
+CHUNKED = b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
+
 
 @pytest.mark.parametrize(
     ("text", "parts"),
@@ -95,7 +97,7 @@ def server(*pieces: bytes, pause: float = 0.0) -> Iterator[Url]:
         thread.join()
 
 
-def ask(url: Url, seconds: float = 2.0) -> Answer:
+def get(url: Url, seconds: float = 2.0) -> Answer:
     """Ask as an agent does."""
     return fetch(url, method="GET", seconds=seconds, trust=Trust())
 
@@ -126,13 +128,13 @@ def test_bodies_are_read_however_they_are_framed(
 ) -> None:
     """RFC 9112, 6.3."""
     with server(*pieces) as url:
-        assert ask(url).body == body
+        assert get(url).body == body
 
 
 def test_an_endless_body_is_cut() -> None:
     """A check reads at most 64 KiB."""
     with server(b"HTTP/1.1 200 OK\r\n\r\n", b"x" * 200_000) as url:
-        assert len(ask(url).body) == BODY_LIMIT
+        assert len(get(url).body) == BODY_LIMIT
 
 
 @pytest.mark.parametrize(
@@ -140,8 +142,8 @@ def test_an_endless_body_is_cut() -> None:
 )
 def test_what_does_not_speak_http_is_told(text: bytes) -> None:
     """A port may belong to another service."""
-    with server(text) as url, pytest.raises(ValueError, match="answer"):
-        ask(url)
+    with server(text) as url, pytest.raises(ValueError, match="response"):
+        get(url)
 
 
 def test_a_trickle_of_bytes_does_not_prolong_the_limit() -> None:
@@ -151,4 +153,124 @@ def test_a_trickle_of_bytes_does_not_prolong_the_limit() -> None:
         server(b"HTTP/1.1 200 OK\r\n\r\n", *drops, pause=0.05) as url,
         pytest.raises(TimeoutError),
     ):
-        ask(url, seconds=0.3)
+        get(url, seconds=0.3)
+
+
+@pytest.mark.parametrize(
+    "interim",
+    [
+        b"HTTP/1.1 103 Early Hints\r\nLink: </a.css>; rel=preload\r\n\r\n",
+        b"HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 102 Processing\r\n\r\n",
+    ],
+    ids=["early hints", "two interim responses"],
+)
+def test_interim_responses_are_skipped(interim: bytes) -> None:
+    final = b"HTTP/1.1 503 Busy\r\nContent-Length: 2\r\n\r\nno"
+
+    with server(interim, final) as url:
+        response = get(url)
+
+    assert (response.status, response.body) == (503, b"no")
+
+
+@pytest.mark.parametrize(
+    "data",
+    [
+        pytest.param(b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nok", id="length"),
+        pytest.param(CHUNKED + b"9\r\nok", id="within a chunk"),
+        pytest.param(CHUNKED + b"2\r\nok\r\n", id="no last chunk"),
+        pytest.param(b"HTTP/1.1 200 OK\r\nServer: x", id="within the headers"),
+        pytest.param(b"HTTP/1.1 103 Early Hints\r\n\r\n", id="no final response"),
+    ],
+)
+def test_truncated_response_is_an_error(data: bytes) -> None:
+    with server(data) as url, pytest.raises(ValueError, match="invalid HTTP response"):
+        get(url)
+
+
+@pytest.mark.parametrize(
+    "head",
+    [
+        pytest.param(b"HTTP/1.0 200 OK\r\nContent-Length: 2", id="HTTP/1.0"),
+        pytest.param(b"HTTP/1.1 200\r\nContent-Length: 2", id="no reason phrase"),
+        pytest.param(b"HTTP/1.1 200 \r\nContent-Length: 2", id="empty reason phrase"),
+        pytest.param(b"HTTP/1.1 200 OK\r\nConnection: close", id="body until close"),
+        pytest.param(b"HTTP/1.1 200 OK\r\nX-A: b\r\n c", id="folded header"),
+        pytest.param(b"HTTP/1.1 200 \xe4\r\nX-A: \xe4\r\nX-B:", id="Latin-1 and empty"),
+        pytest.param(b"HTTP/1.1 200 OK\nX-A: b", id="bare line feed"),
+        pytest.param(
+            b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\nContent-Length: 2",
+            id="repeated length",
+        ),
+    ],
+)
+def test_common_variants_of_a_response_are_accepted(head: bytes) -> None:
+    with server(head + b"\r\n\r\nok") as url:
+        response = get(url)
+
+    assert (response.status, response.body) == (200, b"ok")
+
+
+def test_bytes_after_the_announced_length_are_ignored() -> None:
+    with server(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok\r\n") as url:
+        assert get(url).body == b"ok"
+
+
+def test_response_to_head_needs_no_body() -> None:
+    with server(b"HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\n") as url:
+        response = fetch(url, method="HEAD", seconds=2, trust=Trust())
+
+    assert (response.status, response.body) == (200, b"")
+
+
+def test_requested_protocol_switch_is_the_final_response() -> None:
+    headers = {"Connection": "Upgrade", "Upgrade": "websocket"}
+
+    with server(b"HTTP/1.1 101 Switching Protocols\r\n\r\n") as url:
+        response = fetch(url, method="GET", seconds=2, trust=Trust(), headers=headers)
+
+    assert response.status == 101
+
+
+@pytest.mark.parametrize(
+    "head",
+    [b"HTTP/1.1 200 OK\r\nContent-Length: 900000\r\n\r\n", CHUNKED + b"fffff\r\n"],
+    ids=["length", "chunked"],
+)
+def test_body_beyond_the_limit_is_not_awaited(head: bytes) -> None:
+    with server(head, b"x" * 100_000) as url:
+        assert len(get(url).body) == BODY_LIMIT
+
+
+def test_oversized_headers_are_an_error() -> None:
+    with (
+        server(b"HTTP/1.1 200 OK\r\nX-A: " + b"x" * 100_000 + b"\r\n\r\n") as url,
+        pytest.raises(ValueError, match="invalid HTTP response"),
+    ):
+        get(url)
+
+
+def test_repeated_interim_responses_do_not_extend_the_deadline() -> None:
+    interim = [b"HTTP/1.1 102 Processing\r\n\r\n"] * 100
+
+    with server(*interim, pause=0.05) as url, pytest.raises(TimeoutError):
+        get(url, seconds=0.3)
+
+
+def test_non_ascii_path_and_header_value_can_be_sent() -> None:
+    with server(b"HTTP/1.1 200 OK\r\n\r\n") as url:
+        url.path = "/größe"
+        response = fetch(
+            url, method="GET", seconds=2, trust=Trust(), headers={"X-A": " ä "}
+        )
+
+    assert response.status == 200
+
+
+def test_invalid_request_header_is_rejected_without_showing_its_value() -> None:
+    url = parse_url("http://127.0.0.1/")
+
+    with pytest.raises(ValueError, match="invalid method or header") as raised:
+        fetch(url, method="GET", seconds=2, trust=Trust(), headers={"A": "secret\0"})
+
+    assert "secret" not in str(raised.value)

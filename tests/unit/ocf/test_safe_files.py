@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
+from clusterd.builtin_agents.container.engine import prepare_volume
+from clusterd.builtin_agents.galera.data_directory import DataDirectory
+from clusterd.builtin_agents.rabbitmq.node import RabbitNode
 from clusterd.ocf import safe_files
 from clusterd.ocf.agent import write_file
 from clusterd.ocf.call import Call
-from clusterd.ocf.container_engine import volume
-from clusterd.ocf.galera_data import DataDirectory
 from clusterd.ocf.launch import _open_log, make_folder, write_secret
 from clusterd.ocf.process import read_text, remove
-from clusterd.ocf.rabbitmq_node import RabbitNode
 from clusterd.ocf.safe_files import UnsafePathError
 from clusterd.ocf.service import _last_words
 
@@ -69,7 +69,7 @@ def test_galera_state_is_not_written_through_links(service, protected):
     for suffix in ("new", os.getpid()):
         plant(service / f"grastate.dat.{suffix}", protected)
 
-    DataDirectory(str(service)).allow_to_begin()
+    DataDirectory(str(service)).allow_bootstrap()
 
     assert "safe_to_bootstrap: 1" in state.read_text()
     assert state.lstat().st_uid == ACCOUNT
@@ -118,8 +118,8 @@ def test_dangling_link_creates_nothing(service, protected):
         lambda parent: make_folder(parent, str(ACCOUNT)),
         lambda parent: _open_log(f"{parent}/new", "name"),
         lambda parent: safe_files.rename_entry(f"{parent}/file", "other"),
-        lambda parent: volume(f"{parent}/new:/data:mkdir"),
-        lambda parent: volume(f"{parent}:/data"),
+        lambda parent: prepare_volume(f"{parent}/new:/data:mkdir"),
+        lambda parent: prepare_volume(f"{parent}:/data"),
     ],
     ids=range(9),
 )

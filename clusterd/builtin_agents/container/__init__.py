@@ -1,0 +1,1 @@
+"""Internals of the Container agent: engine commands, inner agent, IP address."""

@@ -1,0 +1,85 @@
+"""An address that belongs to a resource and moves with it: held by the agent `VIP`.
+
+So it is leased, announced and given back as any other address of the cluster.
+"""
+
+from clusterd.ocf.call import META, RESKEY, Call
+from clusterd.ocf.faults import BadArguments, Failed, NotConfigured
+
+TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+if TYPE_CHECKING:
+    from clusterd.builtin_agents.vip.addresses import RoutingDomain
+    from clusterd.netlink.route import InterfaceAddress
+
+_REASON = "ocf-exit-reason:"
+
+
+class ContainerAddress:
+    """The address `ip`. `agent`: the path of `VIP`; `prefix`, `nic`: as for that."""
+
+    def __init__(
+        self, call: Call, agent: str, *, ip: str, prefix: int, nic: str
+    ) -> None:
+        self._call = call
+        self._agent = agent
+        self._ip = ip
+        self._parameters = {"ip": ip, "prefix": str(prefix or ""), "nic": nic}
+
+    def acquire(self) -> None:
+        """Have it from now on. Raises Failed, or BadArguments without a network."""
+        self._run("start")
+
+    def release(self) -> None:
+        """Have it no more; fine if it is not here."""
+        self._run("stop")
+
+    def adopt(self) -> None:
+        """Put the address under the lease if it is up without one."""
+        from clusterd.netlink.route import IFA_PERMANENT  # noqa: PLC0415  # See `_found`.
+
+        is_leased = self._call.environment.get("CLUSTERD_GUARD")
+        if is_leased and any(each.flags & IFA_PERMANENT for each in self._found()[1]):
+            self._run("monitor")
+
+    @property
+    def is_present(self) -> bool:
+        """Whether the address is on this node."""
+        return bool(self._found()[1])
+
+    def check(self) -> str:
+        """Return why nobody reaches it; empty if all is well."""
+        network, here = self._found()
+        if not here:
+            return f"its address {self._ip} is not on this node"
+        link = network.link(here[0].index)
+        return "" if link.is_operational else f"{link.name} is down or has no carrier"
+
+    def _found(self) -> "tuple[RoutingDomain, list[InterfaceAddress]]":
+        from clusterd.builtin_agents.vip.addresses import RoutingDomain  # noqa: PLC0415  # 5 ms; few need it.
+        from clusterd.netlink.route import RouteSocket, parse_ip  # noqa: PLC0415  # As above.
+
+        network = RoutingDomain(RouteSocket(), nic=self._parameters["nic"])
+        return network, network.find(parse_ip(self._ip))
+
+    def _run(self, action: str) -> None:
+        from clusterd.ocf.command import run_command  # noqa: PLC0415  # 10 ms.
+
+        seconds = self._call.remaining(reserve=1.0)
+        result = run_command(
+            [self._agent, action], seconds, environment=self._environment(seconds)
+        )
+        if not result.status:
+            return
+        known = {each.code: each for each in (BadArguments, NotConfigured)}
+        kind = known.get(result.status, Failed)
+        raise kind(result.output.rpartition(_REASON)[2].strip())
+
+    def _environment(self, seconds: float) -> dict[str, str]:
+        """Return ours, but with the parameters of an address."""
+        kept = {
+            name: value
+            for name, value in self._call.environment.items()
+            if not name.startswith(RESKEY) or name.startswith(META)
+        }
+        given = {RESKEY + name: value for name, value in self._parameters.items()}
+        return {**kept, **given, f"{META}timeout": str(int(seconds * 1000))}

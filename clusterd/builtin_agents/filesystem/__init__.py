@@ -1,0 +1,1 @@
+"""Internals of the Filesystem agent: mount table, users of a mount, unmounting."""

@@ -1,0 +1,112 @@
+"""Who uses a file system: found by the names of what is open, nothing is touched."""
+
+# ruff: noqa: PTH115, PTH208
+# pathlib costs 9 ms.
+import os
+
+from clusterd.builtin_agents.filesystem.mounts import Mount, parse_mounts, unescape
+from clusterd.ocf.attempt import answer
+from clusterd.ocf.process import Process, identify, read_text
+
+TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+_PATIENCE = 10.0
+"""Seconds; what /proc tells of one process waits for others that wait for storage."""
+
+
+def find_users(mount: Mount) -> list[Process]:
+    """Return the processes that have a file of a mount open, mapped or as home.
+
+    Not by the device: on a bind mount that would be half of the machine.
+    """
+    return _those_who(
+        lambda pid: (
+            any(_is_in(name, mount.directory) for name in _names(pid))
+            and _sees(pid, mount)
+        )
+    )
+
+
+def find_namespace_users(device: str) -> list[Process]:
+    """Return the processes for which `device` (major:minor) is mounted, but not for us.
+
+    Those of a container that began while it was mounted, say: it has mounts of its own.
+    Never those who share the mounts of process 1: that is the whole machine.
+    """
+    ours = {_target("/proc/self/ns/mnt"), _target("/proc/1/ns/mnt"), ""}
+    known: dict[str, bool] = {}
+
+    def keeps(pid: str) -> bool:
+        space = _target(f"/proc/{pid}/ns/mnt")
+        if space not in ours and space not in known:
+            mounts = parse_mounts(read_text(f"/proc/{pid}/mountinfo"))
+            known[space] = any(each.device == device for each in mounts)
+        return known.get(space, False)
+
+    return _those_who(keeps)
+
+
+def find_kernel_users(directory: str) -> list[str]:
+    """Name what keeps `directory` busy and is no process."""
+    found = []
+    for name in os.listdir("/sys/block"):
+        file = read_text(f"/sys/block/{name}/loop/backing_file").strip()
+        found += [f"/dev/{name}"] if file and _is_in(file, directory) else []
+    for kind, table in (("swap", "/proc/swaps"), ("export", "/proc/fs/nfsd/exports")):
+        lines = [line.split() for line in read_text(table).splitlines()]
+        paths = [unescape(words[0]) for words in lines if words]
+        found += [f"{kind} {path}" for path in paths if _is_in(path, directory)]
+    return found
+
+
+def _those_who(fits: "Callable[[str], bool]") -> list[Process]:
+    me = str(os.getpid())
+    found = answer(
+        lambda: " ".join(
+            each
+            for each in os.listdir("/proc")
+            if each.isdigit() and each not in (me, str(os.getpid())) and fits(each)
+        ),
+        _PATIENCE,
+    )
+    processes = (identify(int(each)) for each in found.split())
+    return [each for each in processes if each is not None]
+
+
+def _sees(pid: str, mount: Mount) -> bool:
+    """Tell whether the names of a process are of this mount.
+
+    In a container they may be of something else that is mounted at the same place.
+    """
+    if _target(f"/proc/{pid}/ns/mnt") == _target("/proc/self/ns/mnt"):
+        return True
+    mounts = parse_mounts(read_text(f"/proc/{pid}/mountinfo"))
+    here = [each.device for each in mounts if each.directory == mount.directory]
+    return here[-1:] == [mount.device]
+
+
+def _is_in(path: str, directory: str) -> bool:
+    return path == directory or path.startswith(directory + "/")
+
+
+def _names(pid: str) -> "Iterator[str]":
+    folder = f"/proc/{pid}"
+    for name in ("cwd", "root", "exe"):
+        yield _target(f"{folder}/{name}")
+    try:
+        descriptors = os.listdir(f"{folder}/fd")
+    except OSError:  # It has just gone.
+        return
+    for name in descriptors:
+        yield _target(f"{folder}/fd/{name}")
+    for line in read_text(f"{folder}/maps").splitlines():
+        yield line.partition("/")[1] + line.partition("/")[2]
+
+
+def _target(link: str) -> str:
+    try:
+        return os.readlink(link)
+    except OSError:
+        return ""

@@ -1,0 +1,115 @@
+"""What is mounted where, as the kernel lists it: nothing here touches a file system."""
+
+# pathlib would cost every monitor 9 ms.
+import os
+
+from clusterd.ocf.process import read_text
+
+_BY = {
+    "UUID": "by-uuid",
+    "LABEL": "by-label",
+    "PARTUUID": "by-partuuid",
+    "PARTLABEL": "by-partlabel",
+}
+
+
+class Mount:
+    """One line of /proc/self/mountinfo, see proc(5). `device` is major:minor."""
+
+    def __init__(self, line: str) -> None:
+        words = line.split()
+        rest = words.index("-")
+        self.device = words[2]
+        self.root = unescape(words[3])
+        self.directory = unescape(words[4])
+        self.fstype = words[rest + 1]
+        self.source = unescape(words[rest + 2])
+        options = [*words[5].split(","), *words[rest + 3].split(",")]
+        self.is_read_only = "ro" in options
+
+
+def parse_mounts(text: str) -> list[Mount]:
+    """Read a mountinfo; what was mounted last comes last."""
+    return [Mount(line) for line in text.splitlines()]
+
+
+def mounted_at(directory: str) -> Mount | None:
+    """Return what one sees at a directory now; None if nothing is mounted on it."""
+    here = stack_at(directory)
+    return here[-1] if here else None
+
+
+def stack_at(directory: str) -> list[Mount]:
+    """Return all that is mounted on a directory; each hides those before it."""
+    return [each for each in all_mounts() if each.directory == directory]
+
+
+def mounts_below(directory: str) -> list[Mount]:
+    """Return what is mounted on a directory and below it, in the order to unmount."""
+    below = directory + "/"
+    return [
+        each
+        for each in reversed(all_mounts())
+        if each.directory == directory or each.directory.startswith(below)
+    ]
+
+
+def is_mounted_at_boot(directory: str) -> bool:
+    """Tell whether /etc/fstab has a directory mounted without being asked."""
+    lines = [line.split() for line in read_text("/etc/fstab").splitlines()]
+    return any(
+        unescape(words[1]) == directory and "noauto" not in words[3].split(",")
+        for words in lines
+        if len(words) > 3 and not words[0].startswith("#")
+    )
+
+
+def is_same_source(mount: Mount, device: str) -> bool:
+    """Tell whether a mount is of this device: path, UUID=, LABEL=, server:/export.
+
+    Looks at the path of the device, which may hang if that is on a dead server.
+    """
+    kind, mark, value = device.partition("=")
+    if mark and kind in _BY:
+        device = f"/dev/disk/{_BY[kind]}/{value}"
+        if not os.path.exists(device):  # noqa: PTH110  # pathlib costs 9 ms.
+            # Nobody keeps these links here, or the disk is gone: nothing speaks
+            # against it.
+            return True
+    if mount.source.rstrip("/") == device.rstrip("/"):
+        return True
+    if not device.startswith("/"):
+        return False
+    path = os.path.realpath(device)
+    if os.path.isdir(path):  # noqa: PTH112  # As above.
+        return _is_bound(mount, path)
+    name = os.path.realpath(mount.source).rpartition("/")[2]
+    file = read_text(f"/sys/block/{name}/loop/backing_file").strip()
+    return path in (os.path.realpath(mount.source), file)
+
+
+def _is_bound(mount: Mount, path: str) -> bool:
+    """Tell whether a mount shows this folder: of the same device, the same place."""
+    # The longest path, and of several mounts on it the last one.
+    holders = [
+        each for each in reversed(all_mounts()) if _is_below(path, each.directory)
+    ]
+    holder = max(holders, key=lambda each: len(each.directory))
+    inner = path[len(holder.directory.rstrip("/")) :]
+    place = holder.root.rstrip("/") + inner
+    return (mount.device, mount.root) == (holder.device, place or "/")
+
+
+def _is_below(path: str, directory: str) -> bool:
+    return f"{path}/".startswith(directory.rstrip("/") + "/")
+
+
+def all_mounts() -> list[Mount]:
+    """Return what is mounted for this process, in the order of mounting."""
+    return parse_mounts(read_text("/proc/self/mountinfo"))
+
+
+def unescape(word: str) -> str:
+    """Undo the kernel's spelling of a blank, a backslash and three octal digits."""
+    first, *others = word.split("\\")
+    return first + "".join(chr(int(part[:3], 8)) + part[3:] for part in others)

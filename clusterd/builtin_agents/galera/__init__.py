@@ -1,0 +1,1 @@
+"""Internals of the Galera agent: bootstrap election, data directory, status queries."""

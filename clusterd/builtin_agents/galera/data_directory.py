@@ -1,0 +1,96 @@
+"""What lies in the data directory of a Galera member: how new it is, if it is any."""
+
+# ruff: noqa: PTH112, PTH208
+# pathlib would cost every monitor 9 ms.
+import os
+
+from clusterd.builtin_agents.galera.election import (
+    EMPTY,
+    STANDALONE,
+    first_error,
+    mark_safe_to_bootstrap,
+    parse_recovery,
+    parse_state,
+)
+from clusterd.ocf.faults import Failed
+from clusterd.ocf.safe_files import open_file, remove_file, replace_file
+
+TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+_SYSTEM = ("mysql", "performance_schema", "sys", "test", "lost+found")
+
+
+class DataDirectory:
+    """The data of one server that does not run now."""
+
+    def __init__(self, path: str) -> None:
+        self.path = path
+        self._state_path = f"{path}/grastate.dat"
+
+    @property
+    def is_created(self) -> bool:
+        """Whether a server could start on it."""
+        return os.path.isdir(f"{self.path}/mysql")
+
+    def describe(self, recover: "Callable[[], str]") -> str:
+        """Return what a member tells the others: its position, or EMPTY, or ALONE.
+
+        `recover` runs `mariadbd --wsrep-recover` and returns its output; needed
+        unless the server ended in good order. Raises Failed where that fails: then
+        nobody knows how new this data is.
+        """
+        state = self._read_state()
+        position = parse_state(state)
+        if position is None and self.is_created:
+            output = recover()
+            try:
+                position = parse_recovery(output)
+            except ValueError as fault:
+                why = first_error(output)
+                raise Failed(f"{fault} from {self.path}: {why}") from None
+        if position is not None:
+            return str(position)
+        # Whoever was a member once has a state file. Without a position its data is
+        # what a broken state transfer left: nothing to begin from, nothing to keep.
+        return STANDALONE if self._has_databases() and not state else EMPTY
+
+    def allow_bootstrap(self) -> None:
+        """Tell Galera that the data here is the newest: it was compared."""
+        state = self._read_state()
+        if not state:
+            return
+        with open(self._state_path, "rb", opener=open_file) as file:
+            old = os.fstat(file.fileno())
+        replace_file(
+            self._state_path,
+            mark_safe_to_bootstrap(state),
+            mode=old.st_mode & 0o666,
+            owner=(old.st_uid, old.st_gid),
+        )
+
+    def remove_saved_view(self) -> None:
+        """Let the server join as a new member, not as the one that crashed.
+
+        Whom it last saw is only of use where members begin again by themselves. The
+        others still wait for the crashed one, and turn its namesake away for 15 s.
+        """
+        remove_file(f"{self.path}/gvwstate.dat")
+
+    def _read_state(self) -> str:
+        """Return `grastate.dat`. Raises for an unsafe file: that is not "no data"."""
+        try:
+            with open(self._state_path, "rb", opener=open_file) as file:
+                return file.read().decode(errors="replace")
+        except (FileNotFoundError, NotADirectoryError):
+            return ""
+
+    def _has_databases(self) -> bool:
+        if not os.path.isdir(self.path):
+            return False
+        return any(
+            os.path.isdir(f"{self.path}/{name}") and not name.startswith((".", "#"))
+            for name in os.listdir(self.path)
+            if name not in _SYSTEM
+        )

@@ -1,0 +1,85 @@
+"""The running server of a Galera member: ask how it is."""
+
+import time
+
+from clusterd.builtin_agents.galera.election import (
+    describe_problem,
+    measure_flow_control,
+)
+from clusterd.builtin_agents.galera.mariadb import SqlError, query_mariadb
+from clusterd.ocf.agent import write_file
+from clusterd.ocf.call import Call
+from clusterd.ocf.faults import PromotedDegraded
+from clusterd.ocf.process import read_text, recall, relatives
+
+_ANSWER_LIMIT = 5.0
+"""Seconds it may take to answer; half the operation's limit if that is less."""
+_TOO_MANY, _NO_ACCESS = 1040, (1045, 1698)
+_STATUS = (
+    "SHOW STATUS WHERE Variable_name IN ('wsrep_ready', 'wsrep_cluster_status', "
+    "'wsrep_local_state_comment', 'wsrep_flow_control_paused_ns', "
+    "'wsrep_local_recv_queue')"
+)
+
+
+class GaleraServer:
+    """Reached at its unix socket, and by `extra_port` if all connections are taken."""
+
+    def __init__(
+        self, call: Call, socket: str, *, extra_port: int, user: str, password: str
+    ) -> None:
+        self._call = call
+        self._socket = socket
+        self._extra_port = extra_port
+        self._user = user
+        self._password = password
+
+    def check(self) -> tuple[str, dict[str, str]]:
+        """Return what is wrong with it, empty if it serves, and what it said.
+
+        Raises PromotedDegraded where it serves but refuses the question.
+        """
+        try:
+            status = self._status()
+        except SqlError as fault:
+            if fault.code in (_TOO_MANY, *_NO_ACCESS):
+                raise PromotedDegraded(f"it cannot be checked: {fault}") from None
+            return str(fault), {}
+        except OSError as fault:
+            return f"it does not answer: {fault.strerror or fault}", {}
+        return describe_problem(status), status
+
+    def is_receiving_sst(self) -> bool:
+        """Tell whether all data of another member is on its way here."""
+        process = recall(self._call)
+        return process is not None and any(
+            "wsrep_sst_" in read_text(f"/proc/{each.pid}/cmdline")
+            for each in relatives(self._call, process)
+        )
+
+    def describe_flow_control(self, status: dict[str, str], *, allowed: int) -> str:
+        """Say for whom writes had to wait since the last time; empty if for nobody.
+
+        `allowed` is how much of the time, in percent, does not matter.
+        """
+        path = self._call.file("flow")
+        share, record = measure_flow_control(read_text(path), status, time.monotonic())
+        write_file(path, record)
+        if share <= allowed:
+            return ""
+        left = status.get("wsrep_local_recv_queue", "0")
+        who = "another member" if left == "0" else f"this member, {left} behind"
+        return f"writes waited {share} % of the time for {who}"
+
+    def _status(self) -> dict[str, str]:
+        try:
+            return self._query(self._socket, _STATUS)
+        except SqlError as fault:
+            if fault.code != _TOO_MANY or not self._extra_port:
+                raise
+        return self._query(str(self._extra_port), _STATUS)
+
+    def _query(self, where: str, sql: str) -> dict[str, str]:
+        limit = min(_ANSWER_LIMIT, self._call.timeout / 2)
+        user, password = self._user, self._password
+        return query_mariadb(where, sql, seconds=limit, user=user, password=password)

@@ -1,0 +1,173 @@
+"""Ask hosts for an echo (ICMP, RFC 792 and 4443): all at once, in this process.
+
+A `ping` per host would be a program each, and on a busy machine the late program is
+taken for a dead host.
+"""
+
+# The C half of `socket`: the other half imports `enum` and `selectors`, 6 ms.
+import _socket
+import os
+import select
+import struct
+import time
+
+from clusterd.ocf.connection import parse_address, resolve
+
+TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from clusterd.ocf.connection import Address
+
+_HEAD = struct.Struct("!BBHHH")
+_REQUEST = {_socket.AF_INET: 8, _socket.AF_INET6: 128}
+_REPLY = {_socket.AF_INET: 0, _socket.AF_INET6: 129}
+_PROTOCOL = {
+    _socket.AF_INET: _socket.IPPROTO_ICMP,
+    _socket.AF_INET6: _socket.IPPROTO_ICMPV6,
+}
+
+
+def find_unreachable(
+    hosts: "Sequence[str]", *, attempts: int, seconds: float
+) -> list[str]:
+    """Return the hosts that left all attempts unanswered; `seconds` is for each.
+
+    A host that cannot be resolved is unreached, too. Raises PermissionError without
+    the right to open raw sockets.
+    """
+    silent = list(dict.fromkeys(hosts))
+    with_sockets = {family: _Echo(family) for family in _REQUEST}
+    try:
+        known = _addresses(silent, time.monotonic() + attempts * seconds)
+        for number in range(attempts):
+            until = time.monotonic() + seconds
+            asked = _ask(silent, number, with_sockets, known)
+            answered = _await_answers(asked, with_sockets, until)
+            silent = [host for host in silent if host not in answered]
+            if not silent:
+                break
+    finally:
+        for each in with_sockets.values():
+            each.close()
+    return silent
+
+
+class _Echo:
+    """A raw socket of one family; `mark` tells our answers from others'."""
+
+    def __init__(self, family: int) -> None:
+        self._family = family
+        self._mark = os.urandom(8)
+        self._socket = _socket.socket(
+            family, _socket.SOCK_RAW | _socket.SOCK_CLOEXEC, _PROTOCOL[family]
+        )
+        self._socket.settimeout(0)
+
+    def fileno(self) -> int:
+        return self._socket.fileno()
+
+    def close(self) -> None:
+        self._socket.close()
+
+    def ask(self, address: "Address", number: int) -> None:
+        body = self._mark + bytes([number])
+        kind = _REQUEST[self._family]
+        packet = _HEAD.pack(kind, 0, 0, 0, number) + body
+        # The kernel computes it for ICMPv6 only.
+        total = checksum(packet) if self._family == _socket.AF_INET else 0
+        packet = _HEAD.pack(kind, 0, total, 0, number) + body
+        self._socket.sendto(packet, address)
+
+    def answers(self) -> set[str]:
+        """Return the addresses that have answered since the last look."""
+        found: set[str] = set()
+        while True:
+            try:
+                packet, sender = self._socket.recvfrom(2048)
+            except BlockingIOError:
+                return found
+            if self._family == _socket.AF_INET:  # IPv4 comes with its own header.
+                packet = packet[(packet[0] & 15) * 4 :]
+            if packet[:1] == bytes([_REPLY[self._family]]) and self._mark in packet:
+                found.add(str(sender[0]))
+
+
+def checksum(data: bytes) -> int:
+    """Return the internet checksum (RFC 1071)."""
+    if len(data) % 2:
+        data += b"\0"
+    words = range(0, len(data), 2)
+    total = sum(int.from_bytes(data[at : at + 2], "big") for at in words)
+    while total >> 16:
+        total = (total & 0xFFFF) + (total >> 16)
+    return ~total & 0xFFFF
+
+
+def _addresses(
+    hosts: "Sequence[str]", until: float
+) -> "dict[str, tuple[int, Address]]":
+    """Return family and address of those that have one.
+
+    Names are looked up at once: where no resolver answers, each takes all its time.
+    """
+    found: dict[str, tuple[int, Address]] = {}
+
+    def look_up(host: str) -> None:
+        try:
+            found.update((host, each) for each in resolve(host, 0, until)[:1])
+        except OSError:  # It is not reached.
+            return
+
+    names = []
+    for host in hosts:
+        try:
+            found[host] = (parse_address(host), (host, 0))
+        except ValueError:
+            names.append(host)
+    if names:
+        import threading  # noqa: PLC0415  # Only for hosts that are names.
+
+        threads = [threading.Thread(target=look_up, args=(host,)) for host in names]
+        for each in threads:
+            each.start()
+        for each in threads:
+            each.join()
+    return found
+
+
+def _ask(
+    hosts: "Sequence[str]",
+    number: int,
+    sockets: "dict[int, _Echo]",
+    known: "dict[str, tuple[int, Address]]",
+) -> dict[str, str]:
+    """Send a request to each host; return the addresses that were asked."""
+    asked = {}
+    for host in hosts:
+        if host not in known:
+            continue
+        family, address = known[host]
+        try:
+            sockets[family].ask(address, number)
+            asked[host] = str(address[0])
+        except OSError:  # No route: it is not reached.
+            continue
+    return asked
+
+
+def _await_answers(
+    asked: dict[str, str], sockets: "dict[int, _Echo]", until: float
+) -> set[str]:
+    poll = select.poll()
+    for each in sockets.values():
+        poll.register(each.fileno(), select.POLLIN)
+    answered: set[str] = set()
+    is_over = False
+    while not is_over and not answered.issuperset(asked.values()):
+        left = until - time.monotonic()
+        is_over = left <= 0  # What came while this process had to wait counts, too.
+        if poll.poll(max(0.0, left) * 1000):
+            for each in sockets.values():
+                answered |= each.answers()
+    return {host for host, address in asked.items() if address in answered}

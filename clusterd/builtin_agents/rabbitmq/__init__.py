@@ -1,0 +1,1 @@
+"""Internals of the RabbitMQ agent: clustering rules, node control, Erlang RPC."""

@@ -1,0 +1,150 @@
+"""Call functions of an Erlang node, without starting an Erlang of our own.
+
+That would cost a second of CPU per question, and time out first on a busy machine.
+Sources: the distribution protocol and the external term format,
+https://www.erlang.org/doc/apps/erts/erl_dist_protocol.html and erl_ext_dist.html.
+We are a hidden node (version 6 of the protocol, OTP 23 and later).
+"""
+
+import os
+import time
+
+# The C half: `hashlib` looks for OpenSSL, which costs a monitor 3 ms or more.
+from _md5 import md5  # type: ignore[import-not-found]  # Known to nobody's stubs.
+
+from clusterd.builtin_agents.rabbitmq.erlang_terms import (
+    VERSION,
+    Opaque,
+    decode,
+    encode,
+)
+from clusterd.ocf.connection import connect, left
+
+TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+if TYPE_CHECKING:
+    from typing import Self
+
+EPMD_PORT = 4369
+"""Port of `epmd`, which knows the ports of all nodes of a machine."""
+_ASK_PORT, _PORT_IS = b"z", b"w\0"
+# What OTP 26 demands: references and pids of today's size, funs, floats, maps, UTF-8
+# atoms, bit strings, the handshake of OTP 23, unlink ids, 64-bit node identities.
+_ABILITIES = sum(1 << bit for bit in (2, 4, 7, 8, 9, 10, 11, 16, 17, 18, 24, 25, 34))
+_SEND_TO_NAME, _PLAIN = 6, b"p"
+
+
+class ErlangError(OSError):
+    """The node refuses, or what was called there failed."""
+
+
+class ErlangNode:
+    """A connection to a node such as `rabbit@n1`; everything takes at most `seconds`.
+
+    Raises OSError where nobody answers; ErlangFault, which is one, for a wrong cookie.
+    """
+
+    def __init__(self, name: str, *, cookie: str, seconds: float) -> None:
+        self._until = time.monotonic() + seconds
+        host = name.partition("@")[2]
+        self._here = f"clusterd{os.getpid()}@{host}"
+        self._socket = connect(host, self._ask_port(name), self._until)
+        try:
+            self._shake_hands(cookie)
+        except BaseException:
+            self._socket.close()
+            raise
+
+    def __enter__(self) -> "Self":
+        """Be closed at the end."""
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        """Close the connection."""
+        self._socket.close()
+
+    def call(self, module: str, function: str, *arguments: object) -> object:
+        """Return what a function there returns: atoms and binaries are texts.
+
+        Arguments are atoms (texts), whole numbers, lists and tuples of them. Raises
+        ErlangFault if the function does not exist or fails.
+        """
+        here = encode(self._here)
+        own = Opaque(b"X" + here + _four(1) + _four(0) + _four(1))
+        mark = Opaque(b"Z\0\1" + here + _four(1) + _four(1))
+        # `rex` is the server of Erlang's module `rpc`; `user` is where output goes.
+        order = ("call", module, function, list(arguments), "user")
+        head = VERSION + encode((_SEND_TO_NAME, own, "", "rex"))
+        body = VERSION + encode(("$gen_call", (own, mark), order))
+        self._send(_PLAIN + head + body, 4)
+        while True:
+            said = self._receive(4)
+            if not said:  # A sign of life.
+                continue
+            try:
+                _, at = decode(said, 2)
+                reply = decode(said, at + 1)[0] if at < len(said) else None
+            except ValueError as fault:
+                raise ErlangError(f"{module}:{function}: {fault}") from None
+            if isinstance(reply, tuple):
+                return _without_fault(reply[-1])
+
+    def _ask_port(self, name: str) -> int:
+        alive, _, host = name.partition("@")
+        self._socket = connect(host, EPMD_PORT, self._until)
+        try:
+            self._send(_ASK_PORT + alive.encode(), 2)
+            answer = self._exactly(2)
+            if answer != _PORT_IS:
+                raise ConnectionRefusedError(f"no node {alive} runs on {host}")
+            return int.from_bytes(self._exactly(2), "big")
+        finally:
+            self._socket.close()
+
+    def _shake_hands(self, cookie: str) -> None:
+        """Prove to each other that we know the cookie."""
+        own = self._here.encode()
+        name = len(own).to_bytes(2, "big") + own
+        self._send(b"N" + _ABILITIES.to_bytes(8, "big") + _four(1) + name, 2)
+        status = self._receive(2)
+        if status[1:3] != b"ok":
+            raise ErlangError(f"it says `{status[1:].decode(errors='replace')}`")
+        theirs = int.from_bytes(self._receive(2)[9:13], "big")
+        ours = int.from_bytes(os.urandom(4), "big")
+        self._send(b"r" + _four(ours) + _proof(cookie, theirs), 2)
+        try:
+            answer = self._receive(2)
+        except ConnectionError:
+            raise ErlangError("it has another cookie") from None
+        if answer != b"a" + _proof(cookie, ours):
+            raise ErlangError("it has another cookie")
+
+    def _send(self, data: bytes, width: int) -> None:
+        self._socket.settimeout(left(self._until))
+        self._socket.sendall(len(data).to_bytes(width, "big") + data)
+
+    def _receive(self, width: int) -> bytes:
+        return self._exactly(int.from_bytes(self._exactly(width), "big"))
+
+    def _exactly(self, size: int) -> bytes:
+        data = b""
+        while len(data) < size:
+            self._socket.settimeout(left(self._until))
+            more = self._socket.recv(size - len(data))
+            if not more:
+                raise ConnectionResetError("the node closed the connection")
+            data += more
+        return data
+
+
+def _without_fault(answer: object) -> object:
+    if isinstance(answer, tuple) and answer[:1] == ("badrpc",):
+        raise ErlangError(str(answer[1])[:200])
+    return answer
+
+
+def _proof(cookie: str, challenge: int) -> bytes:
+    return bytes(md5(f"{cookie}{challenge}".encode()).digest())
+
+
+def _four(number: int) -> bytes:
+    return number.to_bytes(4, "big")

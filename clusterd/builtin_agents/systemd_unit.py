@@ -1,0 +1,98 @@
+"""A resource that is a unit of systemd, started by it and looked after by us.
+
+The cluster's own program for units does the talking (`clusterd.runner.unit`): it keeps
+systemd from restarting the unit behind our back, and waits for what is on its way.
+"""
+
+import os
+import sys
+
+import clusterd
+from clusterd.ocf.call import Call
+from clusterd.ocf.faults import Failed, NotInstalled, NotRunning
+from clusterd.ocf.process import (
+    Process,
+    forget,
+    identify,
+    read_text,
+    recall,
+    remember,
+    remove,
+)
+
+TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+_PROGRAM = "clusterd.runner.unit"
+_DEAD, _ABSENT = 3, (5, 150)
+"""Its exit codes, those of init scripts."""
+_REASON = "ocf-exit-reason:"
+
+
+class SystemdUnit:
+    """The unit `name`; its main process is the resource's."""
+
+    def __init__(self, call: Call, name: str) -> None:
+        self._call = call
+        self._name = name
+
+    def start(self, is_ready: "Callable[[], str]") -> Process:
+        """Start it, and return when `is_ready` returns an empty text.
+
+        Raises Failed as soon as its main process exits, NotInstalled.
+        """
+        from clusterd.ocf.readiness import await_ready  # noqa: PLC0415  # Not for monitors.
+
+        process = self._ask("start")
+        await_ready(process, is_ready, self._call)
+        return process
+
+    def stop(self) -> None:
+        """Stop it; fine if it does not run. Raises Failed."""
+        self._act("stop")
+        forget(self._call)
+
+    def reload(self) -> None:
+        """Have it read its files anew, as its unit says. Raises Failed."""
+        self._act("reload")
+
+    def refresh_main_process(self) -> None:
+        """Find its main process, if systemd has started another one than we know.
+
+        An exclusive unit is always checked: a new drop-in may have overridden ours.
+        Raises NotRunning, NotInstalled, Failed.
+        """
+        known = recall(self._call)
+        is_exclusive = bool(self._call.environment.get("CLUSTERD_GUARD"))
+        if is_exclusive or known is None or not known.is_alive:
+            self._ask("status")
+
+    def _ask(self, action: str) -> Process:
+        """Do what leaves it running; return its main process."""
+        file = self._call.file("unit")
+        remove(file)
+        self._act(action, watch=file)
+        pid = read_text(file).partition("\n")[0]
+        process = identify(int(pid)) if pid else None
+        if process is None:
+            raise Failed(f"{self._name} has no main process")
+        remember(self._call, process)
+        return process
+
+    def _act(self, action: str, watch: str = "") -> None:
+        from clusterd.ocf.command import run_command  # noqa: PLC0415  # 10 ms.
+
+        limit = self._call.remaining(reserve=min(2.0, self._call.timeout / 10))
+        tree = os.path.dirname(os.path.dirname(clusterd.__file__))  # noqa: PTH120  # pathlib costs 9 ms.
+        ours = {"CLUSTERD_TIMEOUT": f"{limit:g}", "PYTHONPATH": tree}
+        told = {**self._call.environment, **ours, "CLUSTERD_WATCH": watch}
+        argv = [sys.executable, "-m", _PROGRAM, self._name, action]
+        done = run_command(argv, limit, environment=told)
+        if done.status == 0:
+            return
+        said = done.output.strip().rpartition(_REASON)[2].strip()
+        is_absent = done.status in _ABSENT
+        if is_absent and not self._call.is_probe:
+            raise NotInstalled(said)
+        raise (NotRunning if is_absent or done.status == _DEAD else Failed)(said)

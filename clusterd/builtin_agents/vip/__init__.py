@@ -1,0 +1,1 @@
+"""Internals of the VIP agent: address lookup, ARP and NDP, and the guard client."""

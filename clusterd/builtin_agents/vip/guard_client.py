@@ -1,0 +1,89 @@
+"""Ask the guard to hold an address for as long as this node's lease is valid.
+
+With a guard (CLUSTERD_GUARD names its socket) the agent does not touch the address:
+the guard adds it with a lifetime that the kernel ends by itself, so that a frozen
+node loses it although nobody there can act.
+"""
+
+# The C half of `socket`: the other half imports `enum` and `selectors`, 6 ms.
+import _socket
+
+from clusterd.netlink.route import IFA_NOPREFIXROUTE, InterfaceAddress, format_ip
+from clusterd.ocf.call import Call
+from clusterd.ocf.faults import Failed
+from clusterd.ocf.process import read_text
+
+_ANSWER = 65536
+
+
+def is_reserved(call: Call, ip: bytes) -> bool:
+    """Return whether a member uses this address for cluster traffic."""
+    guard = call.environment.get("CLUSTERD_GUARD")
+    return bool(guard) and format_ip(ip) in read_text(f"{guard}.reserved").split()
+
+
+def hold_address(
+    call: Call, address: InterfaceAddress, nic: str, *, timeout: float = 0.0
+) -> None:
+    """Put the address under the lease, adding it if needed; raises Failed.
+
+    `timeout`: seconds to wait for the guard, by default most of the action's time.
+    """
+    request: dict[str, str | int] = {
+        "prefix": address.prefix,
+        "nic": nic,
+        "label": address.label,
+    }
+    # What is as usual is left out: a guard of an older version knows nothing of it.
+    if address.scope:
+        request["scope"] = address.scope
+    if address.metric:
+        request["metric"] = address.metric
+    if not address.preferred:
+        request["preferred"] = False
+    if address.flags & IFA_NOPREFIXROUTE:
+        request["noprefixroute"] = True
+    session = call.environment.get("CLUSTERD_SESSION", "")
+    if session.isdecimal():
+        request["session"] = int(session)
+    _ask(call, "hold", address.ip, request, timeout)
+
+
+def release_address(call: Call, ip: bytes, nic: str = "") -> None:
+    """Have the guard remove the address; raises Failed if it cannot."""
+    _ask(call, "release", ip, {"nic": nic} if nic else {}, 0.0)
+
+
+def _ask(
+    call: Call, verb: str, ip: bytes, more: dict[str, str | int], timeout: float
+) -> None:
+    address = format_ip(ip)
+    answer = _exchange(
+        call.environment["CLUSTERD_GUARD"],
+        {"verb": verb, "resource": call.instance, "address": address, **more},
+        timeout or call.remaining(reserve=min(1.0, call.timeout / 10)),
+    )
+    if answer.get("ok") is not True:
+        reason = answer.get("reason") or "no reason given"
+        raise Failed(f"the guard refused to {verb} {address}: {reason}")
+
+
+def _exchange(
+    path: str, request: dict[str, str | int], seconds: float
+) -> dict[str, object]:
+    import json  # noqa: PLC0415  # 4 ms, and a monitor rarely comes here.
+
+    connection = _socket.socket(_socket.AF_UNIX, _socket.SOCK_SEQPACKET)
+    try:
+        connection.settimeout(max(0.1, seconds))
+        connection.connect(path)
+        connection.send(json.dumps(request).encode())
+        answer = json.loads(connection.recv(_ANSWER) or b"null")
+    except OSError as fault:
+        reason = str(fault) or type(fault).__name__
+        raise Failed(f"the guard at {path} does not answer: {reason}") from None
+    except ValueError:
+        raise Failed(f"the guard at {path} answers nonsense") from None
+    finally:
+        connection.close()
+    return answer if isinstance(answer, dict) else {}

@@ -1,0 +1,67 @@
+"""Carry out an action in another network namespace, and come back."""
+
+# ruff: noqa: PTH110
+# pathlib would cost every monitor 9 ms.
+import os
+
+from clusterd.ocf.agent import Agent
+from clusterd.ocf.faults import BadArguments, NotRunning
+
+TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import TypeVar
+
+    AnyAgent = TypeVar("AnyAgent", bound=Agent)
+
+_CLONE_NEWNET = 0x40000000
+
+
+def in_network_namespace(
+    action: "Callable[[AnyAgent], None]",
+) -> "Callable[[AnyAgent], None]":
+    """Have a method work in the network namespace that parameter `netns` names.
+
+    With one that is gone, what was in it is gone as well.
+    """
+
+    def carry_out(agent: "AnyAgent") -> None:
+        name = str(agent.values["netns"])
+        if not name:
+            action(agent)
+            return
+        path = name if name.startswith("/") else f"/run/netns/{name}"
+        if os.path.exists(path):
+            _inside(path, lambda: action(agent))
+        elif agent.call.action == "monitor":
+            raise NotRunning(f"no network namespace `{name}` on this node")
+        elif agent.call.action != "stop":
+            raise BadArguments(f"no network namespace `{name}` on this machine")
+
+    carry_out.__doc__ = action.__doc__
+    return carry_out
+
+
+def _inside(path: str, work: "Callable[[], None]") -> None:
+    home = os.open("/proc/self/ns/net", os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        _enter(path)
+        try:
+            work()
+        finally:
+            _enter(f"/proc/self/fd/{home}")
+    finally:
+        os.close(home)
+
+
+def _enter(path: str) -> None:
+    import ctypes  # noqa: PLC0415  # 4 ms; `os.setns` came with Python 3.12.
+
+    target = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
+    try:
+        libc = ctypes.CDLL(None, use_errno=True)
+        if libc.setns(target, _CLONE_NEWNET):
+            code = ctypes.get_errno()
+            raise OSError(code, f"cannot enter {path}: {os.strerror(code)}")
+    finally:
+        os.close(target)

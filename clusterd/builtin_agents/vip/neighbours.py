@@ -1,0 +1,277 @@
+"""Talk to the neighbours of a link: who has this address, and: now I have it.
+
+ARP over AF_PACKET for IPv4 (RFC 826, 5227), unsolicited neighbour advertisements
+over raw ICMPv6 for IPv6 (RFC 4861, 7.2.6).
+"""
+
+# The C half of `socket`: the other half imports `enum` and `selectors`, 6 ms.
+import _socket
+import select
+import struct
+import time
+
+from clusterd.netlink.route import Link, RouteSocket, format_ip, parse_ip
+from clusterd.ocf.background import in_background
+from clusterd.ocf.faults import NotConfigured
+from clusterd.ocf.process import read_text
+
+TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+_ETH_ARP = 0x0806
+_BROADCAST = b"\xff" * 6
+_NOBODY = b"\0" * 6
+_REQUEST, _REPLY = 1, 2
+# Hardware Ethernet, protocol IPv4, their address lengths; then the operation.
+_ARP = struct.Struct("!HHBBH6s4s6s4s")
+_ETHERNET, _IPV4 = 1, 0x0800
+
+_ALL_NODES = "ff02::1"
+_SOLICITED = bytes.fromhex("ff0200000000000000000001ff")
+"""Whoever has an address listens to this and the address's last three bytes."""
+_SOLICITATION, _ADVERTISEMENT = 135, 136
+_OVERRIDE, _ROUTER = 0x20000000, 0x80000000
+_SOURCE_MAC, _TARGET_MAC = 1, 2
+_HOP_LIMIT = 255
+"""Receivers drop neighbour discovery with any other: it crossed a router."""
+_PACKET_INFO = 50
+"""IPV6_PKTINFO, which `_socket` lacks: source address and interface of a packet."""
+
+_QUESTIONS = 3
+"""How often a probe asks within its time: one packet may get lost."""
+
+
+class ArpSocket:
+    """ARP on one link, for probes and announcements of one IPv4 address.
+
+    Closing waits 12 ms inside the kernel, so one socket serves both.
+    """
+
+    def __init__(self, link: Link, ip: bytes) -> None:
+        self._mac = link.mac
+        self._ip = ip
+        self._socket = _socket.socket(
+            _socket.AF_PACKET,
+            _socket.SOCK_DGRAM | _socket.SOCK_CLOEXEC,
+            _socket.htons(_ETH_ARP),
+        )
+        self._to = (link.name, _ETH_ARP, 0, _ETHERNET, _BROADCAST)
+        self._socket.bind((link.name, _ETH_ARP))
+
+    def fileno(self) -> int:
+        """Return the descriptor, which a child may inherit."""
+        return self._socket.fileno()
+
+    def probe(self, seconds: float) -> bytes | None:
+        """Ask who has the address; return the other holder's MAC, None if silent.
+
+        The question names no sender, so it spoils no neighbour's table.
+        """
+        question = _arp(_REQUEST, self._mac, b"\0" * 4, _NOBODY, self._ip)
+        return _first_other(
+            self._socket,
+            lambda: self._socket.sendto(question, self._to),
+            lambda packet: parse_arp_claim(packet, self._ip),
+            self._mac,
+            seconds,
+        )
+
+    def announce(self, kinds: str = "both") -> None:
+        """Tell everybody: a gratuitous request, a reply or both.
+
+        Some switches and hosts learn from one of them only.
+        """
+        if kinds != "reply":
+            self.send_request(self._ip)
+        if kinds != "request":
+            text = _arp(_REPLY, self._mac, self._ip, self._mac, self._ip)
+            self._socket.sendto(text, self._to)
+
+    def send_request(self, host: bytes) -> None:
+        """Ask in the address's name for that of a host: so it learns who has ours."""
+        text = _arp(_REQUEST, self._mac, self._ip, _NOBODY, host)
+        self._socket.sendto(text, self._to)
+
+
+class NdpSocket:
+    """Neighbour discovery on one link, for the same with an IPv6 address."""
+
+    def __init__(self, link: Link, ip: bytes) -> None:
+        self._link = link
+        self._ip = ip
+        self._socket = _socket.socket(
+            _socket.AF_INET6,
+            _socket.SOCK_RAW | _socket.SOCK_CLOEXEC,
+            _socket.IPPROTO_ICMPV6,
+        )
+        for option, value in (
+            (_socket.IPV6_MULTICAST_HOPS, _HOP_LIMIT),
+            (_socket.IPV6_MULTICAST_LOOP, 0),
+        ):
+            self._socket.setsockopt(_socket.IPPROTO_IPV6, option, value)
+
+    def fileno(self) -> int:
+        """Return the descriptor, which a child may inherit."""
+        return self._socket.fileno()
+
+    def probe(self, seconds: float) -> bytes | None:
+        """Ask who has the address; return the other holder's MAC, None if silent."""
+        return _first_other(
+            self._socket,
+            lambda: self._solicit(self._ip, b"\0" * 16),
+            lambda packet: parse_ndp_claim(packet, self._ip),
+            self._link.mac,
+            seconds,
+        )
+
+    def announce(self, kinds: str = "both") -> None:
+        """Tell all nodes on the link; `kinds` means nothing here."""
+        flags = _OVERRIDE | (_ROUTER if _forwards(self._link.name) else 0)
+        text = _discovery(_ADVERTISEMENT, flags, self._ip, _TARGET_MAC, self._link.mac)
+        self._send(text, _ALL_NODES, self._ip)
+
+    def send_request(self, host: bytes) -> None:
+        """Ask in the address's name for that of a host: so it learns who has ours."""
+        self._solicit(host, self._ip)
+
+    def _solicit(self, host: bytes, sender: bytes) -> None:
+        text = _discovery(_SOLICITATION, 0, host, _SOURCE_MAC, self._link.mac)
+        group = _socket.inet_ntop(_socket.AF_INET6, _SOLICITED + host[-3:])
+        self._send(text, group, sender)
+
+    def _send(self, text: bytes, group: str, sender: bytes) -> None:
+        """Send to a group of the link; with a `sender` of zeros the kernel chooses."""
+        place = sender + struct.pack("=I", self._link.index)
+        ancillary = [(_socket.IPPROTO_IPV6, _PACKET_INFO, place)]
+        self._socket.sendmsg([text], ancillary, 0, (group, 0, 0, self._link.index))
+
+
+def open_neighbour_socket(link: Link, ip: bytes) -> ArpSocket | NdpSocket:
+    """Return what speaks to the neighbours about this address."""
+    return ArpSocket(link, ip) if len(ip) == 4 else NdpSocket(link, ip)
+
+
+def parse_arp_claim(packet: bytes, ip: bytes) -> bytes | None:
+    """Return the MAC that claims `ip` in this ARP packet; None if it does not.
+
+    A probe of somebody else for the same address (RFC 5227, 2.1.1) is no claim:
+    its sender address is zero.
+    """
+    if len(packet) < _ARP.size:
+        return None
+    hardware, protocol, _, _, _, mac, sender, _, _ = _ARP.unpack_from(packet)
+    if (hardware, protocol) != (_ETHERNET, _IPV4) or sender != ip:
+        return None
+    return bytes(mac)
+
+
+def parse_ndp_claim(packet: bytes, ip: bytes) -> bytes | None:
+    """Return the MAC that claims `ip` in this ICMPv6 packet; None if it does not.
+
+    Without a MAC in it (RFC 4861, 4.4 permits that for some) it is all zeros.
+    """
+    if len(packet) < 24 or packet[0] != _ADVERTISEMENT or packet[8:24] != ip:
+        return None
+    has_mac = packet[24:26] == bytes((_TARGET_MAC, 1))
+    return bytes(packet[26:32]) if has_mac else _NOBODY
+
+
+def format_mac(mac: bytes) -> str:
+    """Write a MAC as everybody does: `02:00:5e:10:00:01`."""
+    return mac.hex(":")
+
+
+def _arp(operation: int, mac: bytes, ip: bytes, to_mac: bytes, to_ip: bytes) -> bytes:
+    return _ARP.pack(_ETHERNET, _IPV4, 6, 4, operation, mac, ip, to_mac, to_ip)
+
+
+def _discovery(kind: int, flags: int, ip: bytes, option: int, mac: bytes) -> bytes:
+    """Write a message of RFC 4861, 4.3 or 4.4; the kernel adds the checksum."""
+    return struct.pack("!BBHI16sBB", kind, 0, 0, flags, ip, option, 1) + mac
+
+
+def _first_other(
+    socket: _socket.socket,
+    ask: "Callable[[], object]",
+    holder: "Callable[[bytes], bytes | None]",
+    mac: bytes,
+    seconds: float,
+) -> bytes | None:
+    """Ask a few times; return the first holder whose MAC is not ours."""
+    poll = select.poll()
+    poll.register(socket.fileno(), select.POLLIN)
+    begun = time.monotonic()
+    for turn in range(1, _QUESTIONS + 1):
+        ask()
+        until = begun + seconds * turn / _QUESTIONS
+        while (left := until - time.monotonic()) > 0:
+            if poll.poll(left * 1000):
+                found = holder(socket.recv(256))
+                if found not in (None, mac):
+                    return found
+    return None
+
+
+def _forwards(nic: str) -> bool:
+    return read_text(f"/proc/sys/net/ipv6/conf/{nic}/forwarding").strip() == "1"
+
+
+class Announcement:
+    """What is said of one address on one link.
+
+    `kinds` of ARP as in `ArpSocket.announce`. Each of `hosts` is asked something in the
+    address's name besides: one that ignores what everybody is told learns from that.
+    """
+
+    def __init__(
+        self, link: Link, ip: bytes, *, kinds: str, hosts: "Sequence[bytes]" = ()
+    ) -> None:
+        self._link = link
+        self._ip = ip
+        self._kinds = kinds
+        self._hosts = hosts
+        self._voice = open_neighbour_socket(link, ip)
+
+    def send(self) -> None:
+        """Say it once; raises OSError."""
+        self._voice.announce(self._kinds)
+        for host in self._hosts:
+            self._voice.send_request(host)
+
+    def repeat(self, times: int, interval: float) -> None:
+        """Say it again every `interval` seconds, after the action has ended."""
+        if times > 0:
+            in_background(
+                lambda: self._repeat(times, interval), keep=(self._voice.fileno(),)
+            )
+
+    def _repeat(self, times: int, interval: float) -> None:
+        for _ in range(times):
+            time.sleep(interval)
+            # It may have moved on: never call traffic back from its next holder.
+            kernel = RouteSocket()
+            here = kernel.find(self._ip)
+            kernel.close()
+            if not any(address.index == self._link.index for address in here):
+                return
+            self.send()
+
+
+def parse_hosts(text: str, ip: bytes, gateways: "Sequence[bytes]") -> list[bytes]:
+    """Read addresses of the same family as `ip`, and the word `gateway`.
+
+    Raises NotConfigured.
+    """
+    hosts: list[bytes] = []
+    for word in text.split():
+        if word == "gateway":
+            hosts += gateways
+            continue
+        try:
+            hosts.append(parse_ip(word))
+        except ValueError as fault:
+            raise NotConfigured(f"`announce_to` {fault}, not `{word}`") from None
+        if len(hosts[-1]) != len(ip):
+            raise NotConfigured(f"`announce_to`: {word} never hears of {format_ip(ip)}")
+    return hosts

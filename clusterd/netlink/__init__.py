@@ -1,0 +1,1 @@
+"""Netlink clients for addresses, routes and nftables."""

@@ -1,0 +1,373 @@
+"""An rtnetlink client for interfaces, routes and IP addresses.
+
+A request takes microseconds, where running `ip` takes 5 ms. Agents import this module
+in every monitor, so it avoids `socket`, `dataclasses` and `typing`.
+
+Sources: rtnetlink(7), linux/rtnetlink.h, linux/if_addr.h.
+"""
+
+import _socket
+import errno
+import struct
+
+from clusterd.netlink.messages import (
+    NLM_F_CREATE,
+    NLM_F_EXCL,
+    NetlinkError,
+    NetlinkSocket,
+    attribute,
+    iter_attributes,
+    parse_attributes,
+)
+
+# linux/rtnetlink.h
+RTM_NEWADDR, RTM_DELADDR, RTM_GETADDR = 20, 21, 22
+_RTM_GETLINK, _RTM_GETROUTE = 18, 26
+# linux/if_addr.h
+_IFADDRMSG = struct.Struct("=BBBBI")
+_CACHEINFO = struct.Struct("=IIII")
+_IFA_ADDRESS, _IFA_LOCAL, _IFA_LABEL, _IFA_BROADCAST = 1, 2, 3, 4
+_IFA_CACHEINFO, _IFA_FLAGS, _IFA_RT_PRIORITY, _IFA_PROTO = 6, 8, 9, 11
+IFA_SECONDARY, IFA_NODAD, IFA_OPTIMISTIC, IFA_DADFAILED = 0x01, 0x02, 0x04, 0x08
+IFA_DEPRECATED, IFA_TENTATIVE, IFA_PERMANENT = 0x20, 0x40, 0x80
+IFA_NOPREFIXROUTE = 0x200
+# linux/if_link.h, linux/if.h
+_IFLA_ADDRESS, _IFLA_IFNAME, _IFLA_MASTER, _IFLA_LINKINFO = 1, 3, 10, 18
+_IFLA_PROP_LIST = 52
+_INFO_KIND, _INFO_DATA, _VRF_TABLE = 1, 2, 1
+_IFF_UP, _IFF_LOOPBACK, _IFF_NOARP, _IFF_LOWER_UP = 0x1, 0x8, 0x80, 0x10000
+_RTA_DST, _RTA_OIF, _RTA_GATEWAY, _RTA_TABLE, _RTA_VIA = 1, 4, 5, 15, 18
+_TYPE_UNICAST = 1
+
+FOREVER = 0xFFFFFFFF
+"""The kernel's value for an unlimited lifetime."""
+MARK = 0x63
+"""IFA_PROTO value of the addresses that clusterd adds; `ip -d address` shows it as
+`proto 0x63`. Kernels before 5.18 ignore the attribute."""
+TABLE_MAIN = 254
+"""The routes of everything that is in no VRF."""
+EVENTS_IPV6_ADDRESS = 1 << 8
+"""Multicast group: IPv6 addresses that come, go or end their conflict check."""
+
+
+class Link:
+    """A network interface; the first of its `names` is the one the kernel uses.
+
+    `master` is the number of the bridge, bond or VRF it belongs to; `table` that of
+    the routes if it is itself a VRF. Each 0 if there is none.
+    """
+
+    def __init__(
+        self,
+        index: int,
+        names: tuple[str, ...],
+        mac: bytes,
+        flags: int,
+        master: int = 0,
+        table: int = 0,
+    ) -> None:
+        self.index = index
+        self.names = names
+        self.mac = mac
+        self.flags = flags
+        self.master = master
+        self.table = table
+
+    @property
+    def name(self) -> str:
+        """Its name of 15 characters at the most."""
+        return self.names[0]
+
+    @property
+    def is_operational(self) -> bool:
+        """Whether it is up and the other end of the cable is there.
+
+        Not by IFF_RUNNING, which follows the carrier up to a second later.
+        """
+        return self.flags & (_IFF_UP | _IFF_LOWER_UP) == _IFF_UP | _IFF_LOWER_UP
+
+    @property
+    def is_loopback(self) -> bool:
+        """Whether this is `lo`."""
+        return bool(self.flags & _IFF_LOOPBACK)
+
+    @property
+    def has_neighbours(self) -> bool:
+        """Whether it speaks ARP on Ethernet: something to announce to."""
+        return not self.flags & (_IFF_LOOPBACK | _IFF_NOARP) and len(self.mac) == 6
+
+
+class InterfaceAddress:
+    """An address on an interface; `ip` in network byte order (4 or 16 bytes).
+
+    The rest is for adding one. `preferred` off keeps it from being a source.
+    """
+
+    def __init__(
+        self,
+        ip: bytes,
+        prefix: int,
+        index: int,
+        flags: int,
+        *,
+        label: str = "",
+        scope: int = 0,
+        metric: int = 0,
+        preferred: bool = True,
+        valid: int = FOREVER,
+        mark: int = MARK,
+    ) -> None:
+        self.ip = ip
+        self.prefix = prefix
+        self.index = index
+        self.flags = flags
+        self.label = label
+        self.scope = scope
+        self.metric = metric
+        self.preferred = preferred
+        self.valid = valid
+        self.mark = mark
+
+    def covers(self, ip: bytes) -> bool:
+        """Whether `ip` lies in this address's subnet."""
+        return Route(self.ip, self.prefix, self.index).covers(ip)
+
+
+class Route:
+    """A way to a network: `index` is the interface; prefix 0 is the default route.
+
+    `gateway` is empty if the network is on this link.
+    """
+
+    def __init__(
+        self, network: bytes, prefix: int, index: int, *, gateway: bytes = b""
+    ) -> None:
+        self.network = network
+        self.prefix = prefix
+        self.index = index
+        self.gateway = gateway
+
+    @property
+    def is_direct(self) -> bool:
+        """Whether the network is on this link, not behind a gateway."""
+        return not self.gateway
+
+    def covers(self, ip: bytes) -> bool:
+        """Whether `ip` lies in this network."""
+        shift = len(ip) * 8 - self.prefix
+        mine = int.from_bytes(self.network.ljust(len(ip), b"\0"), "big")
+        return mine >> shift == int.from_bytes(ip, "big") >> shift
+
+
+class RouteSocket:
+    """Reads interfaces and routes, and adds and removes addresses. Raises OSError.
+
+    `events` is a bit mask of multicast groups to subscribe to; see `fileno`.
+    """
+
+    def __init__(self, *, events: int = 0) -> None:
+        self._requests = NetlinkSocket(_socket.NETLINK_ROUTE)
+        # A socket of their own keeps events out of the responses to dumps.
+        self._events = (
+            NetlinkSocket(_socket.NETLINK_ROUTE, groups=events)
+            if events
+            else self._requests
+        )
+
+    def close(self) -> None:
+        """Close the sockets."""
+        self._requests.close()
+        self._events.close()
+
+    def fileno(self) -> int:
+        """Return the descriptor that becomes readable when an event arrives."""
+        return self._events.fileno()
+
+    def drain(self) -> None:
+        """Discard pending events."""
+        try:
+            for _ in self._events.received():
+                continue
+        except OSError:  # The buffer overflowed; callers read the state again anyway.
+            return
+
+    def links(self) -> "list[Link]":
+        """Return all interfaces."""
+        return [_link(body) for body in self._requests.dump(_RTM_GETLINK, bytes(16))]
+
+    def link(self, name: str) -> Link | None:
+        """Return the interface with this name or alternative name."""
+        return next((link for link in self.links() if name in link.names), None)
+
+    def addresses(self, family: int) -> list[InterfaceAddress]:
+        """Return all addresses of a family on all interfaces."""
+        return dump_addresses(self._requests, family)
+
+    def find(self, ip: bytes) -> list[InterfaceAddress]:
+        """Return this address on every interface that has it."""
+        found = dump_addresses(self._requests, family_of(ip), containing=ip)
+        return [each for each in found if each.ip == ip]
+
+    def routes(self, family: int, table: int = TABLE_MAIN) -> list[Route]:
+        """Return the unicast routes of a table that have one output interface."""
+        bodies = self._requests.dump(_RTM_GETROUTE, bytes([family]) + bytes(11))
+        return [route for body in bodies if (route := _route(body, table))]
+
+    def add(self, address: InterfaceAddress) -> None:
+        """Add an address; raise FileExistsError if the interface already has it."""
+        body = encode_new_address(address)
+        if len(address.ip) == 4 and address.prefix < 31:
+            body += attribute(_IFA_BROADCAST, _broadcast(address))
+        self._request(RTM_NEWADDR, NLM_F_CREATE | NLM_F_EXCL, body)
+
+    def delete(self, address: InterfaceAddress) -> None:
+        """Remove the address with exactly this prefix, unless it is already gone."""
+        try:
+            self._request(RTM_DELADDR, 0, encode_address(address))
+        except OSError as error:
+            if error.errno not in (errno.EADDRNOTAVAIL, errno.ENODEV):
+                raise
+
+    def _request(self, kind: int, flags: int, body: bytes) -> None:
+        try:
+            self._requests.request(kind, flags, body)
+        except NetlinkError as error:
+            # OSError selects the subclass, such as PermissionError, from which the
+            # SDK derives the agent's exit code.
+            raise OSError(error.errno, error.strerror) from None
+
+
+def dump_addresses(
+    netlink: NetlinkSocket, family: int, *, containing: bytes = b""
+) -> list[InterfaceAddress]:
+    """Return the IP addresses whose messages contain the given bytes."""
+    request = _IFADDRMSG.pack(family, 0, 0, 0, 0)
+    return [
+        decode_address(body)
+        for body in netlink.dump(RTM_GETADDR, request, containing=containing)
+        if body[0] in (_socket.AF_INET, _socket.AF_INET6)
+    ]
+
+
+def encode_address(address: InterfaceAddress) -> bytes:
+    """Return the message body that identifies an address, as RTM_DELADDR needs it."""
+    family = family_of(address.ip)
+    return (
+        _IFADDRMSG.pack(family, address.prefix, 0, address.scope, address.index)
+        + attribute(_IFA_LOCAL, address.ip)
+        + attribute(_IFA_ADDRESS, address.ip)
+    )
+
+
+def encode_new_address(address: InterfaceAddress) -> bytes:
+    """Return the body of an RTM_NEWADDR request."""
+    preferred = address.valid if address.preferred else 0
+    body = (
+        encode_address(address)
+        + attribute(_IFA_CACHEINFO, _CACHEINFO.pack(preferred, address.valid, 0, 0))
+        + attribute(_IFA_PROTO, bytes([address.mark]))
+        + attribute(_IFA_FLAGS, struct.pack("=I", address.flags))
+    )
+    if address.metric:
+        body += attribute(_IFA_RT_PRIORITY, struct.pack("=I", address.metric))
+    if address.label and len(address.ip) == 4:
+        body += attribute(_IFA_LABEL, address.label.encode() + b"\0")
+    return body
+
+
+def decode_address(body: bytes) -> InterfaceAddress:
+    """Parse the body of an RTM_NEWADDR or RTM_DELADDR message."""
+    _, prefix, flags, scope, index = _IFADDRMSG.unpack_from(body)
+    attributes = parse_attributes(body[_IFADDRMSG.size :])
+    ip = attributes.get(_IFA_LOCAL) or attributes.get(_IFA_ADDRESS, b"")
+    if _IFA_FLAGS in attributes:
+        (flags,) = struct.unpack("=I", attributes[_IFA_FLAGS])
+    (metric,) = struct.unpack("=I", attributes.get(_IFA_RT_PRIORITY, bytes(4)))
+    lifetimes = attributes.get(_IFA_CACHEINFO)
+    return InterfaceAddress(
+        ip,
+        prefix,
+        index,
+        flags,
+        label=attributes.get(_IFA_LABEL, b"").rstrip(b"\0").decode(errors="replace"),
+        scope=scope if len(ip) == 4 else 0,
+        metric=metric,
+        preferred=not flags & IFA_DEPRECATED,
+        valid=_CACHEINFO.unpack(lifetimes)[1] if lifetimes else FOREVER,
+        mark=attributes.get(_IFA_PROTO, b"\0")[0],
+    )
+
+
+def best_routes(routes: list[Route], ip: bytes) -> list[Route]:
+    """Return the routes that describe best where `ip` belongs.
+
+    Longest prefix first; a network on a link is nearer than any behind a gateway.
+    More than one with different interfaces: nobody can tell.
+    """
+    covering = [route for route in routes if route.covers(ip)]
+    ranks = {(route.is_direct, route.prefix) for route in covering}
+    best = max(ranks, default=None)
+    return [route for route in covering if (route.is_direct, route.prefix) == best]
+
+
+def family_of(ip: bytes) -> int:
+    """Return the address family of an address in network byte order."""
+    return _socket.AF_INET if len(ip) == 4 else _socket.AF_INET6
+
+
+def parse_ip(text: str) -> bytes:
+    """Read an IPv4 or IPv6 address in any notation; ValueError with a sentence."""
+    family = _socket.AF_INET6 if ":" in text else _socket.AF_INET
+    try:
+        return _socket.inet_pton(family, text)
+    except OSError:
+        raise ValueError("must be an IPv4 or IPv6 address") from None
+
+
+def format_ip(ip: bytes) -> str:
+    """Write an address in its canonical form."""
+    return _socket.inet_ntop(family_of(ip), ip)
+
+
+def _link(body: bytes) -> Link:
+    _, _, index, flags, _ = struct.unpack_from("=BxHiII", body)
+    attributes = parse_attributes(body[16:])
+    others = iter_attributes(attributes.get(_IFLA_PROP_LIST, b""))
+    names = [attributes.get(_IFLA_IFNAME, b""), *(name for _, name in others)]
+    (master,) = struct.unpack("=I", attributes.get(_IFLA_MASTER, b"\0\0\0\0"))
+    table = _vrf_table(attributes.get(_IFLA_LINKINFO, b""))
+    return Link(
+        index,
+        tuple(name.rstrip(b"\0").decode() for name in names),
+        attributes.get(_IFLA_ADDRESS, b""),
+        flags,
+        master,
+        table,
+    )
+
+
+def _vrf_table(data: bytes) -> int:
+    """Return the table of a VRF's routes; 0 for links of another kind."""
+    about = parse_attributes(data)
+    if about.get(_INFO_KIND, b"").rstrip(b"\0") != b"vrf":
+        return 0
+    (table,) = struct.unpack("=I", parse_attributes(about[_INFO_DATA])[_VRF_TABLE])
+    return int(table)
+
+
+def _route(body: bytes, wanted: int) -> Route | None:
+    _, prefix, _, _, table, _, _, kind, _ = struct.unpack_from("=BBBBBBBBI", body)
+    attributes = parse_attributes(body[12:])
+    if _RTA_TABLE in attributes:
+        (table,) = struct.unpack("=I", attributes[_RTA_TABLE])
+    if table != wanted or kind != _TYPE_UNICAST or _RTA_OIF not in attributes:
+        return None
+    (index,) = struct.unpack("=I", attributes[_RTA_OIF])
+    # That of a route over IPv6 to IPv4 (RTA_VIA) begins with its family.
+    gateway = attributes.get(_RTA_GATEWAY) or attributes.get(_RTA_VIA, b"")[2:]
+    return Route(attributes.get(_RTA_DST, b""), prefix, index, gateway=gateway)
+
+
+def _broadcast(address: InterfaceAddress) -> bytes:
+    hosts = (1 << (32 - address.prefix)) - 1
+    return (int.from_bytes(address.ip, "big") | hosts).to_bytes(4, "big")

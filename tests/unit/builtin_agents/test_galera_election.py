@@ -1,0 +1,202 @@
+"""Who may begin a Galera cluster. Nobody, if data could be lost by it."""
+
+from pathlib import Path
+
+import pytest
+
+from clusterd.builtin_agents.galera.data_directory import DataDirectory
+from clusterd.builtin_agents.galera.election import (
+    BOOTSTRAPPING,
+    EMPTY,
+    NON_PRIMARY,
+    SERVING,
+    STANDALONE,
+    choose_bootstrap_node,
+    describe_problem,
+    is_catching_up,
+    mark_safe_to_bootstrap,
+    measure_flow_control,
+    parse_position,
+    parse_recovery,
+    parse_state,
+)
+
+OURS = "c92f52e7-f9e9-11f1-bf8b-2eef33ac17cd"
+THEIRS = "bda8ed4a-f9e9-11f1-a9b7-631e8f39996e"
+NONE = "00000000-0000-0000-0000-000000000000"
+MEMBERS = ("n1", "n2", "n3")
+
+
+def state(uuid: str, seqno: str, flag: str) -> str:
+    """Write a `grastate.dat` as Galera does."""
+    return (
+        f"# GALERA saved state\nversion: 2.1\nuuid:    {uuid}\n"
+        f"seqno:   {seqno}\nsafe_to_bootstrap: {flag}\n"
+    )
+
+
+@pytest.mark.parametrize(
+    ("reports", "node"),
+    [
+        ({"n1": f"{OURS}:7", "n2": f"{OURS}:9", "n3": f"{OURS}:8"}, "n2"),
+        ({"n1": f"{OURS}:7", "n2": f"{OURS}:7", "n3": EMPTY}, "n1"),
+        ({"n1": f"{OURS}:7", "n2": f"{OURS}:7:last", "n3": f"{OURS}:7"}, "n2"),
+        ({"n1": f"{OURS}:7:torn", "n2": f"{OURS}:7", "n3": f"{OURS}:6"}, "n2"),
+        ({"n1": f"{OURS}:7:torn", "n2": f"{OURS}:6", "n3": f"{OURS}:6"}, "n1"),
+        ({"n1": EMPTY, "n2": EMPTY, "n3": f"{OURS}:0"}, "n3"),
+        ({"n1": EMPTY, "n2": STANDALONE, "n3": EMPTY}, "n2"),
+        ({"n1": EMPTY, "n2": EMPTY, "n3": EMPTY}, "n1"),
+    ],
+)
+def test_the_newest_data_begins(reports: dict[str, str], node: str) -> None:
+    """Once all have said how new theirs is."""
+    assert choose_bootstrap_node(MEMBERS, reports).node == node
+
+
+@pytest.mark.parametrize(
+    ("reports", "why"),
+    [
+        ({"n1": f"{OURS}:7", "n2": f"{OURS}:9"}, "waits for n3"),
+        ({"n1": f"{OURS}:7", "n2": f"{OURS}:9", "n3": SERVING}, "waits for n3"),
+        ({"n1": EMPTY, "n2": EMPTY}, "waits for n3"),
+        ({"n1": f"{OURS}:7", "n2": BOOTSTRAPPING, "n3": f"{OURS}:9"}, "n2 begins"),
+        (
+            {"n1": f"{OURS}:7", "n2": NON_PRIMARY, "n3": f"{OURS}:9"},
+            "without a majority",
+        ),
+        ({"n1": f"{OURS}:7", "n2": f"{THEIRS}:9", "n3": EMPTY}, "different origin"),
+        ({"n1": STANDALONE, "n2": f"{OURS}:9", "n3": EMPTY}, "different origin"),
+        ({"n1": STANDALONE, "n2": STANDALONE, "n3": EMPTY}, "different origin"),
+    ],
+)
+def test_when_in_doubt_nobody_begins(reports: dict[str, str], why: str) -> None:
+    """And the reason says what is missing."""
+    verdict = choose_bootstrap_node(MEMBERS, reports)
+
+    assert verdict.node == ""
+    assert why in verdict.why
+
+
+def test_what_a_decision_of_the_user_would_cost_is_told() -> None:
+    """Who would begin without the missing one, and with which data."""
+    verdict = choose_bootstrap_node(MEMBERS, {"n1": f"{OURS}:7", "n2": f"{OURS}:9"})
+    assert "take it off parameter `members`: then n2 begins" in verdict.why
+    assert "at 9" in verdict.why
+
+    verdict = choose_bootstrap_node(
+        MEMBERS, {"n1": f"{OURS}:7", "n2": f"{THEIRS}:9", "n3": STANDALONE}
+    )
+    for each in (f"n1 ({OURS}:7)", f"n2 ({THEIRS}:9)", "n3 (never replicated)"):
+        assert each in verdict.why
+
+
+def test_who_left_last_need_not_wait_for_all() -> None:
+    """But for a majority, and none of it may be ahead."""
+    last = f"{OURS}:9:last"
+
+    assert choose_bootstrap_node(MEMBERS, {"n2": last, "n3": f"{OURS}:7"}).node == "n2"
+    assert choose_bootstrap_node(MEMBERS, {"n2": last}).node == ""
+    assert choose_bootstrap_node(MEMBERS, {"n2": last, "n3": f"{OURS}:10"}).node == ""
+
+
+def test_a_member_taken_off_the_list_is_not_waited_for() -> None:
+    """Nor does its word count."""
+    reports = {"n1": f"{OURS}:7", "n2": f"{OURS}:9", "n3": f"{OURS}:10"}
+
+    assert choose_bootstrap_node(("n1", "n2"), reports).node == "n2"
+
+
+@pytest.mark.parametrize(
+    ("text", "position"),
+    [
+        (state(OURS, "7", "0"), f"{OURS}:7"),
+        (state(OURS, "7", "1"), f"{OURS}:7:last"),
+        (state(OURS, "-1", "0"), None),
+        (state(OURS, "18446744073709551615", "1"), None),
+        (state(NONE, "-1", "1"), None),
+        (state(NONE, "0", "1"), None),
+        ("", None),
+        ("seqno", None),
+    ],
+)
+def test_only_a_server_that_ended_well_has_a_saved_position(
+    text: str, position: str | None
+) -> None:
+    """A fresh node may claim that it is safe to begin with: with nothing."""
+    found = parse_state(text)
+
+    assert (found and str(found)) == position
+
+
+def test_a_position_survives_being_told() -> None:
+    """What one node writes, another reads."""
+    for text in (f"{OURS}:7", f"{OURS}:0:last", f"{OURS}:7:torn"):
+        assert str(parse_position(text)) == text
+
+
+def test_a_recovered_position_is_found_in_the_log() -> None:
+    """A GTID may follow; data that never replicated has none."""
+    line = "2026-12-17 [Note] WSREP: Recovered position: "
+
+    assert str(parse_recovery(f"x\n{line}{OURS}:12,0-1-5\ny\n")) == f"{OURS}:12"
+    assert parse_recovery(f"{line}{NONE}:-1\n") is None
+    with pytest.raises(ValueError, match="no position"):
+        parse_recovery("[ERROR] InnoDB: corrupt")
+
+
+def test_data_with_undecided_transactions_is_known_as_such() -> None:
+    """They were taken back, so that only the position is certain."""
+    error = "[ERROR] Found 1 prepared transactions! It means that server was not shut"
+    line = f"[Note] WSREP: Recovered position: {OURS}:12\n"
+
+    assert str(parse_recovery(f"{error}\n{line}")) == f"{OURS}:12:torn"
+
+
+def test_the_chosen_one_is_allowed_to_begin() -> None:
+    """Only the flag changes."""
+    assert mark_safe_to_bootstrap(state(OURS, "7", "0")) == state(OURS, "7", "1")
+
+
+def test_a_member_without_majority_does_not_serve() -> None:
+    """Though its server answers."""
+    good = {"wsrep_cluster_status": "Primary", "wsrep_ready": "ON"}
+
+    assert describe_problem(good) == ""
+    assert "majority" in describe_problem(
+        good | {"wsrep_cluster_status": "non-Primary"}
+    )
+    assert "not ready" in describe_problem(good | {"wsrep_ready": "OFF"})
+
+
+def test_a_member_that_gets_what_it_missed_has_not_failed() -> None:
+    """As long as it is part of the cluster."""
+    state = {"wsrep_ready": "OFF", "wsrep_cluster_status": "Primary"}
+
+    for each in ("Joining: receiving State Transfer", "Joined"):
+        assert is_catching_up(state | {"wsrep_local_state_comment": each})
+    assert not is_catching_up(state | {"wsrep_local_state_comment": "Initialized"})
+    assert not is_catching_up({"wsrep_local_state_comment": "Joined"})
+
+
+def test_a_slow_member_is_seen_by_how_long_writes_waited() -> None:
+    """Since the last look, and not at all after a new start."""
+    paused = "wsrep_flow_control_paused_ns"
+    share, record = measure_flow_control("", {paused: "4000000000"}, 100.0)
+    assert share == 0
+
+    assert measure_flow_control(record, {paused: "9000000000"}, 110.0)[0] == 50
+    assert measure_flow_control(record, {paused: "4000000000"}, 110.0)[0] == 0
+    assert measure_flow_control(record, {paused: "1000"}, 110.0)[0] == 0
+    assert measure_flow_control(record, {}, 110.0) == (0, "")
+
+
+def test_a_crashed_member_forgets_whom_it_saw(tmp_path: Path) -> None:
+    """With its old identity the others would keep it out until they gave it up."""
+    (tmp_path / "grastate.dat").write_text(state(OURS, "7", "0"))
+    (tmp_path / "gvwstate.dat").write_text("my_uuid: 1f757da2\n")
+    data = DataDirectory(str(tmp_path))
+
+    data.remove_saved_view()
+    data.remove_saved_view()
+
+    assert [each.name for each in tmp_path.iterdir()] == ["grastate.dat"]

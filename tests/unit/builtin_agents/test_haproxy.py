@@ -1,0 +1,94 @@
+"""What HAProxy says is read the same from all its versions."""
+
+import socketserver
+import threading
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from clusterd.builtin_agents.haproxy import (
+    HAProxyClient,
+    parse_workers,
+    summarize_alerts,
+)
+from clusterd.ocf.faults import Failed
+
+PROCESSES = """\
+#<PID>          <type>          <reloads>       <uptime>        <version>
+28273           master          3 [failed: 2]   0d00h00m25s     3.0.11-9e587df
+# workers
+29318           worker          2               0d00h00m19s     3.0.11-9e587df
+# old workers
+28292           worker          3               0d00h00m24s     3.0.11-9e587df
+28293           worker          4               0d00h00m24s     3.0.11-9e587df
+# programs
+
+"""
+REFUSED = """\
+Success=0
+--
+[NOTICE]   (28273) : haproxy version is 3.0.11-9e587df
+[ALERT]    (28273) : Binding [b.cfg:12] for frontend more: protocol tcpv4: cannot \
+bind socket (Cannot assign requested address) for [192.0.2.7:80].
+[WARNING]  (28273) : Loading failure!
+
+"""
+
+
+@contextmanager
+def answering(path: Path, answers: Mapping[str, str]) -> Iterator[str]:
+    """Answer on a unix socket, one question for each connection."""
+
+    class Answer(socketserver.StreamRequestHandler):
+        def handle(self) -> None:
+            question = self.rfile.readline().decode().strip()
+            self.wfile.write(answers[question].encode())
+
+    with socketserver.ThreadingUnixStreamServer(str(path), Answer) as server:
+        thread = threading.Thread(target=server.serve_forever, args=(0.01,))
+        thread.start()
+        try:
+            yield str(path)
+        finally:
+            server.shutdown()
+            thread.join()
+
+
+def test_failed_reloads_and_old_workers_are_counted() -> None:
+    """Current workers are no old ones."""
+    assert parse_workers(PROCESSES) == (2, 2)
+
+
+def test_a_master_that_tells_how_a_reload_went_is_believed(tmp_path: Path) -> None:
+    """Since 2.7; its alerts are the reason, with what to do about them."""
+    with (
+        answering(tmp_path / "a", {"show info": "Pid: 29318\nStopping: 0\n"}) as admin,
+        answering(tmp_path / "m", {"reload": REFUSED}) as master,
+    ):
+        balancer = HAProxyClient(admin=admin, master=master, patience=30)
+        with pytest.raises(Failed) as refusal:
+            balancer.reload(str(tmp_path / "log"), 60)
+
+    assert str(refusal.value) == (
+        "the old worker keeps serving: Binding [b.cfg:12] for frontend more: protocol "
+        "tcpv4: cannot bind socket (Cannot assign requested address) for "
+        "[192.0.2.7:80]; order the resource of that address first, or set "
+        "net.ipv4.ip_nonlocal_bind=1"
+    )
+
+
+def test_a_worker_that_stops_does_not_serve(tmp_path: Path) -> None:
+    """It may still answer while its connections end."""
+    answers = {"show info": "Pid: 29318\nStopping: 1\n"}
+    with answering(tmp_path / "a", answers) as admin:
+        balancer = HAProxyClient(admin=admin, master="/nowhere", patience=30)
+        with pytest.raises(Failed, match="the worker is stopping"):
+            balancer.worker_pid()
+
+
+def test_without_an_alert_the_end_of_the_output_is_the_complaint() -> None:
+    """Better than nothing."""
+    assert summarize_alerts("a" * 400) == "a" * 300
+    assert summarize_alerts("") == "no reason given"

@@ -1,0 +1,63 @@
+"""What lies on the disk of a RabbitMQ node decides whether it is a member."""
+
+from pathlib import Path
+
+import pytest
+
+from clusterd.builtin_agents.rabbitmq.node import RabbitNode
+from clusterd.ocf.call import Call
+from clusterd.ocf.faults import Failed
+
+BOTH = "{['rabbit@n1','rabbit@n2'],['rabbit@n1']}."
+
+
+@pytest.fixture
+def node(tmp_path: Path) -> RabbitNode:
+    """Return a node that has never run."""
+    (tmp_path / "mnesia").mkdir()
+    call = Call("start", {"OCF_RESKEY_CRM_meta_timeout": "20000"})
+    return RabbitNode(call, "rabbit@n2", datadir=str(tmp_path), programs="/nowhere")
+
+
+def run(node: RabbitNode, cluster: str) -> None:
+    """Leave what a node leaves that has run, with a queue."""
+    Path(node.directory, "queue").mkdir(parents=True)
+    Path(node.directory, "cluster_nodes.config").write_text(cluster)
+
+
+def test_a_member_keeps_its_data(node: RabbitNode) -> None:
+    """Also if nobody noted that it had joined."""
+    Path(f"{node.directory}.joining").touch()
+    run(node, BOTH)
+
+    node.set_aside_unjoined()
+
+    assert node.has_data
+    assert node.cluster() == ["rabbit@n1", "rabbit@n2"]
+    assert not Path(f"{node.directory}.joining").exists()
+
+
+def test_who_failed_to_join_tries_it_again_and_nothing_is_removed(
+    node: RabbitNode,
+) -> None:
+    """Only a node without data can join."""
+    Path(f"{node.directory}.joining").touch()
+    run(node, "{['rabbit@n2'],['rabbit@n2']}.")
+    with pytest.raises(Failed, match="did not join"):
+        node.require_joined()
+
+    node.set_aside_unjoined()
+
+    assert not node.has_data
+    (kept,) = Path(node.directory).parent.glob("rabbit@n2.alone-*/queue")
+    assert kept.is_dir()
+
+
+def test_who_founded_a_cluster_may_stand_alone(node: RabbitNode) -> None:
+    """It never was to join anybody."""
+    run(node, "{['rabbit@n2'],['rabbit@n2']}.")
+
+    node.set_aside_unjoined()
+    node.require_joined()
+
+    assert node.has_data

@@ -1,4 +1,4 @@
-"""A running HAProxy, asked on its two sockets: the master's and the worker's."""
+"""A client for HAProxy's admin and master sockets, and parsers for its output."""
 
 import _socket
 import os
@@ -23,17 +23,17 @@ if TYPE_CHECKING:
 
 
 _ADVICE = {
-    "cannot assign requested address": "order the resource of that address first, or "
+    "cannot assign requested address": "start the resource for that address first, or "
     "set net.ipv4.ip_nonlocal_bind=1",
-    "address already in use": "does haproxy.service run as well?",
+    "address already in use": "check whether haproxy.service is also running",
 }
 _CHUNK = 65536
 
 
 class HAProxyClient:
-    """The sockets of a load balancer; each answer may take `patience` seconds.
+    """Sends commands to a running HAProxy; `patience` is their timeout in seconds.
 
-    All methods raise OSError or Failed where there is no answer, or a strange one.
+    All methods raise OSError or Failed if the response is missing or invalid.
     """
 
     def __init__(self, *, admin: str, master: str, patience: float) -> None:
@@ -42,19 +42,19 @@ class HAProxyClient:
         self._patience = patience
 
     def worker_pid(self) -> str:
-        """Return the pid of the worker that serves."""
+        """Return the pid of the current worker."""
         answer = self._ask(self._admin, "show info")
         facts = dict(line.partition(": ")[::2] for line in answer.splitlines())
         if not facts.get("Pid"):
-            raise Failed("the admin socket answers nonsense")
+            raise Failed("invalid response from the admin socket")
         if facts.get("Stopping", "0") != "0":
             raise Failed("the worker is stopping")
         return facts["Pid"]
 
     def reload_status(self) -> tuple[int, int]:
-        """Return how many reloads in a row have failed, and how many old workers live.
+        """Return the numbers of consecutive failed reloads and of old workers.
 
-        A master that does not tell of failures (before 2.5) has none.
+        A master before version 2.5 does not report failures.
         """
         return parse_workers(self._ask(self._master, "show proc"))
 
@@ -63,15 +63,15 @@ class HAProxyClient:
         return parse_statistics(self._ask(self._admin, "show stat -1 7 -1"))
 
     def set_server(self, server: str, state: str) -> None:
-        """Give a server, `backend/name`, another state until the next reload."""
+        """Set the state of a server, `backend/name`, until the next reload."""
         if said := self._ask(self._admin, f"set server {server} state {state}").strip():
             raise Failed(said)
 
     def reload(self, log: str, seconds: float) -> None:
-        """Return when a new worker serves; raises Failed if the old one goes on.
+        """Reload and wait for the new worker; raise Failed if the old one remains.
 
-        The master tells how it went since 2.7. An older one only says so in its `log`,
-        and may drop connections meanwhile.
+        Since 2.7 the master reports the result. An older one writes it only to `log`,
+        and may drop connections to its socket meanwhile.
         """
         before, mark = self.worker_pid(), _size(log)
         until = time.monotonic() + seconds
@@ -79,26 +79,27 @@ class HAProxyClient:
             answer = query_socket(self._master, "reload\n", seconds)
         except OSError:
             answer = ""
-        problem = "the old worker still answers"
+        problem = "the old worker is still serving"
         while time.monotonic() < until:
             said = answer or _read_from(log, mark)
             if "Loading failure" in said or said.startswith("Success=0"):
                 raise Failed(f"the old worker keeps serving: {summarize_alerts(said)}")
             try:
                 if self.worker_pid() != before:
-                    self.reload_status()  # An older master is back only now.
+                    # Wait for an older master to reopen its socket.
+                    self.reload_status()
                     return
-            except (OSError, Failed) as fault:  # Between the old one and the new.
+            except (OSError, Failed) as fault:  # The workers are changing over.
                 problem = describe_error(fault)
             time.sleep(0.01)
-        raise Failed(f"reload is not confirmed: {problem}")
+        raise Failed(f"reload was not confirmed: {problem}")
 
     def _ask(self, path: str, question: str) -> str:
         try:
             return query_socket(path, f"{question}\n", self._patience)
         except OSError as fault:
             name = os.path.basename(path)  # noqa: PTH119  # pathlib costs 9 ms.
-            raise OSError(f"{name} does not answer: {describe_error(fault)}") from None
+            raise OSError(f"{name} does not respond: {describe_error(fault)}") from None
 
 
 def parse_workers(text: str) -> tuple[int, int]:
@@ -116,7 +117,7 @@ def parse_workers(text: str) -> tuple[int, int]:
 
 
 def parse_statistics(text: str) -> "list[Line]":
-    """Read `show stat`, CSV with a head; nothing from an answer that is none."""
+    """Parse the CSV output of `show stat`; other text yields no rows."""
     import csv  # noqa: PLC0415  # 2 ms, for few calls.
 
     rows = csv.DictReader(text.removeprefix("# ").strip().splitlines())
@@ -135,12 +136,12 @@ def parse_statistics(text: str) -> "list[Line]":
 
 
 def describe_down_backends(wanted: "list[str]", lines: "list[Line]") -> str:
-    """Say which backends have no server, and why; empty if all have one."""
+    """List the wanted backends without a usable server; empty if none."""
     found = []
     for name in wanted:
         here = [line for line in lines if line["proxy"] == name]
         if not here:
-            found.append(f"there is no backend `{name}`")
+            found.append(f"backend `{name}` does not exist")
         elif not any(line["status"] == "UP" and not line["name"] for line in here):
             servers = [
                 f"{each['name']}: {each['reason'] or each['status']}"
@@ -153,7 +154,7 @@ def describe_down_backends(wanted: "list[str]", lines: "list[Line]") -> str:
 
 
 def summarize_alerts(output: str) -> str:
-    """Return what HAProxy complains about, without dates and counters, and advice."""
+    """Return HAProxy's first ALERT messages, without prefixes, plus a hint."""
     lines = [line for line in output.splitlines() if "ALERT" in line]
     texts = [line.partition(" : ")[2] or line for line in lines]
     said = " / ".join(texts[:3]).rstrip(".") or output[-300:] or "no reason given"
@@ -161,13 +162,13 @@ def summarize_alerts(output: str) -> str:
 
 
 def hint_for(said: str) -> str:
-    """Return what to do about a complaint, ready to follow it; mostly nothing."""
+    """Return a hint to append to a known error message; otherwise empty."""
     known = (text for sign, text in _ADVICE.items() if sign in said.lower())
     return "".join(f"; {text}" for text in known)
 
 
 def describe_error(fault: Exception) -> str:
-    """Return the reason in a fault, without its number."""
+    """Return an exception's message without the errno."""
     if isinstance(fault, OSError) and fault.strerror:
         return fault.strerror.lower()
     return str(fault) or type(fault).__name__
@@ -181,7 +182,7 @@ def _size(path: str) -> int:
 
 
 def _read_from(path: str, mark: int) -> str:
-    """Return what a log has got since it had this size; it may be gone."""
+    """Return the log's contents from offset `mark`; empty if it is unreadable."""
     try:
         with open(path, "rb", opener=open_file) as file:
             file.seek(mark)
@@ -191,7 +192,7 @@ def _read_from(path: str, mark: int) -> str:
 
 
 def query_socket(path: str, question: str, seconds: float) -> str:
-    """Send a question to a unix socket; return all it answers until it closes.
+    """Send a command to a unix socket and read the response until it closes.
 
     Raises OSError (TimeoutError after `seconds` in total).
     """
@@ -201,13 +202,13 @@ def query_socket(path: str, question: str, seconds: float) -> str:
         connection.settimeout(seconds)
         connection.connect(path)
         connection.sendall(question.encode())
-        # Without it HAProxy's master waits for another question.
+        # Otherwise HAProxy's master waits for another command.
         connection.shutdown(_socket.SHUT_WR)
         answer = b""
         while True:
             left = until - time.monotonic()
             if left <= 0:
-                raise TimeoutError(f"no complete answer within {seconds:g} s")
+                raise TimeoutError(f"no complete response within {seconds:g} s")
             connection.settimeout(left)
             more = connection.recv(_CHUNK)
             if not more:

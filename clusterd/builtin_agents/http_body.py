@@ -1,14 +1,14 @@
-"""Whether the body of an answer is as it should be: by a text, a pattern or JSON.
+"""Match an HTTP response body against the `expect_body` parameter of ApiService.
 
-`fine` is a text that is in it, `regex:^ok` a pattern that is found in it, and
-`json:/status=ok` what a JSON pointer (RFC 6901) leads to.
+`fine` must occur in the body, `regex:^ok` must match somewhere in it, and
+`json:/status=ok` compares the value at a JSON pointer (RFC 6901).
 """
 
 _REGEX, _JSON = "regex:", "json:"
 
 
 def validate_expectation(text: str) -> None:
-    """Raise ValueError, with a sentence, for a pattern or a pointer that is none."""
+    """Raise ValueError for an invalid regular expression or JSON pointer."""
     if text.startswith(_REGEX):
         import re  # noqa: PLC0415  # 5 ms, only for patterns.
 
@@ -19,11 +19,11 @@ def validate_expectation(text: str) -> None:
     elif text.startswith(_JSON):
         pointer, mark, _ = text.removeprefix(_JSON).partition("=")
         if not mark or (pointer and not pointer.startswith("/")):
-            raise ValueError("must be such as json:/status=ok")
+            raise ValueError("must have the form json:/status=ok")
 
 
 def check_body(body: bytes, expected: str) -> str:
-    """Return what is wrong, to follow "it answers"; empty if nothing is."""
+    """Return the mismatch, worded to follow "URL returned"; empty if it matches."""
     if expected.startswith(_JSON):
         pointer, _, value = expected.removeprefix(_JSON).partition("=")
         return _complaint_about_json(body, pointer, value)
@@ -34,7 +34,7 @@ def check_body(body: bytes, expected: str) -> str:
         is_there = bool(re.search(pattern, body.decode(errors="replace")))
     else:
         is_there = expected.encode() in body
-    return "" if is_there else f"without `{expected}`"
+    return "" if is_there else f"a body without `{expected}`"
 
 
 def _complaint_about_json(body: bytes, pointer: str, value: str) -> str:
@@ -43,15 +43,15 @@ def _complaint_about_json(body: bytes, pointer: str, value: str) -> str:
     try:
         found = _pointed_at(json.loads(body), pointer)
     except (ValueError, RecursionError):
-        return "with what is no JSON"
+        return "a body that is not JSON"
     except LookupError:
-        return f"without `{pointer}`"
+        return f"JSON without `{pointer}`"
     text = found if isinstance(found, str) else json.dumps(found)
-    return "" if text == value else f"`{pointer}` with `{text[:80]}`, not `{value}`"
+    return "" if text == value else f"`{text[:80]}` at `{pointer}`, not `{value}`"
 
 
 def _pointed_at(document: object, pointer: str) -> object:
-    """Follow a pointer; raises LookupError where it leads nowhere."""
+    """Resolve a JSON pointer; raise LookupError if the value does not exist."""
     for word in pointer.split("/")[1:]:
         key = word.replace("~1", "/").replace("~0", "~")
         if isinstance(document, dict):

@@ -1,7 +1,7 @@
-"""Ask hosts for an echo (ICMP, RFC 792 and 4443): all at once, in this process.
+"""Ping several hosts in parallel with ICMP echo (RFC 792, 4443) on raw sockets.
 
-A `ping` per host would be a program each, and on a busy machine the late program is
-taken for a dead host.
+Running `ping` would fork once per host, and on a busy node a slow fork would look like
+an unreachable host.
 """
 
 # The C half of `socket`: the other half imports `enum` and `selectors`, 6 ms.
@@ -31,9 +31,9 @@ _PROTOCOL = {
 def find_unreachable(
     hosts: "Sequence[str]", *, attempts: int, seconds: float
 ) -> list[str]:
-    """Return the hosts that left all attempts unanswered; `seconds` is for each.
+    """Return the hosts that replied to no attempt; each attempt waits `seconds`.
 
-    A host that cannot be resolved is unreached, too. Raises PermissionError without
+    A name that does not resolve counts as unreachable. Raises PermissionError without
     the right to open raw sockets.
     """
     silent = list(dict.fromkeys(hosts))
@@ -54,7 +54,7 @@ def find_unreachable(
 
 
 class _Echo:
-    """A raw socket of one family; `mark` tells our answers from others'."""
+    """A raw ICMP socket of one family; a random payload identifies our replies."""
 
     def __init__(self, family: int) -> None:
         self._family = family
@@ -80,7 +80,7 @@ class _Echo:
         self._socket.sendto(packet, address)
 
     def answers(self) -> set[str]:
-        """Return the addresses that have answered since the last look."""
+        """Return the addresses that have replied since the last call."""
         found: set[str] = set()
         while True:
             try:
@@ -107,16 +107,16 @@ def checksum(data: bytes) -> int:
 def _addresses(
     hosts: "Sequence[str]", until: float
 ) -> "dict[str, tuple[int, Address]]":
-    """Return family and address of those that have one.
+    """Return the family and address of each host that resolves.
 
-    Names are looked up at once: where no resolver answers, each takes all its time.
+    Names are resolved in parallel, because each takes the full timeout if DNS is down.
     """
     found: dict[str, tuple[int, Address]] = {}
 
     def look_up(host: str) -> None:
         try:
             found.update((host, each) for each in resolve(host, 0, until)[:1])
-        except OSError:  # It is not reached.
+        except OSError:  # Counts as unreachable.
             return
 
     names = []
@@ -142,7 +142,7 @@ def _ask(
     sockets: "dict[int, _Echo]",
     known: "dict[str, tuple[int, Address]]",
 ) -> dict[str, str]:
-    """Send a request to each host; return the addresses that were asked."""
+    """Send a request to each host; return the address used for each."""
     asked = {}
     for host in hosts:
         if host not in known:
@@ -151,7 +151,7 @@ def _ask(
         try:
             sockets[family].ask(address, number)
             asked[host] = str(address[0])
-        except OSError:  # No route: it is not reached.
+        except OSError:  # No route: counts as unreachable.
             continue
     return asked
 
@@ -166,7 +166,7 @@ def _await_answers(
     is_over = False
     while not is_over and not answered.issuperset(asked.values()):
         left = until - time.monotonic()
-        is_over = left <= 0  # What came while this process had to wait counts, too.
+        is_over = left <= 0  # Poll once more for replies that are already queued.
         if poll.poll(max(0.0, left) * 1000):
             for each in sockets.values():
                 answered |= each.answers()

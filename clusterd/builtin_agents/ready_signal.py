@@ -1,4 +1,4 @@
-"""What a process says itself when it is ready: by a notification, or in its output."""
+"""Detect that a process is ready, from sd_notify or from a line in its output."""
 
 import os
 import re
@@ -11,28 +11,28 @@ _LINE = "line:"
 
 
 class NotifySignal:
-    """It says `READY=1`, as services of systemd do. Source: sd_notify(3)."""
+    """Waits for `READY=1` on a notification socket. Source: sd_notify(3)."""
 
     def __init__(self) -> None:
-        """Be told from now on, by whoever has `environment`."""
+        """Open the socket; pass `environment` to the process."""
         self._socket = socket.socket(
             socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK
         )
-        # The kernel finds a name; no file is left over.
+        # Autobind to an abstract name, which leaves no file behind.
         self._socket.bind("")
         name = self._socket.getsockname()[1:].decode()
         self.environment = {"NOTIFY_SOCKET": f"@{name}"}
         self._told: dict[str, str] = {}
 
     def missing(self) -> str:
-        """Return what is missing; empty once it is ready."""
+        """Return why the process is not ready yet; empty once it is."""
         while self._told.get("READY") != "1":
             try:
                 words = self._socket.recv(65536).decode(errors="replace")
             except BlockingIOError:
                 status = self._told.get("STATUS", "")
-                return "it has not said READY=1" + (
-                    f", but `{status}`" if status else ""
+                return "the process has not sent READY=1" + (
+                    f" (status: `{status}`)" if status else ""
                 )
             pairs = (line.partition("=") for line in words.splitlines())
             self._told |= {name: value for name, _, value in pairs}
@@ -41,18 +41,18 @@ class NotifySignal:
 
 
 class LogLineSignal:
-    """A line of its output, `log`, in which a pattern is found."""
+    """Waits for a line in the file `log` that matches a pattern."""
 
     environment: dict[str, str] = {}  # noqa: RUF012  # Never changed.
 
     def __init__(self, pattern: str, log: str, begin: int) -> None:
-        """`begin`: what is before this byte was written before."""
+        """Ignore the output before byte offset `begin`."""
         self._pattern = re.compile(pattern.encode())
         self._log = log
         self._begin = begin
 
     def missing(self) -> str:
-        """Return what is missing; empty once it is ready."""
+        """Return why the process is not ready yet; empty once it is."""
         with open(self._log, "rb", opener=open_file) as file:
             file.seek(self._begin)
             for line in file:
@@ -60,15 +60,15 @@ class LogLineSignal:
                     return ""
                 if line.endswith(b"\n"):
                     self._begin += len(line)
-        return f"no line of its output has `{self._pattern.pattern.decode()}`"
+        return f"no output line matches `{self._pattern.pattern.decode()}`"
 
 
 def watch_ready_signal(
     ready: str, log: str, *, is_new: bool
 ) -> NotifySignal | LogLineSignal:
-    """Await what a valid parameter `ready` says of a process that will write to `log`.
+    """Return the watcher for a valid `ready` value and the process's `log`.
 
-    Unless that file `is_new` by then, what is there already does not count.
+    Existing contents of the log are ignored, unless it will be recreated (`is_new`).
     """
     if ready == "notify":
         return NotifySignal()
@@ -78,13 +78,13 @@ def watch_ready_signal(
 
 
 def validate_ready(ready: str) -> None:
-    """Raise NotConfigured if this is no value of `ready`."""
+    """Raise NotConfigured unless this is a valid `ready` value."""
     pattern = ready.removeprefix(_LINE)
     if ready == "notify":
         return
     if not ready.startswith(_LINE) or not pattern:
         raise NotConfigured(
-            f"parameter `ready`: `{ready}` is none of notify, line:REGEX"
+            f"parameter `ready`: `{ready}` must be notify or line:REGEX"
         )
     try:
         re.compile(pattern)

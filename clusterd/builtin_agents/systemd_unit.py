@@ -1,7 +1,7 @@
-"""A resource that is a unit of systemd, started by it and looked after by us.
+"""Control a systemd unit on behalf of the ApiService agent.
 
-The cluster's own program for units does the talking (`clusterd.runner.unit`): it keeps
-systemd from restarting the unit behind our back, and waits for what is on its way.
+The helper `clusterd.runner.unit` talks to systemd. It disables automatic restarts and
+waits for pending jobs.
 """
 
 import os
@@ -26,21 +26,21 @@ if TYPE_CHECKING:
 
 _PROGRAM = "clusterd.runner.unit"
 _DEAD, _ABSENT = 3, (5, 150)
-"""Its exit codes, those of init scripts."""
+"""The helper's exit codes, which are those of LSB init scripts."""
 _REASON = "ocf-exit-reason:"
 
 
 class SystemdUnit:
-    """The unit `name`; its main process is the resource's."""
+    """The unit `name`, whose main process is recorded as the resource's."""
 
     def __init__(self, call: Call, name: str) -> None:
         self._call = call
         self._name = name
 
     def start(self, is_ready: "Callable[[], str]") -> Process:
-        """Start it, and return when `is_ready` returns an empty text.
+        """Start the unit and wait until `is_ready` returns an empty string.
 
-        Raises Failed as soon as its main process exits, NotInstalled.
+        Raises NotInstalled, or Failed as soon as its main process exits.
         """
         from clusterd.ocf.readiness import await_ready  # noqa: PLC0415  # Not for monitors.
 
@@ -49,16 +49,16 @@ class SystemdUnit:
         return process
 
     def stop(self) -> None:
-        """Stop it; fine if it does not run. Raises Failed."""
+        """Stop the unit, if it is running. Raises Failed."""
         self._act("stop")
         forget(self._call)
 
     def reload(self) -> None:
-        """Have it read its files anew, as its unit says. Raises Failed."""
+        """Run the unit's reload command. Raises Failed."""
         self._act("reload")
 
     def refresh_main_process(self) -> None:
-        """Find its main process, if systemd has started another one than we know.
+        """Query systemd for the main process if the recorded one has exited.
 
         An exclusive unit is always checked: a new drop-in may have overridden ours.
         Raises NotRunning, NotInstalled, Failed.
@@ -69,7 +69,7 @@ class SystemdUnit:
             self._ask("status")
 
     def _ask(self, action: str) -> Process:
-        """Do what leaves it running; return its main process."""
+        """Run `start` or `status`; record and return the main process."""
         file = self._call.file("unit")
         remove(file)
         self._act(action, watch=file)

@@ -44,10 +44,10 @@ LOOPBACK = "lo"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Address:
-    """One address on one interface. `label` (IPv4 only) is at most 15 bytes.
+    """An IP address on an interface. `label` (IPv4 only) is at most 15 bytes.
 
-    The rest is how the kernel uses it, as in ip-address(8); `preferred` off: not as a
-    source. With other values it is still the same address.
+    The later fields are options of ip-address(8) and do not affect equality. With
+    `preferred` off the address is not chosen as a source.
     """
 
     ip: str
@@ -72,9 +72,10 @@ class Address:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Lifetime:
-    """An address as the kernel has it: seconds left (None: no end) and its maker.
+    """A configured address with its remaining seconds (None: permanent).
 
-    `secondary`: an IPv4 address that is not the first of its subnet on the interface.
+    `mark` is its IFA_PROTO. `secondary` marks an IPv4 address that is not the first of
+    its subnet on the interface.
     """
 
     address: Address
@@ -85,9 +86,9 @@ class Lifetime:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Removal:
-    """An address vanished from an interface.
+    """An event: an address was removed from an interface.
 
-    `port` is the netlink socket that asked for it, 0 for the kernel itself.
+    `port` is the netlink port that requested it, or 0 for the kernel itself.
     """
 
     ip: str
@@ -108,7 +109,7 @@ def packed(ip: str) -> bytes:
 
 
 def canonical(ip: str) -> str:
-    """Return `ip` as the kernel writes it; ValueError when it is not an address."""
+    """Return the canonical form of `ip`; ValueError if it is not an address."""
     return socket.inet_ntop(family_of(ip), packed(ip))
 
 
@@ -120,14 +121,14 @@ def subnet(ip: str, prefix: int) -> bytes:
 
 
 class Addresses:
-    """Addresses of this network namespace."""
+    """Manages the IP addresses of this network namespace."""
 
     def __init__(self) -> None:
         self._netlink = NetlinkSocket(socket.NETLINK_ROUTE)
 
     @property
     def port(self) -> int:
-        """Tells our own removals from those of others; see `Removal`."""
+        """The netlink port, which identifies our own removals; see `Removal`."""
         return self._netlink.port
 
     def close(self) -> None:
@@ -135,9 +136,9 @@ class Addresses:
         self._netlink.close()
 
     def put(self, address: Address, *, valid: int) -> None:
-        """Add `address`, or set its lifetime anew: `valid` whole seconds (>= 1).
+        """Add `address` or renew it, with a lifetime of `valid` seconds (>= 1).
 
-        The kernel removes it at the end, at most 0.25 s late, or 1 s when another
+        The kernel removes it on expiry, at most 0.25 s late, or 1 s when another
         address changed within the last second. An absent address is created
         again in any case: check the clock after a late call.
 

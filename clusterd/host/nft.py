@@ -36,7 +36,7 @@ from clusterd.netlink.messages import (
 
 TABLE = "clusterd"
 SHORTEST = 0.002
-"""Seconds; less is not worth a request, and zero would mean "never ends"."""
+"""Shortest timeout in seconds that is sent; zero would mean no timeout."""
 GUARDED_AFTER_LEASE = 5.0
 """Seconds for which an address stays guarded after its lease. Its lifetime has removed
 it within 4 s: 1 s from rounding up, 2 s with many addresses, 1 s of kernel delay."""
@@ -73,7 +73,7 @@ class _Hook:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Layout:
-    """One of the three tables."""
+    """The family, key type, chains and matches of one of the three tables."""
 
     family: int
     key_type: int
@@ -102,7 +102,7 @@ _ARP = _Layout(
         _Hook(chain="before", number=0, priority=0),
         _Hook(chain="after", number=1, priority=0),
     ),
-    # The target of what comes in, the sender of what goes out (Ethernet, IPv4).
+    # Incoming: the target address; outgoing: the sender address (Ethernet, IPv4).
     matches=(_Match(chain="before", offset=24), _Match(chain="after", offset=14)),
 )
 _IPV6 = _Layout(
@@ -132,7 +132,7 @@ class LeaseFilter:
         self._netlink.close()
 
     def probe(self) -> None:
-        """Raise NetlinkError unless this kernel can do all that is needed here."""
+        """Raise NetlinkError unless the kernel supports all the features used here."""
         trial = f"{self._table}_probe"
         requests: list[_Request] = []
         for layout in _LAYOUTS:
@@ -255,7 +255,7 @@ def _keys(ips: Iterable[str]) -> list[bytes]:
 
 
 def _build(layout: _Layout, table: str) -> list[_Request]:
-    """Return the requests that make one whole table."""
+    """Return the requests that create one complete table."""
     return [
         _table_request(layout, table, _NEWTABLE),
         _set_request(layout, table, "guarded"),

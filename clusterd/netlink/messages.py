@@ -71,12 +71,12 @@ def parse_attributes(data: bytes) -> dict[int, bytes]:
 
 
 def frame(kind: int, flags: int, sequence: int, body: bytes) -> bytes:
-    """Frame one message."""
+    """Encode one message with its header."""
     return _HEADER.pack(_HEADER.size + len(body), kind, flags, sequence, 0) + body
 
 
 def unframe(data: bytes) -> "Iterator[Message]":
-    """Split what one receive call returned into messages."""
+    """Split a received datagram into messages."""
     start = 0
     while len(data) - start >= _HEADER.size:
         length, kind, flags, sequence, port = _HEADER.unpack_from(data, start)
@@ -88,10 +88,10 @@ def unframe(data: bytes) -> "Iterator[Message]":
 
 
 class NetlinkSocket:
-    """A netlink socket for requests that are answered while they are sent.
+    """A netlink socket for synchronous requests, dumps and multicast events.
 
-    The kernel works on a request inside `send`, so its answer is there when
-    that returns, and a request costs two system calls.
+    The kernel processes a request inside `send`, so the response is ready when that
+    returns.
     """
 
     def __init__(self, protocol: int, *, groups: int = 0) -> None:
@@ -109,7 +109,7 @@ class NetlinkSocket:
 
     @property
     def port(self) -> int:
-        """What the kernel writes as the originator of what we ask for."""
+        """The port ID, which the kernel reports as the source of our requests."""
         port: int = self._socket.getsockname()[0]
         return port
 
@@ -118,11 +118,11 @@ class NetlinkSocket:
         return self._socket.fileno()
 
     def close(self) -> None:
-        """Close the socket; requests are refused afterwards."""
+        """Close the socket."""
         self._socket.close()
 
     def next_sequence(self) -> int:
-        """Return a number that ties an answer to its request."""
+        """Return the sequence number for the next request."""
         self._sequence = (self._sequence + 1) & 0x7FFFFFFF
         return self._sequence
 
@@ -145,7 +145,7 @@ class NetlinkSocket:
         Raises the first error that the kernel reports.
         """
         for _ in self.received():
-            pass  # An answer to an earlier request that was cut short.
+            pass  # Discard responses to an earlier, interrupted request.
         if len(frames) > self._send_limit:
             self._resize(_SO_SNDBUFFORCE, _socket.SO_SNDBUF, len(frames))
             self._send_limit = len(frames)
@@ -182,7 +182,7 @@ class NetlinkSocket:
                     found.append(message.body)
 
     def received(self) -> "Iterator[Message]":
-        """Yield what has arrived, without waiting."""
+        """Yield the messages that have arrived, without blocking."""
         while True:
             try:
                 data = self._socket.recv(_RECEIVE_BYTES, _socket.MSG_DONTWAIT)
@@ -210,7 +210,7 @@ def _failure(message: Message) -> NetlinkError | None:
 
 
 def _explanation(message: Message) -> str:
-    """Return the kernel's own sentence about an error, if it sent one."""
+    """Return the kernel's extended error message, if it sent one."""
     if not message.flags & _NLM_F_ACK_TLVS:
         return ""
     (length,) = struct.unpack_from("=I", message.body, 4)

@@ -45,16 +45,16 @@ MARK = 0x63
 """IFA_PROTO value of the addresses that clusterd adds; `ip -d address` shows it as
 `proto 0x63`. Kernels before 5.18 ignore the attribute."""
 TABLE_MAIN = 254
-"""The routes of everything that is in no VRF."""
+"""The routing table of interfaces outside any VRF."""
 EVENTS_IPV6_ADDRESS = 1 << 8
-"""Multicast group: IPv6 addresses that come, go or end their conflict check."""
+"""Multicast group for IPv6 addresses that are added, removed or finish DAD."""
 
 
 class Link:
-    """A network interface; the first of its `names` is the one the kernel uses.
+    """A network interface; `names` is its name followed by its alternative names.
 
-    `master` is the number of the bridge, bond or VRF it belongs to; `table` that of
-    the routes if it is itself a VRF. Each 0 if there is none.
+    `master` is the index of its bridge, bond or VRF. `table` is its routing table if it
+    is a VRF itself. Both are 0 otherwise.
     """
 
     def __init__(
@@ -75,14 +75,14 @@ class Link:
 
     @property
     def name(self) -> str:
-        """Its name of 15 characters at the most."""
+        """The primary name, of at most 15 characters."""
         return self.names[0]
 
     @property
     def is_operational(self) -> bool:
-        """Whether it is up and the other end of the cable is there.
+        """Whether the interface is up and has a carrier.
 
-        Not by IFF_RUNNING, which follows the carrier up to a second later.
+        IFF_RUNNING is not used because it lags the carrier by up to a second.
         """
         return self.flags & (_IFF_UP | _IFF_LOWER_UP) == _IFF_UP | _IFF_LOWER_UP
 
@@ -93,14 +93,15 @@ class Link:
 
     @property
     def has_neighbours(self) -> bool:
-        """Whether it speaks ARP on Ethernet: something to announce to."""
+        """Whether this is an Ethernet interface that uses ARP."""
         return not self.flags & (_IFF_LOOPBACK | _IFF_NOARP) and len(self.mac) == 6
 
 
 class InterfaceAddress:
-    """An address on an interface; `ip` in network byte order (4 or 16 bytes).
+    """An address as the kernel encodes it; `ip` is packed (4 or 16 bytes).
 
-    The rest is for adding one. `preferred` off keeps it from being a source.
+    `valid` is its lifetime in seconds and `mark` its IFA_PROTO. With `preferred` off it
+    is not chosen as a source address.
     """
 
     def __init__(
@@ -134,9 +135,9 @@ class InterfaceAddress:
 
 
 class Route:
-    """A way to a network: `index` is the interface; prefix 0 is the default route.
+    """A route through the interface `index`; prefix 0 is the default route.
 
-    `gateway` is empty if the network is on this link.
+    `gateway` is empty for a directly connected network.
     """
 
     def __init__(
@@ -149,7 +150,7 @@ class Route:
 
     @property
     def is_direct(self) -> bool:
-        """Whether the network is on this link, not behind a gateway."""
+        """Whether the network is directly connected."""
         return not self.gateway
 
     def covers(self, ip: bytes) -> bool:
@@ -299,10 +300,9 @@ def decode_address(body: bytes) -> InterfaceAddress:
 
 
 def best_routes(routes: list[Route], ip: bytes) -> list[Route]:
-    """Return the routes that describe best where `ip` belongs.
+    """Return the routes that match `ip` best; several if there is a tie.
 
-    Longest prefix first; a network on a link is nearer than any behind a gateway.
-    More than one with different interfaces: nobody can tell.
+    A directly connected network wins over a gateway route, then the longest prefix.
     """
     covering = [route for route in routes if route.covers(ip)]
     ranks = {(route.is_direct, route.prefix) for route in covering}
@@ -316,7 +316,7 @@ def family_of(ip: bytes) -> int:
 
 
 def parse_ip(text: str) -> bytes:
-    """Read an IPv4 or IPv6 address in any notation; ValueError with a sentence."""
+    """Pack an IPv4 or IPv6 address; raise ValueError if it is invalid."""
     family = _socket.AF_INET6 if ":" in text else _socket.AF_INET
     try:
         return _socket.inet_pton(family, text)
@@ -325,7 +325,7 @@ def parse_ip(text: str) -> bytes:
 
 
 def format_ip(ip: bytes) -> str:
-    """Write an address in its canonical form."""
+    """Format a packed address in its canonical form."""
     return _socket.inet_ntop(family_of(ip), ip)
 
 
@@ -363,7 +363,7 @@ def _route(body: bytes, wanted: int) -> Route | None:
     if table != wanted or kind != _TYPE_UNICAST or _RTA_OIF not in attributes:
         return None
     (index,) = struct.unpack("=I", attributes[_RTA_OIF])
-    # That of a route over IPv6 to IPv4 (RTA_VIA) begins with its family.
+    # RTA_VIA, an IPv6 next hop for IPv4, starts with two bytes of address family.
     gateway = attributes.get(_RTA_GATEWAY) or attributes.get(_RTA_VIA, b"")[2:]
     return Route(attributes.get(_RTA_DST, b""), prefix, index, gateway=gateway)
 

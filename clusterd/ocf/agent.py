@@ -1,4 +1,4 @@
-"""The class an agent is: parameters, operations, and one method per operation."""
+"""The `Agent` base class and the declaration of its operations."""
 
 from clusterd.ocf.call import RESKEY, Call
 from clusterd.ocf.faults import NotConfigured
@@ -9,15 +9,14 @@ TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by he
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
-# What runners add to the parameters of every agent.
+# Parameters that the cluster manager passes to every agent.
 RUNNERS_OWN = ("crm_feature_set", "trace_ra", "trace_dir")
-# Actions that come before or after the life of the resource with these
-# parameters: here, nothing wrong may pass.
+# Actions that reject every invalid or unknown parameter.
 _STRICT = ("start", "validate-all", "reload-agent", "promote", "migrate_from")
 
 
 class Operation:
-    """An action that an agent offers, with advice for its limits (seconds)."""
+    """A supported action, with its advised timeout and interval in seconds."""
 
     def __init__(
         self,
@@ -36,7 +35,7 @@ class Operation:
 
     @property
     def method(self) -> str:
-        """The name of the method that carries it out."""
+        """The name of the method that implements the action."""
         return self.name.replace("-", "_")
 
 
@@ -46,31 +45,34 @@ def offers(*operations: Operation) -> tuple[Operation, ...]:
 
 
 class Agent:
-    """Subclass this; the docstring becomes the agent's description.
+    """Base class of a resource agent; a subclass's docstring is its description.
 
-    Declare parameters as class attributes and `operations = offers(...)`; write one
-    method per operation (`reload-agent` is `reload_agent`). A method returns
-    nothing or an exit code, or raises a fault. `run` does the rest.
+    Declare parameters as class attributes, set `operations = offers(...)`, and write
+    one method per operation (`reload-agent` is `reload_agent`). A method returns None
+    or an exit code, or raises an `AgentFault`. Pass the class to `program.run`.
     """
 
     version = "1.0"
     operations: tuple[Operation, ...] = ()
     passes_on = ""
-    """Parameters whose names begin so are for somebody else."""
+    """Name prefix of undeclared parameters that the agent forwards elsewhere."""
     is_reusable = False
-    """No action leaves anything in its process: so one can carry out many, also for
-    other resources: that costs a sixth. To be written as `is_reusable = True`."""
+    """Whether the runner may reuse one process for many actions and resources.
+
+    That costs a sixth of a fork, and is safe only if no action leaves state in the
+    process. The runner searches the script for the text `is_reusable = True`.
+    """
     release = ""
     """The least cautious release class that is safe for its resources: `kernel`,
     `process`, `stop` or `fence`. Empty: the node's evidence alone decides."""
 
     def __init__(self, call: Call) -> None:
-        """Read the parameters; raises NotConfigured that names all wrong ones."""
+        """Parse the parameters; raise NotConfigured listing all invalid ones."""
         self.call = call
         self.values = read_parameters(type(self), call)
 
     def __init_subclass__(cls) -> None:
-        """Refuse a class that promises an operation it has no method for."""
+        """Reject a class that lists an operation without a method."""
         for operation in cls.operations:
             if not callable(getattr(cls, operation.method, None)):
                 raise TypeError(
@@ -82,7 +84,7 @@ class Agent:
     def parameters(cls) -> "Iterator[Parameter]":
         """Return the parameters in the order of their declaration.
 
-        One that a subclass declares anew keeps its place.
+        A parameter that a subclass redeclares keeps its position.
         """
         found: dict[str, Parameter] = {}
         for owner in reversed(cls.__mro__):
@@ -92,18 +94,18 @@ class Agent:
         yield from found.values()
 
     def validate_all(self) -> int | None:
-        """Check what parsing cannot; raise the fault that says what is wrong.
+        """Check what parsing cannot, and raise an `AgentFault` if something is wrong.
 
-        The parameters themselves were checked before this is called. Only check
-        level 10 and above asks about this machine.
+        Each parameter has already been parsed. Check the local node only at check level
+        10 and above.
         """
         return None
 
     def report_process(self, pid: int) -> None:
-        """Tell a watching runner which process is the resource.
+        """Report the resource's main process to clusterd's runner.
 
-        It monitors at once when that process ends. Without a watching runner
-        (CLUSTERD_WATCH unset) nothing happens.
+        The runner triggers a monitor as soon as that process exits. Does nothing if
+        CLUSTERD_WATCH is unset.
         """
         path = self.call.environment.get("CLUSTERD_WATCH", "")
         if path:
@@ -111,10 +113,10 @@ class Agent:
 
 
 def read_parameters(agent: type[Agent], call: Call) -> dict[str, object]:
-    """Parse what the environment says; raises NotConfigured with every mistake.
+    """Parse the OCF_RESKEY_* variables; raise NotConfigured listing every error.
 
-    A stop or a monitor goes on with the default where an optional value is
-    malformed: what runs with a typo must still be stopped.
+    Stop and monitor use the default for a malformed optional value, so that a resource
+    with a typo in its configuration can still be stopped.
     """
     values: dict[str, object] = {}
     mistakes: list[str] = []
@@ -134,7 +136,7 @@ def read_parameters(agent: type[Agent], call: Call) -> dict[str, object]:
 
 
 def write_file(path: str, text: str) -> None:
-    """Replace a file in one step: a reader sees the old or the new text."""
+    """Replace a file atomically."""
     replace_file(path, text)
 
 
@@ -169,7 +171,7 @@ def _unknown(agent: type[Agent], environment: "Mapping[str, str]") -> list[str]:
 def _did_you_mean(word: str, known: "tuple[str, ...] | list[str]") -> str:
     if not known:
         return ""
-    import difflib  # noqa: PLC0415  # 5 ms, paid only for a mistake.
+    import difflib  # noqa: PLC0415  # 5 ms; only after an error.
 
     nearest = difflib.get_close_matches(word, known, n=1)
     return f" (did you mean `{nearest[0]}`?)" if nearest else ""

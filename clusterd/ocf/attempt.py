@@ -1,7 +1,7 @@
-"""Do what may hang for ever, such as touching a dead NFS server.
+"""Run work that may block indefinitely, such as I/O on a dead NFS server.
 
-A process that waits for storage cannot be killed. So a child does it, and is left
-behind if it does not come back.
+A process in uninterruptible sleep cannot be killed, so the work runs in a child
+process, which is abandoned at the timeout.
 """
 
 import os
@@ -20,25 +20,25 @@ _PIPE = 65536
 def attempt(
     work: "Callable[[], None]", seconds: float, *, good: "Collection[int]" = (0,)
 ) -> str:
-    """Run `work` in a child; return what went wrong, empty if nothing did.
+    """Run `work` in a child process; return an error message, empty on success.
 
-    `work` may also turn into a program (`os.execvp`): what it says is the complaint if
-    its exit status is not a `good` one.
+    `work` may also exec a program (`os.execvp`). Its output is the error message if its
+    exit status is not in `good`.
     """
     status, said = _run(work, seconds)
     if status is None:
-        return f"not done within {seconds:g} s"
-    return "" if status in good else " ".join(said.split()) or "failed without a word"
+        return f"timed out after {seconds:g} s"
+    return "" if status in good else " ".join(said.split()) or "failed without output"
 
 
 def answer(question: "Callable[[], str]", seconds: float) -> str:
-    """Return what `question` does in a child, at most 64 KiB; empty if it hangs."""
+    """Call `question` in a child; return up to 64 KiB, or nothing if it fails."""
     status, said = _run(lambda: _write(question()), seconds)
     return said if status == 0 else ""
 
 
 def _run(work: "Callable[[], None]", seconds: float) -> tuple[int | None, str]:
-    """Return the exit status of a child that works, None if it hangs, and its words."""
+    """Run `work` in a child; return its exit status (None on timeout) and output."""
     here, there = os.pipe()
     child = os.fork()
     if child == 0:
@@ -53,7 +53,7 @@ def _run(work: "Callable[[], None]", seconds: float) -> tuple[int | None, str]:
             _end(child)
             return None, ""
         _, status = os.waitpid(child, 0)
-        # A daemon that was started may hold the other end for ever.
+        # A daemon started by the child may keep the write end open.
         os.set_blocking(here, False)
         return os.waitstatus_to_exitcode(status), _read(here)
     finally:
@@ -62,18 +62,18 @@ def _run(work: "Callable[[], None]", seconds: float) -> tuple[int | None, str]:
 
 
 def _end(pid: int) -> None:
-    """Kill a process with those it started: `fsck` and `mount` leave the work to them.
+    """Kill a process and its descendants; `fsck` and `mount` delegate to helpers.
 
-    They stay in our process group, so that the runner reaches them, too.
+    They stay in the agent's process group, so the runner can kill them too.
     """
-    os.kill(pid, signal.SIGSTOP)  # It starts no more, and reaps none of them.
+    os.kill(pid, signal.SIGSTOP)  # Keep it from forking and reaping.
     for child in read_text(f"/proc/{pid}/task/{pid}/children").split():
         _end(int(child))
     os.kill(pid, signal.SIGKILL)
 
 
 def _work(work: "Callable[[], None]", output: int) -> None:
-    """Be the child; never return."""
+    """Run `work` with its output redirected, then exit."""
     status = 1
     try:
         os.dup2(output, 1)
@@ -87,7 +87,7 @@ def _work(work: "Callable[[], None]", output: int) -> None:
 
 
 def _write(text: str) -> None:
-    # More than a pipe holds would wait for a reader who waits for us.
+    # The parent reads only after the exit, so a longer write would deadlock.
     os.write(1, text.encode()[:_PIPE])
 
 

@@ -1,4 +1,4 @@
-"""Go on working after the action has ended and its result is on its way."""
+"""Run work in a detached process that outlives the agent's action."""
 
 import os
 
@@ -8,10 +8,10 @@ if TYPE_CHECKING:
 
 
 def in_background(work: "Callable[[], None]", *, keep: "Collection[int]" = ()) -> None:
-    """Run `work` in a process of its own session, detached from the runner.
+    """Run `work` in a new session, detached from the runner.
 
-    All descriptors but those in `keep` are closed, so that nobody waits for the
-    agent's pipes. What goes wrong there is lost: only for work that may fail.
+    All descriptors except `keep` are closed, so that the runner does not wait for the
+    agent's pipes. Errors in `work` are not reported.
     """
     child = os.fork()
     if child:
@@ -19,7 +19,7 @@ def in_background(work: "Callable[[], None]", *, keep: "Collection[int]" = ()) -
         return
     try:
         os.setsid()
-        if os.fork():  # The grandchild has no parent that must reap it.
+        if os.fork():  # Double fork: the agent need not reap the grandchild.
             return
         _let_go(keep)
         work()

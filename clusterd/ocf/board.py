@@ -1,6 +1,6 @@
-"""What the nodes tell each other about one resource: a word each.
+"""Share per-node state of a resource through a transient node attribute.
 
-Kept as a transient node attribute, so a node that reboots or is lost says nothing.
+The value disappears when its node reboots or leaves the cluster.
 """
 
 from clusterd.ocf.agent import write_file
@@ -12,7 +12,7 @@ from clusterd.ocf.process import read_text, remove
 
 
 class Board:
-    """The words about this resource; `topic` keeps them apart from other agents'."""
+    """One value per node for this resource; `topic` prefixes the attribute name."""
 
     def __init__(self, call: Call, topic: str) -> None:
         self._name = f"{topic}-{call.instance.partition(':')[0]}"
@@ -21,21 +21,24 @@ class Board:
 
     @property
     def told(self) -> str:
-        """What this node told last; empty if nothing."""
+        """The value that this node published last; empty if none."""
         return read_text(self._path)
 
     def tell(self, word: str) -> None:
-        """Tell the others. Raises Failed.
+        """Publish this node's value. Raises Failed.
 
-        What they know already is told again only in a probe: a cluster that asks
-        has forgotten.
+        An unchanged value is sent again only in a probe, because the cluster may have
+        cleared the attribute by then.
         """
         if word != self.told or self._is_probe:
             require_tool("attrd_updater", "-n", self._name, "-U", word)
             write_file(self._path, word)
 
     def withdraw(self) -> None:
-        """Take this node's word back. Never fails: who is cut off is forgotten."""
+        """Delete this node's value.
+
+        A failure is only logged: the cluster clears the attributes of a lost node.
+        """
         try:
             require_tool("attrd_updater", "-n", self._name, "-D")
         except Failed as fault:
@@ -43,7 +46,7 @@ class Board:
         remove(self._path)
 
     def read(self) -> dict[str, str]:
-        """Return the word of each node that has one. Raises Failed."""
+        """Return the published values by node name. Raises Failed."""
         code, said = run_tool("attrd_updater", "-n", self._name, "-Q", "-A")
         if code and "does not exist" not in said:
             raise Failed(f"cannot read attribute `{self._name}`: {said.strip()}")

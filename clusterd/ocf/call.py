@@ -1,4 +1,4 @@
-"""What the runner asked for: action, instance, limits and directories."""
+"""The context of one agent invocation: action, instance, timeout and state files."""
 
 import os
 import time
@@ -10,15 +10,14 @@ if TYPE_CHECKING:
 RESKEY = "OCF_RESKEY_"
 META = "OCF_RESKEY_CRM_meta_"
 DEFAULT_TIMEOUT = 20.0
-"""Seconds; what every runner grants an operation without its own limit."""
+"""Seconds; the timeout of an operation that has none configured."""
 
 
 class Call:
-    """One call of an agent, as its environment tells it.
+    """One invocation of an agent, as described by its environment.
 
-    Times are seconds. `deadline` is an instant on the monotonic clock: the runner
-    kills the agent then, without a warning. `directory` is where state lives that a
-    reboot must forget (HA_RSCTMP).
+    Times are in seconds. `deadline` is the monotonic time at which the runner kills the
+    agent without warning. `directory` (HA_RSCTMP) holds state that a reboot clears.
     """
 
     def __init__(self, action: str, environment: "Mapping[str, str]") -> None:
@@ -34,15 +33,15 @@ class Call:
 
     @property
     def is_probe(self) -> bool:
-        """Whether this monitor only asks for the state and expects nothing.
+        """Whether this is a probe: a one-time monitor that expects no particular state.
 
-        Unset and 0 mean the same: Pacemaker does the first, its shell library
-        the second.
+        Pacemaker leaves the interval unset and its shell library sets it to 0; both
+        count.
         """
         return self.action == "monitor" and self.interval == 0
 
     def remaining(self, *, reserve: float = 0.0) -> float:
-        """Return the seconds left before the runner's limit, less `reserve`; >= 0."""
+        """Return the seconds until the deadline, minus `reserve`; never negative."""
         return max(0.0, self.deadline - time.monotonic() - reserve)
 
     def meta(self, name: str) -> str:
@@ -50,9 +49,9 @@ class Call:
         return self.environment.get(META + name, "")
 
     def file(self, suffix: str) -> str:
-        """Return the path of this instance's own state file, in a folder that exists.
+        """Return the path of a state file of this instance, creating its directory.
 
-        A resource may be named with a slash, a file may not.
+        A slash in the instance name becomes an underscore.
         """
         os.makedirs(self.directory, mode=0o755, exist_ok=True)  # noqa: PTH103  # pathlib costs 9 ms.
         return f"{self.directory}/{self.instance.replace('/', '_')}.{suffix}"

@@ -1,6 +1,7 @@
-"""Ask the cluster: by the commands that every cluster manager of the field has.
+"""Run the Pacemaker-compatible cluster commands, such as `crm_attribute`.
 
-So an agent works under any. Not by `subprocess`: importing it costs a monitor 15 ms.
+Agents that use them work under both clusterd and Pacemaker. `subprocess` is avoided
+because importing it costs a monitor 15 ms.
 """
 
 import os
@@ -10,9 +11,9 @@ from clusterd.ocf.faults import Failed
 
 
 def run_tool(name: str, *words: str) -> tuple[int, str]:
-    """Run a command of the cluster; return its exit code and all it says.
+    """Run a cluster command; return its exit code and combined output.
 
-    Raises Failed if there is no such command.
+    Raises Failed if the command is not installed.
     """
     folder = os.environ.get("HA_SBIN_DIR", "")
     argv = [f"{folder}/{name}" if folder else name, *words]
@@ -22,7 +23,9 @@ def run_tool(name: str, *words: str) -> tuple[int, str]:
         pid = os.posix_spawnp(argv[0], argv, os.environ, file_actions=actions)
     except FileNotFoundError:
         os.close(here)
-        raise Failed(f"there is no `{name}`: does this run in a cluster?") from None
+        raise Failed(
+            f"`{name}` not found; is the agent running in a cluster?"
+        ) from None
     finally:
         os.close(there)
     with os.fdopen(here, encoding="utf-8", errors="replace") as pipe:
@@ -32,7 +35,7 @@ def run_tool(name: str, *words: str) -> tuple[int, str]:
 
 
 def require_tool(name: str, *words: str) -> str:
-    """Do the same; raise Failed also where the command fails."""
+    """Run a cluster command and return its output; raise Failed if it fails."""
     code, said = run_tool(name, *words)
     if code:
         line = " ".join([name, *words])
@@ -41,5 +44,5 @@ def require_tool(name: str, *words: str) -> str:
 
 
 def this_node(call: Call) -> str:
-    """Return what the cluster calls this node. Raises Failed."""
+    """Return the cluster's name for the local node. Raises Failed."""
     return call.meta("on_node") or require_tool("crm_node", "-n").strip()

@@ -1,4 +1,4 @@
-"""Run a short command and read what it says, within a time."""
+"""Run a short external command with a timeout and capture its output."""
 
 import os
 import subprocess
@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 
 class Result:
-    """How a command ended: its exit status and all it wrote, decoded."""
+    """The exit status and combined stdout and stderr of a command."""
 
     def __init__(self, status: int, output: str) -> None:
         self.status = status
@@ -45,5 +45,5 @@ def run_command(
             cwd="/" if account else None,
         )
     except subprocess.TimeoutExpired:
-        raise Failed(f"`{argv[0]}` did not end within {seconds:.0f} s") from None
+        raise Failed(f"`{argv[0]}` timed out after {seconds:.0f} s") from None
     return Result(done.returncode, done.stdout.decode(errors="replace"))

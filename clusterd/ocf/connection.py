@@ -1,4 +1,4 @@
-"""Connect within a time, the look-up of a name included."""
+"""Open TCP and unix socket connections with a deadline that includes name lookup."""
 
 # The C half of `socket`: the other half imports `enum` and `selectors`, 6 ms.
 import _socket
@@ -6,14 +6,14 @@ import time
 
 TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
 if TYPE_CHECKING:
-    # Host and port; a link-local one has its interface, too (`fe80::1%eth0`).
+    # Host and port; a link-local host includes its interface (`fe80::1%eth0`).
     Address = tuple[str | int | bytes, ...]
 
 
 def left(until: float) -> float:
-    """Return the seconds until an instant of the monotonic clock.
+    """Return the seconds until the monotonic time `until`.
 
-    Raises TimeoutError when there are none.
+    Raises TimeoutError if it has passed.
     """
     seconds = until - time.monotonic()
     if seconds <= 0:
@@ -22,7 +22,7 @@ def left(until: float) -> float:
 
 
 def connect(host: str, port: int, until: float) -> _socket.socket:
-    """Connect to the first address of a host that answers; raises OSError."""
+    """Connect to the first address of a host that accepts; raises OSError."""
     fault: OSError = OSError(f"`{host}` has no address")
     for family, address in resolve(host, port, until):
         connection = _socket.socket(family, _socket.SOCK_STREAM)
@@ -38,7 +38,7 @@ def connect(host: str, port: int, until: float) -> _socket.socket:
 
 
 def resolve(host: str, port: int, until: float) -> "list[tuple[int, Address]]":
-    """Return families and addresses; a numeric host asks nobody."""
+    """Return the families and socket addresses of a host name or number."""
     try:
         return [(parse_address(host), (host, port))]
     except ValueError:
@@ -46,7 +46,7 @@ def resolve(host: str, port: int, until: float) -> "list[tuple[int, Address]]":
 
 
 def parse_address(text: str) -> int:
-    """Return the family of a numeric address; ValueError with a sentence."""
+    """Return the family of a numeric address; raise ValueError if it is invalid."""
     for family in (_socket.AF_INET, _socket.AF_INET6):
         try:
             _socket.inet_pton(family, text)
@@ -57,7 +57,7 @@ def parse_address(text: str) -> int:
 
 
 def is_answered(host: str, port: int, seconds: float) -> bool:
-    """Tell whether anybody accepts connections there."""
+    """Return whether a TCP port accepts connections."""
     try:
         connect(host, port, time.monotonic() + seconds).close()
     except OSError:
@@ -78,7 +78,7 @@ def connect_unix(path: str, until: float) -> _socket.socket:
 
 
 def is_answered_unix(path: str, seconds: float) -> bool:
-    """Tell whether anybody accepts connections at a unix socket."""
+    """Return whether a unix socket accepts connections."""
     try:
         connect_unix(path, time.monotonic() + seconds).close()
     except OSError:
@@ -87,7 +87,7 @@ def is_answered_unix(path: str, seconds: float) -> bool:
 
 
 def _look_up(host: str, port: int, until: float) -> "list[tuple[int, Address]]":
-    """Ask the resolver in a thread: it knows no limit and cannot be interrupted."""
+    """Resolve a name in a thread, because `getaddrinfo` has no timeout."""
     import threading  # noqa: PLC0415  # Only for hosts that are names.
 
     found: list[tuple[int, Address]] = []

@@ -1,4 +1,4 @@
-"""A resource that is one command in the foreground: what its agents share."""
+"""Base class for agents that supervise one command running in the foreground."""
 
 # ruff: noqa: PTH112
 # pathlib would cost every monitor 9 ms.
@@ -21,20 +21,21 @@ if TYPE_CHECKING:
 
 
 class Daemon(Agent):
-    """Subclass it and say by `complaint` what a healthy one does."""
+    """An agent for one foreground command; override `complaint` to check its health."""
 
     command = Text(
         required=True,
-        help="What to run, with arguments, quoted as in a shell; no shell runs it. "
+        help="Command line to run, with shell quoting; it is not run by a shell."
         "It must stay in the foreground.",
     )
-    user = Text(help="The user to run it as. By default that of the agent.")
-    group = Text(help="The group to run it as. By default that of the user.")
-    workdir = Text("/", help="Its working directory.")
+    user = Text(help="User to run the command as. Default: the agent's user.")
+    group = Text(help="Group to run the command as. Default: the user's group.")
+    workdir = Text("/", help="Working directory of the command.")
     environment = Text(
-        private=True, help="Its environment: NAME=VALUE, blanks between, quoted."
+        private=True,
+        help="Environment variables, as space-separated NAME=VALUE with shell quoting.",
     )
-    umask = Text("022", help="Its umask, in octal digits.")
+    umask = Text("022", help="Umask of the command, in octal.")
     limits = Text(
         help="Its limits, blanks between: `nofile=65536 core=unlimited`. Two values "
         "are the soft and the hard one: `nproc=100:200`. By default those of the agent."
@@ -69,19 +70,19 @@ class Daemon(Agent):
     )
 
     def complaint(self) -> str:
-        """Return what is wrong with the running service; empty if nothing is.
+        """Check the running service; return the problem, or an empty string if healthy.
 
-        Raises Degraded for what a new start would not mend.
+        Raise Degraded for a problem that a restart would not fix.
         """
         return ""
 
     @property
     def is_checked(self) -> bool:
-        """Whether `complaint` asks anything, so that start can wait for it."""
+        """Whether `complaint` performs a health check that start can wait for."""
         return False
 
     def check_parameters(self) -> None:
-        """Raise NotConfigured for what parsing alone cannot find."""
+        """Raise NotConfigured for errors that parsing alone does not detect."""
         from clusterd.ocf.termination import signal_number  # noqa: PLC0415  # 4 ms.
 
         for name in (self.stop_signal, self.reload_signal):
@@ -89,13 +90,13 @@ class Daemon(Agent):
         self.to_launch()
 
     def to_launch(self) -> "Launch":
-        """Return what `start` launches. Raises NotConfigured."""
+        """Return the description of the process to start. Raises NotConfigured."""
         from clusterd.ocf.launch import Launch, parse_limits  # noqa: PLC0415  # Not for monitors.
 
         is_umask = len(self.umask) in (3, 4) and not self.umask.strip("01234567")
         if not is_umask:
             raise NotConfigured(
-                f"parameter `umask`: `{self.umask}` is none such as 027"
+                f"parameter `umask`: `{self.umask}` is not an octal mask such as 027"
             )
         return Launch(
             self._argv(),
@@ -109,30 +110,30 @@ class Daemon(Agent):
         )
 
     def start(self) -> None:
-        """Start the process and return when it serves."""
+        """Start the process and wait until it is ready."""
         self.check_parameters()
         service = Service(self.call)
         running = service.process()
         if running is None:
             running = service.launch(self.to_launch(), is_ready=self._readiness())
-            log_info(f"serves as process {running.pid}")
+            log_info(f"started as process {running.pid}")
         Strikes(self.call).clear()
         self.report_process(running.pid)
 
     def stop(self) -> None:
-        """Ask the process to end, then make sure that it and its children do."""
+        """Send the stop signal, then kill any remaining processes."""
         polite = ((self.stop_signal, self.stop_timeout),)
         Service(self.call).stop(polite=polite)
         Strikes(self.call).clear()
 
     def monitor(self) -> None:
-        """Look for the process, then ask it."""
+        """Check that the process is running, then run the health check."""
         process = Service(self.call).require()
         self.report_process(process.pid)
         strikes = Strikes(self.call)
         try:
             complaint = self.complaint()
-        except Degraded:  # Not well, but it serves.
+        except Degraded:  # A degraded service is still up.
             strikes.clear()
             raise
         if complaint:
@@ -140,16 +141,16 @@ class Daemon(Agent):
         strikes.clear()
 
     def reload(self) -> None:
-        """Have it read its files anew."""
+        """Send the reload signal."""
         Service(self.call).signal(self.reload_signal)
 
     def reload_agent(self) -> None:
-        """Take over changed parameters: the next check uses them."""
+        """Validate changed parameters; the next monitor uses them."""
         self.check_parameters()
         Service(self.call).require()
 
     def validate_all(self) -> None:
-        """Check the texts; with level 10 also program, user and directory."""
+        """Check the parameters; at level 10 also the program, user and directory."""
         self.check_parameters()
         if self.call.check_level >= 10:
             self._check_machine()
@@ -158,22 +159,24 @@ class Daemon(Agent):
         from clusterd.ocf.launch import owner  # noqa: PLC0415  # Not for monitors.
 
         if find_program(self._argv()[0]) is None:
-            raise NotInstalled(f"no executable `{self._argv()[0]}`")
+            raise NotInstalled(f"executable `{self._argv()[0]}` not found")
         if not os.path.isdir(self.workdir):
-            raise BadArguments(f"no directory `{self.workdir}`")
+            raise BadArguments(f"directory `{self.workdir}` not found")
         owner(self.user, self.group)
 
     def _readiness(self) -> "Callable[[], str]":
-        """Return what start asks until it answers with an empty text."""
+        """Return the check that start polls until it returns an empty string."""
         if self.is_checked:
             return self._missing
         until = time.monotonic() + self.settle
-        return lambda: "" if time.monotonic() >= until else "it has only just begun"
+        return lambda: (
+            "" if time.monotonic() >= until else "the `settle` time has not passed"
+        )
 
     def _missing(self) -> str:
         try:
             return self.complaint()
-        except Degraded:  # Not well, but it serves.
+        except Degraded:  # A degraded service is still up.
             return ""
 
     def _argv(self) -> list[str]:
@@ -194,7 +197,7 @@ class Daemon(Agent):
 
 def split_words(name: str, text: str) -> list[str]:
     """Split a parameter as a shell would; raises NotConfigured."""
-    import shlex  # noqa: PLC0415  # Drags in `re`, 5 ms; no monitor needs it.
+    import shlex  # noqa: PLC0415  # Imports `re`, 5 ms; not for monitors.
 
     try:
         return shlex.split(text)

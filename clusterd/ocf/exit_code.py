@@ -1,22 +1,22 @@
-"""What an agent says by exiting. Source: OCF resource agent API 1.1.
+"""OCF exit codes. Source: OCF resource agent API 1.1.
 
-Plain integers: `enum` alone would add 3 ms to every monitor.
+They are plain integers because importing `enum` would add 3 ms to every monitor.
 """
 
 SUCCESS = 0
 GENERIC_ERROR = 1
 BAD_ARGUMENTS = 2
-"""Wrong on this machine: another node may do better."""
+"""The parameters are invalid on this node; another node may work."""
 UNIMPLEMENTED = 3
 NO_PERMISSION = 4
 NOT_INSTALLED = 5
-"""Software is missing here; for nothing else."""
+"""Required software is missing on this node."""
 NOT_CONFIGURED = 6
-"""Wrong on every machine: the resource is tried nowhere."""
+"""The parameters are invalid on every node; the resource is not started anywhere."""
 NOT_RUNNING = 7
-"""Cleanly stopped. When in doubt an agent says GENERIC_ERROR."""
+"""Cleanly stopped. If that is not certain, return GENERIC_ERROR."""
 PROMOTED = 8
 PROMOTED_FAILED = 9
 DEGRADED = 190
-"""Works, but somebody should look."""
+"""Running, but needs attention."""
 PROMOTED_DEGRADED = 191

@@ -1,15 +1,15 @@
-"""What can go wrong in an action; each fault is one exit code of OCF.
+"""Exceptions that end an action, one for each OCF exit code.
 
 AgentFault
 ├── Failed              1  the action did not succeed
-├── BadArguments        2  the parameters do not fit this machine
+├── BadArguments        2  the parameters are invalid on this node
 ├── Unimplemented       3  no such action
 ├── NoPermission        4
 ├── NotInstalled        5  software is missing
-├── NotConfigured       6  the parameters fit no machine
-├── NotRunning          7  nothing runs here, and that is certain
+├── NotConfigured       6  the parameters are invalid on every node
+├── NotRunning          7  the resource is cleanly stopped
 ├── FailedPromoted      9
-├── Degraded          190  works, but somebody should look
+├── Degraded          190  running, but needs attention
 └── PromotedDegraded  191
 
 The message becomes the exit reason that users read in the status.
@@ -19,17 +19,17 @@ from clusterd.ocf import exit_code
 
 
 class AgentFault(Exception):
-    """An action ends here with `code`; the message says why."""
+    """Ends an action with exit code `code`; the message is the exit reason."""
 
     code = exit_code.GENERIC_ERROR
 
 
 class Failed(AgentFault):
-    """The action did not succeed; it may on another try."""
+    """The action failed; a retry may succeed."""
 
 
 class BadArguments(AgentFault):
-    """The parameters do not fit this machine (a file is missing here)."""
+    """The parameters are invalid on this node, for example a file is missing."""
 
     code = exit_code.BAD_ARGUMENTS
 
@@ -41,42 +41,42 @@ class Unimplemented(AgentFault):
 
 
 class NoPermission(AgentFault):
-    """The machine refuses what the action needs."""
+    """The agent lacks a privilege that the action needs."""
 
     code = exit_code.NO_PERMISSION
 
 
 class NotInstalled(AgentFault):
-    """Software that the action needs is missing on this machine."""
+    """Software that the action needs is missing on this node."""
 
     code = exit_code.NOT_INSTALLED
 
 
 class NotConfigured(AgentFault):
-    """The parameters are wrong on every machine (one is missing or malformed)."""
+    """A parameter is missing or malformed, so the action would fail on every node."""
 
     code = exit_code.NOT_CONFIGURED
 
 
 class NotRunning(AgentFault):
-    """Nothing of the resource runs here. Only when that is certain."""
+    """The resource is cleanly stopped on this node. Raise it only when certain."""
 
     code = exit_code.NOT_RUNNING
 
 
 class FailedPromoted(AgentFault):
-    """The resource is promoted here and broken."""
+    """The resource has failed in the promoted role."""
 
     code = exit_code.PROMOTED_FAILED
 
 
 class Degraded(AgentFault):
-    """The resource works; the message says what is not as it should be."""
+    """The resource is running, but needs attention."""
 
     code = exit_code.DEGRADED
 
 
 class PromotedDegraded(AgentFault):
-    """The resource is promoted and works; the message says what is not right."""
+    """The resource is running in the promoted role, but needs attention."""
 
     code = exit_code.PROMOTED_DEGRADED

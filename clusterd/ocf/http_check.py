@@ -27,7 +27,7 @@ _PORTS = {"http": 80, "https": 443}
 
 
 class Url:
-    """Where to ask: scheme, host, port and path with query."""
+    """A parsed URL: scheme, host, port, and path including the query."""
 
     def __init__(self, scheme: str, host: str, port: int, path: str) -> None:
         self.scheme = scheme
@@ -37,16 +37,16 @@ class Url:
 
     @property
     def authority(self) -> str:
-        """What belongs into the Host header."""
+        """The value of the Host header."""
         host = f"[{self.host}]" if ":" in self.host else self.host
         return host if self.port == _PORTS[self.scheme] else f"{host}:{self.port}"
 
 
 class Answer:
-    """What the service said; `body` is cut at BODY_LIMIT bytes.
+    """An HTTP response; `body` is truncated at BODY_LIMIT bytes.
 
-    `trusted_until`: when its certificate ends (seconds since 1970); None without one
-    that was verified.
+    `trusted_until` is the expiry of the server's certificate as Unix time, or None if
+    no certificate was verified.
     """
 
     def __init__(self, status: int, body: bytes) -> None:
@@ -56,11 +56,11 @@ class Answer:
 
 
 class Trust:
-    """How to believe a server's certificate, and what to show it of ours.
+    """TLS settings: how to verify the server, and the client certificate to present.
 
-    `ca_file` empty means the system's. `client_key` is only for a key that is not in
-    the file of `client_cert`. `even_expired` leaves it to the caller to look when the
-    certificate ends.
+    An empty `ca_file` means the system's CAs. `client_key` is needed only if the key is
+    not in `client_cert`. `even_expired` accepts an expired certificate, so that the
+    caller can check `Answer.trusted_until`.
     """
 
     def __init__(
@@ -79,7 +79,7 @@ class Trust:
         self.even_expired = even_expired
 
     def context(self) -> "ssl.SSLContext":
-        """Build the TLS context; ValueError if a file is not what it should be."""
+        """Build the TLS context; raise ValueError if a file cannot be loaded."""
         import ssl  # noqa: PLC0415  # 15 ms, only for https.
 
         try:
@@ -103,7 +103,7 @@ class Trust:
 
 
 def parse_url(text: str) -> Url:
-    """Read `http://host[:port]/path`; ValueError with a sentence."""
+    """Parse `http://host[:port]/path`; raise ValueError if it is invalid."""
     scheme, mark, rest = text.strip().partition("://")
     if not mark or scheme.lower() not in _PORTS:
         raise ValueError("must begin with http:// or https://")
@@ -119,7 +119,7 @@ def parse_url(text: str) -> Url:
 
 
 def parse_statuses(text: str) -> list[range]:
-    """Read `200-399,401` as ranges; ValueError with a sentence."""
+    """Parse `200-399,401` into ranges; raise ValueError if it is invalid."""
     ranges = []
     for part in text.replace(" ", "").split(","):
         first, mark, last = part.partition("-")
@@ -130,12 +130,12 @@ def parse_statuses(text: str) -> list[range]:
 
 
 def parse_headers(text: str) -> dict[str, str]:
-    """Read `Name: value`, one a line; ValueError with a sentence without values."""
+    """Parse lines of `Name: value`; the ValueError never quotes a value."""
     headers = {}
     for number, line in enumerate(text.splitlines(), start=1):
         name, mark, value = line.partition(":")
         if not mark or not name.strip() or " " in name.strip():
-            raise ValueError(f"must be lines of `Name: value`; line {number} is none")
+            raise ValueError(f"must be lines of `Name: value`; line {number} is not")
         headers[name.strip()] = value.strip()
     return headers
 
@@ -175,12 +175,12 @@ def fetch(
 
 
 def complaint_about(text: str, seconds: float) -> str:
-    """Ask the URL `text`; return what is wrong, empty if it answers 200 to 399."""
+    """GET the URL `text`; return the problem, or an empty string for 200 to 399."""
     try:
         answer = fetch(parse_url(text), method="GET", seconds=seconds, trust=Trust())
     except (OSError, ValueError) as fault:
         return f"{text}: {str(fault) or type(fault).__name__}"
-    return "" if 200 <= answer.status < 400 else f"{text} answers {answer.status}"
+    return "" if 200 <= answer.status < 400 else f"{text} returned HTTP {answer.status}"
 
 
 def _new_client() -> "h11.Connection":
@@ -222,7 +222,7 @@ def _encode_request(
 
 
 class _Stream:
-    """A connection whose every step shares one deadline."""
+    """A connection whose operations share one deadline."""
 
     def __init__(self, connection: _socket.socket, until: float) -> None:
         self._connection = connection
@@ -230,8 +230,8 @@ class _Stream:
         self.trusted_until: float | None = None
 
     def start_tls(self, trust: Trust, host: str) -> None:
-        """Continue in TLS; verification is against `host`."""
-        import socket  # noqa: PLC0415  # `ssl` needs the Python half; it imports it anyway.
+        """Perform the TLS handshake and verify the certificate against `host`."""
+        import socket  # noqa: PLC0415  # `ssl` needs it and imports it anyway.
         import ssl  # noqa: PLC0415  # 15 ms, only for https.
 
         self._connection.settimeout(left(self._until))
@@ -244,12 +244,11 @@ class _Stream:
             self.trusted_until = ssl.cert_time_to_seconds(ends)
 
     def send(self, data: bytes) -> None:
-        """Send all of it."""
         self._connection.settimeout(left(self._until))
         self._connection.sendall(data)
 
     def receive(self) -> bytes:
-        """Return what has come; empty at the end."""
+        """Return the next bytes received; empty at end of file."""
         self._connection.settimeout(left(self._until))
         return self._connection.recv(16384)
 

@@ -1,7 +1,7 @@
-"""What an agent tells: log lines and the exit reason, both on stderr.
+"""Write log lines and the OCF exit reason to stderr.
 
-The runner keeps stderr, so there is no second way into the log. A line begins with
-its severity, as those of the shell library do.
+The runner captures stderr. Each log line starts with its severity, as in the OCF shell
+library.
 """
 
 import sys
@@ -12,24 +12,24 @@ if TYPE_CHECKING:
 
 
 def log_info(text: str) -> None:
-    """Say what was done."""
+    """Log at severity INFO."""
     _line("INFO", text)
 
 
 def log_warning(text: str) -> None:
-    """Say what somebody should look at."""
+    """Log at severity WARNING."""
     _line("WARNING", text)
 
 
 def log_error(text: str) -> None:
-    """Say what failed."""
+    """Log at severity ERROR."""
     _line("ERROR", text)
 
 
 def exit_reason(text: str, environment: "Mapping[str, str]") -> None:
-    """Tell the runner why the action fails; it shows this in the status.
+    """Report why the action failed; the cluster shows this in its status.
 
-    One line by definition: the rest of a longer text is joined to it.
+    An exit reason is one line, so line breaks become spaces.
     """
     prefix = environment.get("OCF_EXIT_REASON_PREFIX", "") or "ocf-exit-reason:"
     sys.stderr.write(prefix + " ".join(text.split()) + "\n")

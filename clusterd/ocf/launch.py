@@ -1,8 +1,8 @@
-"""Start a process that lives on after the agent.
+"""Start a service process that outlives the agent.
 
-It gets its own session, no standard input, its output into a file, no inherited
-descriptor and a small environment: an agent's pipes kept open would make the runner
-wait, and a daemon that writes into a closed one dies.
+The process gets its own session, no standard input, a log file, a minimal environment
+and no inherited descriptors. If it kept the agent's pipes, the runner would wait for
+them, and a later write to them would kill it.
 """
 
 # The C half of `socket`: the other half imports `enum` and `selectors`, 6 ms.
@@ -52,14 +52,12 @@ _UNLIMITED = ("unlimited", "infinity")
 
 
 class Launch:
-    """What to start and as whom.
+    """The command line, user, environment and limits of a process to start.
 
-    `log` is where stdout and stderr go: a file, appended to, or `journal`, that of
-    systemd, under the name of the resource; `environment` is added to the
-    small one every process gets; without `user` it runs as the agent does, without
-    `group` in that of the user. `limits` are those of the shell's `ulimit`, by their
-    names in `resource`: the soft one, the hard one. A program that makes itself a
-    daemon writes the pid of that into `pidfile`.
+    `log` receives stdout and stderr: a file to append to, or `journal` for the systemd
+    journal, tagged with the resource name. `environment` extends the minimal one.
+    `user` defaults to the agent's and `group` to the user's. `limits` maps `RLIMIT_*`
+    names to soft and hard values. Set `pidfile` for a program that daemonizes.
     """
 
     def __init__(
@@ -86,18 +84,18 @@ class Launch:
 
 
 def launch(call: Call, what: Launch) -> Process:
-    """Start the process; return it once its program is running, or has just ended.
+    """Start the process and return it after the exec; it may already have exited.
 
-    It is written down before the program's first instruction, so that it can be stopped
-    even if the runner ends this agent now. Raises the fault that fits what went wrong
-    before that: no such program, user or directory.
+    The process is recorded before the exec, so it can be stopped even if the runner
+    kills the agent now. Raises an `AgentFault` if the program, user or directory is
+    missing.
     """
     program = find_program(what.argv[0])
     if program is None:
-        raise NotInstalled(f"no executable `{what.argv[0]}`")
+        raise NotInstalled(f"executable `{what.argv[0]}` not found")
     environment = _environment(call, what)
     whose = owner(what.user, what.group)
-    verdict, told = os.pipe()  # Closed by exec: silence is success.
+    verdict, told = os.pipe()  # Closed by exec; only errors follow the pid.
 
     def be_parent() -> None:
         if os.fork() == 0:
@@ -110,7 +108,7 @@ def launch(call: Call, what: Launch) -> Process:
         pid, _, complaint = pipe.read().partition("\n")
     process = last_with(int(pid)) if pid else None
     if process is None:
-        raise Failed(f"this machine has no room for the process of `{what.argv[0]}`")
+        raise Failed(f"cannot fork a process for `{what.argv[0]}`")
     if complaint:
         kill_parent(process, call)
         forget(call)
@@ -119,10 +117,10 @@ def launch(call: Call, what: Launch) -> Process:
 
 
 def make_folder(path: str, user: str) -> None:
-    """Make a folder that this user may write to, unless it exists.
+    """Create a directory owned by `user`, unless it exists.
 
-    `/run` is empty after a boot, and what units would make there is not made.
-    Raises BadArguments if there is no such user.
+    `/run` is empty after a boot, and no systemd unit creates the service's directories
+    there. Raises BadArguments if the user does not exist.
     """
     if os.path.isdir(path):  # noqa: PTH112  # pathlib costs 9 ms.
         check_path(path)
@@ -149,9 +147,9 @@ def _environment(call: Call, what: Launch) -> dict[str, str]:
 
 
 def owner(user: str, group: str = "") -> tuple[str, int, int] | None:
-    """Return name, uid and gid to become; None to stay who we are.
+    """Return the name, uid and gid to switch to; None if no switch is needed.
 
-    Raises BadArguments where this machine does not know them.
+    Raises BadArguments if the user or group does not exist.
     """
     if not user and not group:
         return None
@@ -162,13 +160,13 @@ def owner(user: str, group: str = "") -> tuple[str, int, int] | None:
     try:
         entry = pwd.getpwuid(int(user)) if user.isdigit() else pwd.getpwnam(user)
     except KeyError:
-        raise BadArguments(f"no user `{user}` on this machine") from None
+        raise BadArguments(f"user `{user}` does not exist on this node") from None
     gid = entry.pw_gid
     try:
         if group:
             gid = int(group) if group.isdigit() else grp.getgrnam(group).gr_gid
     except KeyError:
-        raise BadArguments(f"no group `{group}` on this machine") from None
+        raise BadArguments(f"group `{group}` does not exist on this node") from None
     if (entry.pw_uid, gid) == (os.getuid(), os.getgid()):
         return None
     return entry.pw_name, entry.pw_uid, gid
@@ -182,7 +180,7 @@ def _become(
     told: int,
     call: Call,
 ) -> "NoReturn":
-    """Turn this forked child into the program; never returns."""
+    """Prepare the forked child and exec the program; report errors on the pipe."""
     step = "cannot prepare the process"
     os.write(told, f"{os.getpid()}\n".encode())
     try:
@@ -196,7 +194,7 @@ def _become(
             step = f"cannot set limit `{name}`"
             resource.setrlimit(getattr(resource, name), limit)
         if whose is not None:
-            step = f"cannot become user `{whose[0]}`"
+            step = f"cannot switch to user `{whose[0]}`"
             os.initgroups(whose[0], whose[2])
             os.setgid(whose[2])
             os.setuid(whose[1])
@@ -218,16 +216,16 @@ def _open_log(log: str, name: str) -> int:
         return open_file(log, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o640)
     stream = _socket.socket(_socket.AF_UNIX, _socket.SOCK_STREAM)
     stream.connect("/run/systemd/journal/stdout")
-    # Name, no unit, priority `info` unless a line begins with `<3>`, and nowhere else.
-    # Source: sd_journal_stream_fd(3).
+    # Header: identifier, no unit, priority `info` unless a line has a `<3>` prefix, no
+    # forwarding. Source: sd_journal_stream_fd(3).
     stream.sendall(f"{name}\n\n6\n1\n0\n0\n0\n".encode())
     return stream.detach()
 
 
 def _redirect(log: int, told: int) -> int:
-    """Point 0, 1, 2 to their new places, close all else but the verdict's pipe.
+    """Redirect descriptors 0 to 2 and close all others except the status pipe.
 
-    Returns the descriptor that the pipe has now.
+    Returns the pipe's new descriptor.
     """
     nowhere = _away(os.open("/dev/null", os.O_RDONLY))
     output = _away(log)
@@ -241,12 +239,12 @@ def _redirect(log: int, told: int) -> int:
 
 
 def _away(descriptor: int) -> int:
-    """Copy a descriptor above 0 to 3: an agent may itself be run with these closed."""
+    """Duplicate a descriptor above 3; the agent may have started with 0 to 2 closed."""
     return fcntl.fcntl(descriptor, fcntl.F_DUPFD_CLOEXEC, 10)
 
 
 def _default_signals() -> None:
-    # Python ignores these, and what is ignored stays so across exec.
+    # Python ignores these signals, and exec preserves that.
     for name in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(name, signal.SIG_DFL)
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
@@ -260,9 +258,9 @@ def _fault(complaint: str) -> Exception:
 
 
 def parse_limits(text: str) -> dict[str, tuple[int, int]]:
-    """Return soft and hard limit by the names that `resource` has for them.
+    """Parse `nofile=1024:65536 core=0` into soft and hard limits by RLIMIT_* name.
 
-    `nofile=1024:65536` names both, a single value is for both. Raises NotConfigured.
+    A single value sets both. Raises NotConfigured.
     """
     limits = {}
     for word in text.split():
@@ -273,7 +271,7 @@ def parse_limits(text: str) -> dict[str, tuple[int, int]]:
             limits[constant] = (_number(soft), _number(hard if mark else soft))
         except ValueError:
             raise NotConfigured(
-                f"parameter `limits`: `{word}` is none such as nofile=65536, "
+                f"parameter `limits`: `{word}` is not a limit such as nofile=65536, "
                 "core=unlimited or nproc=100:200"
             ) from None
     return limits

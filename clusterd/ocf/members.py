@@ -1,4 +1,4 @@
-"""Which nodes form the cluster of a service that clusters by itself."""
+"""Parse the `members` parameter of self-clustering services such as Galera."""
 
 from clusterd.ocf.call import Call
 from clusterd.ocf.cluster_tool import this_node
@@ -6,9 +6,9 @@ from clusterd.ocf.faults import BadArguments, NotConfigured
 
 
 class Member:
-    """A node that may run the service, and where the others reach it.
+    """A node that may run the service, and the address at which its peers reach it.
 
-    `port` is 0 where the service's own is meant.
+    `port` is 0 for the service's default port.
     """
 
     def __init__(self, name: str, address: str, port: int) -> None:
@@ -17,7 +17,7 @@ class Member:
         self.port = port
 
     def __str__(self) -> str:
-        """Write the address, with the port if it has one."""
+        """Format the address, with the port if one is set."""
         host = f"[{self.address}]" if ":" in self.address else self.address
         return host if not self.port else f"{host}:{self.port}"
 
@@ -40,7 +40,7 @@ def parse_members(text: str) -> list[Member]:
 
 
 def this_member(members: list[Member], call: Call) -> Member:
-    """Return the one that is this node; raises BadArguments if none is."""
+    """Return the local node's entry; raise BadArguments if it has none."""
     name = this_node(call)
     for each in members:
         if each.name == name:

@@ -1,4 +1,4 @@
-"""An agent's description as OCF 1.1 metadata, the XML that tools read."""
+"""Generate an agent's OCF 1.1 metadata XML."""
 
 from clusterd.ocf.agent import Agent, Operation
 from clusterd.ocf.parameter import Parameter
@@ -30,8 +30,7 @@ _GRAMMAR = """\
   <!ELEMENT special (#PCDATA)>
   <!ATTLIST special tag CDATA #REQUIRED>
 ]>"""
-"""What may stand below, as OCF 1.1 has it. Tools of the field (`ocf-tester`) accept
-only what is valid, and the grammar they bring along knows nothing newer than 1.0."""
+"""Inline DTD for OCF 1.1: `ocf-tester` validates the metadata, but ships only 1.0."""
 _ALWAYS = (Operation("meta-data", timeout=5), Operation("validate-all", timeout=20))
 
 
@@ -62,7 +61,7 @@ def metadata(agent: type[Agent]) -> str:
 
 
 def operations(agent: type[Agent]) -> tuple[Operation, ...]:
-    """Return what the agent lists, and the two that every agent has."""
+    """Return the agent's operations, plus `meta-data` and `validate-all`."""
     listed = {operation.name for operation in agent.operations}
     return agent.operations + tuple(
         operation for operation in _ALWAYS if operation.name not in listed
@@ -70,7 +69,7 @@ def operations(agent: type[Agent]) -> tuple[Operation, ...]:
 
 
 def description(agent: type[Agent]) -> tuple[str, str]:
-    """Split the docstring into its first sentence and the whole of it, dedented."""
+    """Return the first line and the whole text of the agent's docstring."""
     text = "\n".join(line.strip() for line in (agent.__doc__ or "").splitlines())
     short = text.strip().split("\n")[0].rstrip(".")
     return short, text.strip()
@@ -89,7 +88,7 @@ def quote(text: str) -> str:
 
 
 def seconds(span: float) -> str:
-    """Write a span of time with its unit, as short as it is exact."""
+    """Format a duration in seconds, or in milliseconds if it is under a second."""
     return f"{span:g}s" if span >= 1 or span == 0 else f"{span * 1000:g}ms"
 
 

@@ -1,8 +1,8 @@
-"""Parameters of an agent: declared once, parsed, checked and documented from that.
+"""Typed agent parameters; one declaration drives parsing, validation and metadata.
 
 A parameter is a class attribute of an agent and reads as a value of its type:
 
-    port = Integer(8080, minimum=1, maximum=65535, help="Where to listen.")
+    port = Integer(8080, minimum=1, maximum=65535, help="TCP port.")
     ...
     connect(self.port)   # an int
 """
@@ -33,21 +33,21 @@ _UNITS = (
 
 
 class Parameter:
-    """What all parameters have in common.
+    """Base class of the parameter types.
 
-    `default` is text as a user would write it; None means that there is none and
-    the value reads as empty. `unique_group` names the parameters that together
-    must differ between resources. `private` values are never shown.
+    `default` is written as a user would write it; with None an unset value reads as
+    empty. Parameters with the same `unique_group` must together differ between
+    resources. `private` values are never shown.
     """
 
     kind = "string"
-    """Its type in the metadata."""
+    """The content type in the metadata."""
 
     def __init__(
         self,
         default: str | None = None,
         *,
-        help: str,  # noqa: A002  # The word authors know from every option parser.
+        help: str,  # noqa: A002  # The usual name in option parsers.
         required: bool = False,
         unique_group: str = "",
         reloadable: bool = False,
@@ -62,24 +62,24 @@ class Parameter:
         self.private = private
 
     def __set_name__(self, owner: type, name: str) -> None:
-        """Learn the name under which the agent declares this parameter."""
+        """Record the attribute name as the parameter's name."""
         self.name = name
 
     @property
     def choices(self) -> tuple[str, ...]:
-        """The legal values if they are a closed list, else nothing."""
+        """The allowed values of a `Choice`; empty for other types."""
         return ()
 
     def parse(self, text: str) -> object:
-        """Turn text into the value; ValueError says what would have been right."""
+        """Convert text to the value; raise ValueError saying what is expected."""
         return text
 
 
 class Text(Parameter):
-    """Any text; surrounding blanks are not part of it. Empty if not set."""
+    """A string without surrounding whitespace; empty if unset."""
 
     def parse(self, text: str) -> str:
-        """Strip the blanks that creep in by copying."""
+        """Strip surrounding whitespace."""
         return text.strip()
 
     def __get__(self, agent: "_HasValues", owner: type | None = None) -> str:
@@ -90,7 +90,7 @@ class Text(Parameter):
 
 
 class Choice(Text):
-    """One word of a closed list."""
+    """One of a fixed list of values."""
 
     kind = "select"
 
@@ -109,11 +109,11 @@ class Choice(Text):
 
     @property
     def choices(self) -> tuple[str, ...]:
-        """The legal values."""
+        """The allowed values."""
         return self._choices
 
     def parse(self, text: str) -> str:
-        """Accept a word of the list in any case."""
+        """Accept one of the choices, ignoring case."""
         word = text.strip().lower()
         if word not in self._choices:
             raise ValueError(f"must be one of {', '.join(self._choices)}")
@@ -121,7 +121,7 @@ class Choice(Text):
 
 
 class Integer(Parameter):
-    """A whole number within bounds. 0 if it has no default and is not set."""
+    """An integer with optional bounds; 0 if unset and without a default."""
 
     kind = "integer"
 
@@ -166,7 +166,7 @@ class Integer(Parameter):
 
 
 class Flag(Parameter):
-    """Yes or no, in the spellings that users of clusters know."""
+    """A boolean, in any of the spellings that Pacemaker accepts."""
 
     kind = "boolean"
 
@@ -187,9 +187,9 @@ class Flag(Parameter):
 
 
 class Seconds(Parameter):
-    """A span of time: `3`, `3s`, `250ms`, `2min`, `1h`; reads as seconds.
+    """A duration such as `3`, `250ms`, `2min` or `1h`, read as seconds.
 
-    0.0 if it has no default and is not set.
+    0.0 if unset and without a default.
     """
 
     def parse(self, text: str) -> float:
@@ -204,7 +204,7 @@ class Seconds(Parameter):
 
 
 def parse_seconds(text: str) -> float:
-    """Read a span of time in seconds; raises ValueError with a sentence."""
+    """Parse a duration into seconds; raise ValueError if it is invalid."""
     number, factor = text.strip().lower(), 1.0
     for unit, seconds in _UNITS:
         if number.endswith(unit):

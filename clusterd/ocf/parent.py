@@ -1,8 +1,8 @@
-"""The parent of what we launch: one that never asks how its child has ended.
+"""A placeholder parent process that preserves a service's exit status.
 
-The kernel keeps an exit status until the parent has asked for it. By then the agent is
-long gone, and any other parent would ask at once. So it is a `sleep`, for some 100 KB
-of memory, and the next monitor reads in /proc how the process ended.
+The kernel keeps an exit status until the parent waits for it. The agent has exited by
+then, and init would reap the service at once. So the parent is a `sleep` (about 100 KB
+of memory) that never waits, and the next monitor reads the zombie's status from /proc.
 """
 
 import contextlib
@@ -18,12 +18,12 @@ if TYPE_CHECKING:
     from typing import NoReturn
 
 NAME = "clusterd-parent"
-"""What lists of processes call it: as long as the kernel lets a name be."""
+"""The parent's process name; the kernel allows 15 characters."""
 
 
 def stand_by(call: Call) -> "NoReturn":
-    """Turn this process, which has a child, into such a parent."""
-    # Who ignores this signal has asked already, as far as the kernel is concerned.
+    """Replace this process, which has forked the service, with the placeholder."""
+    # If SIGCHLD were ignored, the kernel would reap the child itself.
     signal.signal(signal.SIGCHLD, signal.SIG_DFL)
     link = f"{call.directory}/{NAME}"
     with contextlib.suppress(FileExistsError):
@@ -32,7 +32,7 @@ def stand_by(call: Call) -> "NoReturn":
 
 
 def end_of(process: Process) -> str:
-    """Say that it is gone, and how it ended if that is known."""
+    """Return a message that the process is gone, with the cause if it is known."""
     gone = f"process {process.pid} is gone"
     status = exit_status(process)
     if status is None:
@@ -41,12 +41,12 @@ def end_of(process: Process) -> str:
         return f"{gone}: exited with status {os.waitstatus_to_exitcode(status)}"
     number = os.WTERMSIG(status)
     if number == signal.SIGKILL and _lacked_memory(process.pid):
-        return f"{gone}: killed because memory ran out"
+        return f"{gone}: killed by the OOM killer"
     return f"{gone}: killed by {signal.Signals(number).name}"
 
 
 def _lacked_memory(pid: int) -> bool:
-    """Tell whether the kernel's log says that this process had to make room."""
+    """Return whether the kernel log shows an OOM kill of this process."""
     victim = f"Killed process {pid} ".encode()
     try:
         log = os.open("/dev/kmsg", os.O_RDONLY | os.O_NONBLOCK)
@@ -57,7 +57,7 @@ def _lacked_memory(pid: int) -> bool:
             try:
                 if victim in os.read(log, 8192):
                     return True
-            except BrokenPipeError:  # This entry was overwritten; the next is there.
+            except BrokenPipeError:  # The entry was overwritten; read the next one.
                 continue
     except OSError:  # No more entries.
         return False

@@ -1,8 +1,7 @@
-"""Which process is the resource: recognised beyond doubt, also after years.
+"""Identify and record a resource's processes, safely against pid reuse.
 
-A pid alone proves nothing, the kernel hands it out again. Here a process is its pid
-plus the instant it started (clock ticks since boot) plus the boot: no other process
-ever has all three.
+A process is identified by its pid, its start time in clock ticks and the boot ID. No
+other process ever has all three.
 """
 
 import os
@@ -16,9 +15,9 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
 MARK = "CLUSTERD_RESOURCE"
-"""In the environment of all we launch: finds what a dead main process left.
+"""Environment variable that marks a resource's processes, including orphans.
 
-Under clusterd the runner sets it, and the guard finds by it what it must end.
+clusterd's runner sets it, and the guard uses it to find the processes to kill.
 """
 
 _GONE = ("Z", "X")
@@ -27,10 +26,7 @@ _STATE, _PARENT, _SESSION, _STARTED, _EXIT_STATUS = 0, 1, 3, 19, 49
 
 
 class Process:
-    """A process that was launched for a resource.
-
-    `session` is its own, unless it makes itself a daemon.
-    """
+    """The identity of a process. `session` equals `pid` unless it has daemonized."""
 
     def __init__(self, pid: int, started: int, boot: str, session: int = 0) -> None:
         self.pid = pid
@@ -40,7 +36,7 @@ class Process:
 
     @property
     def is_alive(self) -> bool:
-        """Whether this very process still runs; a zombie does not."""
+        """Whether this same process still runs; false for a zombie."""
         return self.boot == boot_id() and started_at(self.pid) == self.started
 
     @property
@@ -51,13 +47,13 @@ class Process:
 
 
 def identify(pid: int) -> Process | None:
-    """Return who has this pid now; None if nobody."""
+    """Return the running process with this pid, or None."""
     process = last_with(pid)
     return process if process is not None and process.is_alive else None
 
 
 def last_with(pid: int) -> Process | None:
-    """Return who has this pid, be it that it has ended and its parent does not know."""
+    """Return the process with this pid, even if it is a zombie; or None."""
     fields = _stat(pid)
     if not fields:
         return None
@@ -65,9 +61,9 @@ def last_with(pid: int) -> Process | None:
 
 
 def remember(call: Call, process: Process) -> None:
-    """Write down the main process: `INSTANCE.process` for us, `INSTANCE.pid` for all.
+    """Record the main process in `INSTANCE.process`, then in `INSTANCE.pid`.
 
-    In this order: whoever sees the pid may already ask us for its state.
+    The order matters: a reader of the pid file may run a monitor at once.
     """
     record = f"{process.pid} {process.started} {process.boot} {process.session}\n"
     write_file(call.file("process"), record)
@@ -75,7 +71,7 @@ def remember(call: Call, process: Process) -> None:
 
 
 def recall(call: Call) -> Process | None:
-    """Return the process that was written down, alive or not; None if none was."""
+    """Return the recorded main process, running or not; None if there is no record."""
     words = read_text(call.file("process")).split()
     if len(words) not in (3, 4) or not (words[0].isdigit() and words[1].isdigit()):
         return None
@@ -84,39 +80,36 @@ def recall(call: Call) -> Process | None:
 
 
 def forget(call: Call) -> None:
-    """Remove what `remember` wrote; also what another runner left half written."""
+    """Remove the files that `remember` writes, whether or not both exist."""
     for suffix in ("pid", "process"):
         remove(call.file(suffix))
 
 
 def started_at(pid: int) -> int | None:
-    """Return when the process started, in clock ticks since boot; None if it is gone.
-
-    A zombie is gone: it waits for its parent, not for us.
-    """
+    """Return the start time in clock ticks since boot; None if gone or a zombie."""
     fields = _stat(pid)
     return int(fields[_STARTED]) if fields and fields[_STATE] not in _GONE else None
 
 
 def exit_status(process: Process) -> int | None:
-    """Return how it ended, as `waitpid` has it; None if it runs or nobody knows."""
+    """Return the wait status of a zombie; None if it runs or has been reaped."""
     fields = _stat(process.pid)
     is_it = bool(fields) and int(fields[_STARTED]) == process.started
     return int(fields[_EXIT_STATUS]) if is_it and fields[_STATE] in _GONE else None
 
 
 def parent_of(process: Process) -> int:
-    """Return the pid of its parent, also if it has ended; 0 if there is no trace."""
+    """Return the parent's pid, also for a zombie; 0 if the process has been reaped."""
     fields = _stat(process.pid)
     is_it = bool(fields) and int(fields[_STARTED]) == process.started
     return int(fields[_PARENT]) if is_it else 0
 
 
 def relatives(call: Call, process: Process) -> list[Process]:
-    """Return everything that lives in the session of `process`, itself included.
+    """Return the running processes in the session of `process`, including itself.
 
-    A session that it does not lead, or no longer, may in theory be that of somebody
-    else, so that there only processes with our mark count.
+    If it does not lead the session (any more), the session ID may belong to something
+    else, so only processes with this resource's marker count.
     """
     if process.boot != boot_id():
         return []
@@ -133,12 +126,12 @@ def relatives(call: Call, process: Process) -> list[Process]:
 
 
 def mark_of(call: Call) -> str:
-    """Return what marks the processes of this instance."""
+    """Return the value of the marker variable for this instance."""
     return call.environment.get(MARK, "") or call.instance
 
 
 def marked(mark: str) -> list[Process]:
-    """Return everything that has `NAME=VALUE` in the environment it began with."""
+    """Return all processes whose initial environment contains `mark` (NAME=VALUE)."""
     found = []
     for entry in os.listdir("/proc"):  # noqa: PTH208  # pathlib costs 9 ms.
         if entry.isdigit() and mark in environment_of(int(entry)):
@@ -148,17 +141,17 @@ def marked(mark: str) -> list[Process]:
 
 
 def pids(processes: "Iterable[Process]") -> str:
-    """Name processes for a sentence: `process 17, 23`."""
+    """Format processes for a message: `process 17, 23`."""
     return "process " + ", ".join(str(process.pid) for process in processes)
 
 
 def environment_of(pid: int) -> list[str]:
-    """Return what a process was started with, as NAME=VALUE."""
+    """Return the initial environment of a process as NAME=VALUE strings."""
     return read_text(f"/proc/{pid}/environ").split("\0")
 
 
 def boot_id() -> str:
-    """Return what names this boot of the machine."""
+    """Return the kernel's ID of the current boot."""
     return read_text("/proc/sys/kernel/random/boot_id").strip()
 
 
@@ -174,7 +167,7 @@ def read_text(path: str) -> str:
 
 
 def write_setting(path: str, value: str) -> None:
-    """Tell the kernel a setting below /proc/sys; raises OSError."""
+    """Write a sysctl below /proc/sys; raises OSError."""
     with open(path, "w", encoding="ascii") as file:  # noqa: PTH123  # pathlib costs 9 ms.
         file.write(f"{value}\n")
 

@@ -1,4 +1,4 @@
-"""From a command line to an exit code: what surrounds an agent's methods."""
+"""The agent's entry point: dispatch the action and map exceptions to exit codes."""
 
 import os
 import sys
@@ -17,17 +17,20 @@ if TYPE_CHECKING:
 _HELP = ("usage", "help", "--help", "-h")
 
 again: "Callable[[int], None] | None" = None
-"""Set where a runner asks one process many things: takes an exit code, and returns when
-arguments, environment and streams are those of the next question."""
+"""Hook that clusterd's runner sets, by this name, to reuse the process.
+
+It takes the exit code and returns when the arguments, environment and streams are those
+of the next action.
+"""
 
 
 def run(agent: type[Agent]) -> "NoReturn":
-    """Carry out the action of the command line and exit. The last line of an agent."""
+    """Run the action named on the command line and exit. Call it last in an agent."""
     code = _run_once(agent)
     while again is not None and agent.is_reusable:
         again(code)
         code = _run_once(agent)
-    # The interpreter's own farewell takes 3 ms and has nothing to do for us.
+    # Skip interpreter shutdown, which takes 3 ms.
     os._exit(code)
 
 
@@ -41,7 +44,7 @@ def _run_once(agent: type[Agent]) -> int:
 def perform(
     agent: type[Agent], arguments: "Sequence[str]", environment: "Mapping[str, str]"
 ) -> int:
-    """Carry out one action; return the exit code, having told why if it failed."""
+    """Run one action and return its exit code; print the exit reason on failure."""
     if len(arguments) != 1:
         sys.stderr.write(usage(agent))
         return exit_code.BAD_ARGUMENTS
@@ -55,19 +58,19 @@ def perform(
 
 
 def usage(agent: type[Agent]) -> str:
-    """Return how to call the agent, in one line."""
+    """Return the agent's usage line."""
     names = dict.fromkeys(operation.name for operation in agent.operations)
     actions = "|".join([*names, "validate-all", "meta-data"])
     return f"usage: {agent.__name__} {{{actions}}}\n"
 
 
 def _answer(agent: type[Agent], call: Call) -> int:
-    """Turn what the action raises into its exit code."""
+    """Run the action and convert an exception into an exit code."""
     environment = call.environment
     try:
         return _carry_out(agent, call)
     except NotRunning as fault:
-        # For a probe it is a fact like any other; otherwise it is the failure.
+        # A stopped resource is a normal probe result and needs no exit reason.
         return _tell("" if call.is_probe else str(fault), fault.code, environment)
     except AgentFault as fault:
         return _tell(str(fault), fault.code, environment)
@@ -75,7 +78,8 @@ def _answer(agent: type[Agent], call: Call) -> int:
         return _tell(str(fault), exit_code.NO_PERMISSION, environment)
     except OSError as fault:
         return _tell(str(fault), exit_code.GENERIC_ERROR, environment)
-    except Exception as fault:  # noqa: BLE001  # A bug in an agent is its failure, with a trace.
+    # Report a bug as a failure, with a traceback.
+    except Exception as fault:  # noqa: BLE001
         return _tell_bug(fault, environment)
 
 
@@ -85,7 +89,7 @@ def _carry_out(agent: type[Agent], call: Call) -> int:
     method = offered.get(call.action)
     if method is None:
         return _tell(
-            f"no action `{call.action}`; {usage(agent).strip()}",
+            f"unknown action `{call.action}`; {usage(agent).strip()}",
             exit_code.UNIMPLEMENTED,
             call.environment,
         )
@@ -107,7 +111,7 @@ def _tell(reason: str, code: int, environment: "Mapping[str, str]") -> int:
 
 
 def _tell_bug(fault: Exception, environment: "Mapping[str, str]") -> int:
-    import traceback  # noqa: PLC0415  # 10 ms, paid only for a bug.
+    import traceback  # noqa: PLC0415  # 10 ms; only after a bug.
 
     traceback.print_exception(fault)
     reason = f"bug in the agent: {type(fault).__name__}: {fault}"

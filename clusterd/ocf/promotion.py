@@ -1,18 +1,18 @@
-"""How good a node would be as the promoted one: the agent's word on that."""
+"""Set and clear the promotion score of a promotable clone instance."""
 
 from clusterd.ocf.cluster_tool import require_tool
 
 
 def set_promotion_score(score: int, *, node: str = "") -> None:
-    """Say how good a node is, by default this one; the highest score is promoted.
+    """Set the score of `node`, by default the local one. Raises Failed.
 
-    Raises Failed.
+    The instance with the highest score is promoted.
     """
     require_tool("crm_attribute", "-p", *_on(node), "-v", str(score))
 
 
 def clear_promotion_score() -> None:
-    """Say that this node must not be promoted. Raises Failed."""
+    """Delete the local score, so this node is not promoted. Raises Failed."""
     require_tool("crm_attribute", "-p", "-D")
 
 

@@ -1,4 +1,4 @@
-"""Wait until a process serves, or is dead: whichever comes first."""
+"""Wait for a started process to become ready or to daemonize."""
 
 import os
 import select
@@ -14,18 +14,21 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 _FOR_TELLING = 2.0
-"""Seconds of the runner's limit kept back, a quarter at most: Python itself needs some
-before the agent counts, and a killed agent tells nothing."""
-# Seconds between two looks: quick for services that take milliseconds, sparing
-# for those that take minutes.
+"""Seconds of the timeout, at most a quarter, reserved for reporting the failure.
+
+Interpreter startup uses some time before the agent's clock starts, and a killed agent
+reports no reason.
+"""
+# The polling interval in seconds grows, to suit both fast and slow services.
 _STEP_FIRST, _STEP_LAST, _STEP_GROWTH = 0.005, 0.25, 1.3
 
 
 def await_ready(process: Process, is_ready: "Callable[[], str]", call: Call) -> None:
-    """Return when `is_ready` returns an empty text.
+    """Wait until `is_ready` returns an empty string.
 
-    Raises Failed when the process exits, and when the runner's limit is near. What
-    answers may be a stranger, who keeps the process from its port.
+    Raises Failed shortly before the operation times out, or if the process exits. An
+    exit counts even after a passed check, which another process on the same port may
+    have answered.
     """
     reserve = min(_FOR_TELLING, call.timeout / 4)
     step = _STEP_FIRST
@@ -45,28 +48,30 @@ def await_ready(process: Process, is_ready: "Callable[[], str]", call: Call) -> 
 
 
 def await_daemon(program: Process, pidfile: str, call: Call) -> Process:
-    """Return what a program leaves behind that makes itself a daemon.
+    """Wait for `program` to daemonize; return the process that `pidfile` names.
 
-    Raises Failed, also shortly before the runner's limit.
+    Raises Failed if it fails, or shortly before the operation times out.
     """
     reserve = min(_FOR_TELLING, call.timeout / 4)
     watch = os.pidfd_open(program.pid)
     try:
         if not has_exited(watch, call.remaining(reserve=reserve)):
             raise Failed(
-                "it stays in the foreground: such a program needs no `pidfile`"
+                "the program stays in the foreground; remove parameter `pidfile`"
             )
     finally:
         os.close(watch)
     if exit_status(program):
         raise Failed(end_of(program))
-    while True:  # Some write the file after that.
+    while True:  # Some daemons write the file after their parent exits.
         text = read_text(pidfile).strip()
         found = identify(int(text)) if text.isdigit() else None
         if found and found.started >= program.started:
             return found
         if not call.remaining(reserve=reserve):
-            raise Failed(f"`{pidfile}` names no process that it started")
+            raise Failed(
+                f"`{pidfile}` does not name a process that the program started"
+            )
         time.sleep(_STEP_FIRST)
 
 

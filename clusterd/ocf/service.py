@@ -1,7 +1,6 @@
-"""A resource that is a process: start it, wait until it serves, end it.
+"""Start, check and stop the process of a resource.
 
-Starting and stopping load more than a monitor may; that is why they sit behind
-imports in the methods here, and agents need none of their own.
+The code for start and stop is imported inside the methods, to keep monitors cheap.
 """
 
 import os
@@ -28,7 +27,7 @@ if TYPE_CHECKING:
     from clusterd.ocf.launch import Launch
 
 LOG_LIMIT = 4 * 1024 * 1024
-"""Bytes that the log in the state directory may have: it lies in memory."""
+"""Size in bytes at which the log in the state directory, a tmpfs, is truncated."""
 _LAST_WORDS = 300
 
 
@@ -38,7 +37,7 @@ class Service:
     def __init__(self, call: Call) -> None:
         self._call = call
         self.log = call.file("log")
-        """Where a service without a log file of its own writes; kept short."""
+        """The default log file; it is truncated at LOG_LIMIT."""
 
     def process(self) -> Process | None:
         """Return the main process if it runs."""
@@ -56,7 +55,7 @@ class Service:
         orphans = relatives(self._call, process)
         if orphans:
             raise Failed(
-                f"main process {process.pid} is gone, but left {pids(orphans)}"
+                f"main process {process.pid} is gone, but left {pids(orphans)} running"
             )
         from clusterd.ocf.parent import end_of  # noqa: PLC0415  # See above.
 
@@ -87,14 +86,14 @@ class Service:
     def launch(self, what: "Launch", *, is_ready: "Callable[[], str]") -> Process:
         """Launch the process and wait until it is ready.
 
-        `is_ready` returns an empty text when it is, else what is missing. Raises
-        Failed as soon as the process exits, and shortly before the runner's limit.
+        `is_ready` returns an empty string when it is, otherwise the reason. Raises
+        Failed as soon as the process exits, or shortly before the operation times out.
         """
         from clusterd.ocf.launch import launch  # noqa: PLC0415  # See above.
         from clusterd.ocf.readiness import await_ready  # noqa: PLC0415  # See above.
 
         self._clear_remains()
-        if read_text(what.pidfile).strip().isdigit():  # It names nobody of now.
+        if read_text(what.pidfile).strip().isdigit():  # A stale pid file.
             remove(what.pidfile)
         if what.log == self.log:
             remove(self.log)
@@ -109,13 +108,13 @@ class Service:
         return process
 
     def _hint(self, log: str, before: str) -> str:
-        """Return what it said, unless that was there `before`, or where to read it."""
+        """Return the new end of the log, or where to find it, as a message suffix."""
         from clusterd.ocf.launch import JOURNAL  # noqa: PLC0415  # See above.
 
         if log == JOURNAL:
-            return f"; `journalctl -t {self._call.instance}` has its last words"
+            return f"; see `journalctl -t {self._call.instance}`"
         said = _last_words(log)
-        return f"; its last words: {said}" if said and said != before else ""
+        return f"; last output: {said}" if said and said != before else ""
 
     def _daemon_of(self, program: Process, pidfile: str) -> Process:
         from clusterd.ocf.readiness import await_daemon  # noqa: PLC0415  # See above.
@@ -133,11 +132,11 @@ class Service:
         send_signal(self.require(), name)
 
     def stop(self, *, polite: "tuple[tuple[str, float], ...]") -> None:
-        """End the process and everything in its session, within the runner's limit.
+        """Stop the process and its whole session before the operation times out.
 
-        `polite` lists signals (TERM) for the main process and how many seconds
-        each may take; then all that is left gets TERM, then KILL. Raises Failed
-        if even that leaves something.
+        `polite` lists signals for the main process, each with the seconds to wait for
+        it to exit. Remaining processes then get SIGTERM and finally SIGKILL. Raises
+        Failed if one survives.
         """
         from clusterd.ocf.termination import (  # noqa: PLC0415  # See above.
             kill_parent,
@@ -159,7 +158,7 @@ class Service:
         process = recall(self._call)
         if process is not None:
             if relatives(self._call, process):
-                log_info(f"ending what process {process.pid} left")
+                log_info(f"stopping processes left over from process {process.pid}")
             self.stop(polite=())
 
     def _shorten_log(self) -> None:

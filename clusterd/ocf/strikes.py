@@ -1,4 +1,4 @@
-"""How many checks in a row were bad: a busy machine fails one, a dead service all."""
+"""Count consecutive failed health checks, so that one slow check causes no restart."""
 
 import os
 
@@ -11,11 +11,10 @@ _MUCH = 40.0
 
 
 class Strikes:
-    """Consecutive bad checks of this instance on this node.
+    """The number of consecutive failed checks of this instance on this node.
 
-    Each check level counts for itself: what a thorough check finds, the quick ones
-    between it and the next do not see. Other checks that are not made together are
-    counted under another `name`.
+    Each check level has its own count, so a passing shallow check does not reset the
+    failures of a deep one. Use another `name` for an independent check.
     """
 
     def __init__(self, call: Call, name: str = "strikes") -> None:
@@ -24,14 +23,14 @@ class Strikes:
         self._is_check = call.action == "monitor"
 
     def clear(self) -> None:
-        """Count from zero: a check was good, or the service starts or stops."""
+        """Reset the count after a passed check, a start or a stop."""
         counts = self._counts() if self._is_check else {}
         self._write({level: counts[level] for level in counts if level > self._level})
 
     def bad(self, what: str, *, allowed: int) -> Degraded | Failed:
-        """Count a bad check; return the fault to raise.
+        """Count a failed check and return the exception to raise.
 
-        Degraded for the first ones, Failed from the `allowed`-th on.
+        That is Degraded until the count reaches `allowed`, then Failed.
         """
         counts = self._counts()
         count = counts[self._level] = 1 + counts.get(self._level, 0)
@@ -58,20 +57,20 @@ class Strikes:
 
 
 def load() -> str:
-    """Tell what the machine lacks if that may be the reason for a late answer."""
+    """Describe high CPU, I/O or memory load as a message suffix; usually empty."""
     average, cores = os.getloadavg()[0], os.cpu_count() or 1
     found = f"; load {average:.1f} on {cores} cores" if average > 2 * cores else ""
     for resource in ("io", "memory"):
         share = pressure(read_text(f"/proc/pressure/{resource}"))
         if share > _MUCH:
-            found += f"; programs wait for {resource} {share:.0f} % of the time"
+            found += f"; tasks stalled on {resource} {share:.0f} % of the time"
     return found
 
 
 def pressure(text: str) -> float:
-    """Return the percentage of the last 10 s in which somebody waited.
+    """Return the percentage of the last 10 s in which some task was stalled.
 
-    Source: "Pressure Stall Information" of the kernel's documentation; 0 without it.
+    `text` is a file of the kernel's Pressure Stall Information; 0 if it is empty.
     """
     words = dict(word.split("=") for word in text.partition("\n")[0].split()[1:])
     return float(words.get("avg10", 0))

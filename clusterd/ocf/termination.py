@@ -1,7 +1,7 @@
-"""End processes: politely, then firmly, always in time, and make sure.
+"""Signal and stop processes, escalating to SIGKILL before the operation times out.
 
-A stop that reaches the runner's limit means that the node gets fenced, so the time
-is divided in advance and the last part is for SIGKILL and looking.
+A stop that times out gets the node fenced, so the timeout is divided in advance and its
+last part is reserved for SIGKILL and for verifying the result.
 """
 
 import os
@@ -23,10 +23,10 @@ from clusterd.ocf.process import (
 )
 from clusterd.ocf.readiness import has_exited
 
-# Shares of the runner's limit kept back for what follows.
+# Fractions of the operation timeout reserved for the later steps.
 _FOR_TERM, _FOR_KILL = 0.3, 0.15
 _ENOUGH_FOR_KILL = 10.0
-"""Seconds: a database that writes its pages for ten minutes gets the rest of them."""
+"""Most seconds reserved for SIGKILL; the process gets the rest of a long timeout."""
 
 
 def signal_number(name: str) -> signal.Signals:
@@ -36,17 +36,17 @@ def signal_number(name: str) -> signal.Signals:
             return signal.Signals(int(name))
         return signal.Signals["SIG" + name.upper().removeprefix("SIG")]
     except (KeyError, ValueError):
-        raise NotConfigured(f"no signal is named `{name}`") from None
+        raise NotConfigured(f"unknown signal `{name}`") from None
 
 
 def send_signal(process: Process, name: str) -> None:
-    """Send a signal to this very process; nothing if it has just gone."""
+    """Signal a process, unless it has exited or its pid has been reused."""
     try:
         watch = os.pidfd_open(process.pid)
     except ProcessLookupError:
         return
     try:
-        # The descriptor holds whoever has the pid now; only then ask who it is.
+        # Open the pidfd first, then verify the identity: this rules out pid reuse.
         if process.is_alive:
             signal.pidfd_send_signal(watch, signal_number(name))
     finally:
@@ -54,7 +54,7 @@ def send_signal(process: Process, name: str) -> None:
 
 
 def wait_for_exit(processes: list[Process], seconds: float) -> None:
-    """Wait until all of them have gone, but no longer than `seconds`."""
+    """Wait up to `seconds` for all the processes to exit."""
     until = time.monotonic() + seconds
     for process in processes:
         try:
@@ -66,14 +66,14 @@ def wait_for_exit(processes: list[Process], seconds: float) -> None:
 
 
 def stop_main_process(process: Process, name: str, limit: float, call: Call) -> bool:
-    """Send the main process a signal, wait for its end; tell whether it still runs."""
+    """Signal the main process and wait for it; return whether it still runs."""
     number = signal_number(name)
     try:
         watch = os.pidfd_open(process.pid)
     except ProcessLookupError:
         return False
     try:
-        # The descriptor holds whoever has the pid now; only then ask who it is.
+        # Open the pidfd first, then verify the identity: this rules out pid reuse.
         if not process.is_alive:
             return False
         signal.pidfd_send_signal(watch, number)
@@ -84,9 +84,9 @@ def stop_main_process(process: Process, name: str, limit: float, call: Call) -> 
 
 
 def stop_session(process: Process, known: list[Process], call: Call) -> None:
-    """End everything in the session of `process`; raises Failed if something stays.
+    """Stop every process in the session of `process`; raise Failed if one survives.
 
-    `known` are those that were there while the main process led the session.
+    `known` lists the members found while the main process still led the session.
     """
     for number, reserve in (
         (signal.SIGTERM, min(_ENOUGH_FOR_KILL, call.timeout * _FOR_KILL)),
@@ -100,21 +100,21 @@ def stop_session(process: Process, known: list[Process], call: Call) -> None:
         _send_and_wait(left, number, call, reserve)
     left = _left(process, known, call)
     if left:
-        raise Failed(f"{pids(left)} does not die")
+        raise Failed(f"{pids(left)} is still running after SIGKILL")
 
 
 def kill_all(processes: list[Process], call: Call) -> None:
-    """End processes without asking them; raises Failed if one stays."""
+    """Send SIGKILL to processes and wait; raise Failed if one survives."""
     if not processes:
         return
     log_warning(f"killing {pids(processes)}")
     _send_and_wait(processes, signal.SIGKILL, call, min(1.0, call.timeout * 0.05))
     if left := [each for each in processes if each.is_alive]:
-        raise Failed(f"{pids(left)} does not die")
+        raise Failed(f"{pids(left)} is still running after SIGKILL")
 
 
 def kill_parent(process: Process, call: Call) -> None:
-    """End the parent that `launch` gave a process which has ended."""
+    """Kill the placeholder parent that `launch` created for a process."""
     parent = identify(parent_of(process))
     if parent and f"{MARK}={mark_of(call)}" in environment_of(parent.pid):
         _send_and_wait([parent], signal.SIGKILL, call, reserve=0.0)

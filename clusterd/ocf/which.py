@@ -1,16 +1,13 @@
-"""Where a program is, if it is installed."""
+"""Find an executable in PATH and the system directories."""
 
 import os
 
 SEARCH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-"""Runners are free to give a PATH without the system's programs."""
+"""Searched after PATH, which may lack the system directories under some runners."""
 
 
 def find_program(name: str) -> str | None:
-    """Return the path of an executable: a path as it is, a name from PATH.
-
-    The directories of system programs are searched even if PATH lacks them.
-    """
+    """Return the path of an executable given by path or name; None if not found."""
     if "/" in name:
         return name if os.access(name, os.X_OK) else None
     for directory in f"{os.environ.get('PATH', '')}:{SEARCH}".split(":"):

@@ -1,10 +1,9 @@
-"""Python agents without the start of an interpreter (D13).
+"""Warm start: run Python agents in a fork of the runner, with the SDK preloaded.
 
-This process has imported the agents' kit. An agent written on it is run in a fork
-of this process instead of a new interpreter: same arguments, environment, stdio,
-process group, exit code, traceback. Agents that do not name `python3` in their
-first line, or do not use the kit, are executed as they are; so is everything when
-the kit on disk is no longer the one imported here (an upgrade).
+The fork behaves like a new interpreter: same arguments, environment, stdio, process
+group, exit code and traceback. An agent is executed normally if its shebang is not
+plain `python3` or it does not mention the SDK. All agents are executed normally once a
+preloaded file has changed on disk, as after an upgrade.
 """
 
 import atexit
@@ -37,33 +36,33 @@ _SDK = "clusterd.ocf"
 _SDK_COMPANIONS = ("clusterd.builtin_agents", "clusterd.netlink")
 """Packages that the shipped agents import besides the SDK."""
 _SCRIPT_MAX = 1 << 20
-"""Bytes of an agent that are looked at; larger ones are executed as they are."""
+"""Size in bytes above which a script is always executed normally."""
 _KNOWN_MAX = 256
 _UNIT = (sys.executable, "-m", UNIT_PROGRAM)
 _REUSABLE = b"is_reusable = True"
-"""What an agent says of itself whose process may be asked again (`workers`)."""
+"""Text by which a script declares that its process may run further actions."""
 
 QUESTION_MAX = 128 << 10
-"""Bytes of arguments and environment that a process which waits can be told."""
+"""Most bytes of arguments and environment that can be sent to a reused process."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Program:
-    """An agent on the kit, compiled once and not in each fork."""
+    """An agent script, compiled once in the runner instead of in each fork."""
 
     code: CodeType
     is_reusable: bool
 
 
 Body = Callable[[Mapping[str, str], socket.socket | None], NoReturn]
-"""Takes the environment, and where to wait for another question when it is done."""
+"""Runs in the fork. Takes the environment and a socket for further requests."""
 
 
 @dataclass(frozen=True, slots=True)
 class Start:
     """How to start an agent: exec `argv`, or run `body` in the new process.
 
-    `program`: its process may be asked again.
+    `program` is set if the process may be reused.
     """
 
     argv: Sequence[str]
@@ -72,7 +71,7 @@ class Start:
 
 
 class WarmStart:
-    """Decides how an agent is started."""
+    """Preloads the SDK and chooses between fork and exec for each agent."""
 
     def __init__(self, package: str) -> None:
         self._package = package
@@ -80,13 +79,13 @@ class WarmStart:
         if self._imported and is_systemd_running():
             self._imported |= _import_unit_program()
         self._known: dict[tuple[str, int, int], Program | None] = {}
-        # What is alive now stays for ever: later collections, also those in the
-        # forks, do not touch (and so do not copy) its memory.
+        # Exempt existing objects from garbage collection, which would otherwise touch
+        # their pages and make each fork copy them.
         gc.collect()
         gc.freeze()
 
     def choose(self, argv: Sequence[str]) -> Start:
-        """Return how to start `argv`; never raises, a bad file is exec's to refuse."""
+        """Return how to start `argv`. Never raises: exec reports an unusable file."""
         if tuple(argv[:3]) == _UNIT and self._is_fresh():
             return Start(argv, partial(_become_unit_program, argv))
         program = self._program_of(Path(argv[0])) if self._package else None
@@ -118,11 +117,11 @@ class WarmStart:
         try:
             code = compile(text, str(script), "exec", dont_inherit=True)
         except (SyntaxError, ValueError):
-            return None  # An interpreter of its own says what is wrong with it.
+            return None  # A new interpreter will report the error.
         return Program(code, _REUSABLE in text)
 
     def _is_fresh(self) -> bool:
-        """Tell whether the imported files are still those on disk."""
+        """Return whether the preloaded files are unchanged on disk."""
         return bool(self._imported) and all(
             _changed_at(file) == stamp for file, stamp in self._imported.items()
         )
@@ -158,7 +157,7 @@ def _import_tree(name: str) -> Iterator[ModuleType]:
 
 
 def _import_unit_program() -> dict[str, int | None]:
-    """Import what acts on units; without its library that program says so itself."""
+    """Preload the systemd unit helper; it reports a missing D-Bus library itself."""
     try:
         bus = importlib.import_module(f"{UNIT_PROGRAM}_bus")
     except ImportError:
@@ -169,7 +168,8 @@ def _import_unit_program() -> dict[str, int | None]:
 
 def _changed_at(file: str) -> int | None:
     try:
-        return os.stat(file).st_mtime_ns  # noqa: PTH116  # For 50 files at each start.
+        # Hot path: every file at each start.
+        return os.stat(file).st_mtime_ns  # noqa: PTH116
     except OSError:
         return None
 
@@ -181,9 +181,9 @@ def _become_agent(
     environment: Mapping[str, str],
     channel: socket.socket | None,
 ) -> NoReturn:
-    """Be a fresh interpreter that runs `code` as `argv`; never return.
+    """Run `code` as a new interpreter would, then exit.
 
-    `channel`: whoever asks there after an answer is answered, too.
+    With `channel`, the process then waits there for further actions.
     """
     status = 1
     try:
@@ -203,19 +203,19 @@ def _become_agent(
 
 
 def _next_question(channel: socket.socket, status: int) -> None:
-    """Answer with `status`, and return when this process is to answer again."""
+    """Report `status`, then block until the next action's request arrives."""
     try:
         os.waitpid(-1, os.WNOHANG)
     except ChildProcessError:
         pass
     else:
-        os._exit(status)  # It has left something behind: that is not for the next.
+        os._exit(status)  # A child process remains, so do not reuse this one.
     nothing = os.open(os.devnull, os.O_WRONLY)
     _redirect(nothing, nothing)
     channel.send(b"%d" % status)
     told, pipes, _, _ = socket.recv_fds(channel, QUESTION_MAX, 2)
     if not told:
-        os._exit(0)  # Nobody asks any more.
+        os._exit(0)  # The runner closed the channel.
     _redirect(*pipes)
     argv, environment = json.loads(told)
     os.environ.clear()
@@ -239,7 +239,8 @@ def _become_unit_program(
         _look_fresh(argv[2:], environment)
         status = unit.main(argv[3:])
         sys.stderr.flush()
-    except BaseException as fault:  # noqa: BLE001  # As an interpreter at its end.
+    # Report it as the interpreter would.
+    except BaseException as fault:  # noqa: BLE001
         sys.excepthook(type(fault), fault, fault.__traceback__)
     finally:
         os._exit(status)
@@ -263,7 +264,8 @@ def _look_fresh(argv: Sequence[str], environment: Mapping[str, str]) -> None:
 
 
 def _stream(descriptor: int, mode: str, errors: str) -> io.TextIOWrapper:
-    binary = open(descriptor, f"{mode}b", closefd=False)  # noqa: SIM115  # Open for life.
+    # Open until exit.
+    binary = open(descriptor, f"{mode}b", closefd=False)  # noqa: SIM115
     return io.TextIOWrapper(
         binary, encoding="utf-8", errors=errors, line_buffering=descriptor == 2
     )
@@ -277,7 +279,8 @@ def _run(code: CodeType, script: str) -> int:
         exec(code, vars(module))  # noqa: S102  # Running a program is the purpose.
     except SystemExit as end:
         return _status(end.code)
-    except BaseException as fault:  # noqa: BLE001  # As an interpreter at its end.
+    # Report it as the interpreter would.
+    except BaseException as fault:  # noqa: BLE001
         inner = fault.__traceback__.tb_next if fault.__traceback__ else None
         sys.excepthook(type(fault), fault.with_traceback(inner), inner)
         if isinstance(fault, KeyboardInterrupt):

@@ -1,6 +1,6 @@
-"""An address that belongs to a resource and moves with it: held by the agent `VIP`.
+"""Manage a container's floating IP address by calling the VIP agent.
 
-So it is leased, announced and given back as any other address of the cluster.
+The address is therefore leased, announced and released like any other VIP.
 """
 
 from clusterd.ocf.call import META, RESKEY, Call
@@ -15,7 +15,7 @@ _REASON = "ocf-exit-reason:"
 
 
 class ContainerAddress:
-    """The address `ip`. `agent`: the path of `VIP`; `prefix`, `nic`: as for that."""
+    """The address `ip`. `agent` is the path of VIP, which gets `prefix` and `nic`."""
 
     def __init__(
         self, call: Call, agent: str, *, ip: str, prefix: int, nic: str
@@ -26,11 +26,11 @@ class ContainerAddress:
         self._parameters = {"ip": ip, "prefix": str(prefix or ""), "nic": nic}
 
     def acquire(self) -> None:
-        """Have it from now on. Raises Failed, or BadArguments without a network."""
+        """Add the address. Raises Failed, or BadArguments if no interface matches."""
         self._run("start")
 
     def release(self) -> None:
-        """Have it no more; fine if it is not here."""
+        """Remove the address, if it is present."""
         self._run("stop")
 
     def adopt(self) -> None:
@@ -47,10 +47,10 @@ class ContainerAddress:
         return bool(self._found()[1])
 
     def check(self) -> str:
-        """Return why nobody reaches it; empty if all is well."""
+        """Return why the address is unreachable; empty if it is usable."""
         network, here = self._found()
         if not here:
-            return f"its address {self._ip} is not on this node"
+            return f"container address {self._ip} is not on this node"
         link = network.link(here[0].index)
         return "" if link.is_operational else f"{link.name} is down or has no carrier"
 
@@ -75,7 +75,7 @@ class ContainerAddress:
         raise kind(result.output.rpartition(_REASON)[2].strip())
 
     def _environment(self, seconds: float) -> dict[str, str]:
-        """Return ours, but with the parameters of an address."""
+        """Return our environment with the parameters replaced by those of VIP."""
         kept = {
             name: value
             for name, value in self._call.environment.items()

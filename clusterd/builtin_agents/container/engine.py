@@ -1,7 +1,7 @@
-"""Podman or Docker as a resource needs it: asked within a time, by its command line.
+"""Control a Podman or Docker container through the engine's command line.
 
-What an engine does not answer, or has forgotten, the processes of a container tell:
-they carry a mark.
+If the engine hangs or has lost track of the container, its processes are found by a
+marker variable in their environment.
 """
 
 from clusterd.ocf.call import Call
@@ -18,25 +18,25 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
 LABEL = "org.clusterd.resource"
-"""By it we know our own containers: another is never touched."""
+"""Identifies our containers; a container without it is never touched."""
 MARK = "CLUSTERD_CONTAINER"
-"""In the environment of all that runs in the container."""
+"""The marker variable in the environment of every process in the container."""
 
 _ANSWER = 5.0
-"""Seconds for what needs no more than a look, and for a removal."""
+"""Timeout in seconds for quick commands; also the margin for `stop`."""
 _STATE = "{{.State.Pid}} {{.State.ExitCode}} {{.State.OOMKilled}}"
 
 
 class EngineUnavailableError(Failed):
-    """The engine does not say whether there is such a container."""
+    """The engine could not report whether the container exists."""
 
 
 class ForeignContainerError(Failed):
-    """Somebody else's container has our name."""
+    """A container with our name exists but belongs to something else."""
 
 
 class ContainerState:
-    """Our container. `process`: its main process, None if that has ended."""
+    """The state of our container; `process` is None if it has exited."""
 
     def __init__(self, process: Process | None, how_it_ended: str) -> None:
         self.process = process
@@ -44,18 +44,15 @@ class ContainerState:
 
 
 class Engine:
-    """An engine and the one container `name` of this resource.
-
-    `options` are words for the engine itself.
-    """
+    """Runs engine commands for the container `name`; `options` are global options."""
 
     def __init__(
         self, call: Call, program: str, options: "Sequence[str]", name: str
     ) -> None:
-        """Begin; raises NotInstalled if there is no such program."""
+        """Locate the engine; raise NotInstalled if it is missing."""
         path = find_program(program)
         if path is None:
-            raise NotInstalled(f"no program `{program}` on this machine")
+            raise NotInstalled(f"executable `{program}` not found")
         self.call = call
         self.base_argv = [path, *options]
         self.name = name
@@ -67,9 +64,9 @@ class Engine:
         seconds: float = 0.0,
         environment: "Mapping[str, str] | None" = None,
     ) -> tuple[int, str]:
-        """Run a command of the engine's; return its exit status and all it says.
+        """Run an engine command; return its exit status and output.
 
-        Raises Failed after `seconds`; 0: when our own time is nearly over.
+        Raises Failed after `seconds`, or with 0 shortly before the operation times out.
         """
         limit = min(seconds or self.call.timeout, self.call.remaining(reserve=1.0))
         told = {**self.call.environment, **(environment or {})}
@@ -77,10 +74,13 @@ class Engine:
         return result.status, result.output.strip()
 
     def inspect(self) -> ContainerState | None:
-        """Return our container, None if there is none. Raises Silent or Foreign."""
+        """Return the container's state, or None if it does not exist.
+
+        Raises EngineUnavailableError or ForeignContainerError.
+        """
         form = f'{_STATE} {{{{index .Config.Labels "{LABEL}"}}}}'
         words = ("container", "inspect", "--format", form, self.name)
-        try:  # What has to be done without an answer takes its time, too.
+        try:  # Leave time for the fallback if the engine hangs.
             status, answer = self.execute(*words, seconds=self._share(0.25))
         except Failed as fault:
             raise EngineUnavailableError(str(fault)) from None
@@ -88,40 +88,40 @@ class Engine:
             if "no such" in answer.lower():
                 return None
             raise EngineUnavailableError(
-                f"`{self.base_argv[0]}` does not answer: {answer[-300:]}"
+                f"`{self.base_argv[0]}` cannot inspect the container: {answer[-300:]}"
             )
         pid, code, is_starved, *label = answer.rpartition("\n")[2].split(" ", 3)
         if label != [self.call.instance]:
             raise ForeignContainerError(
-                f"container {self.name} is not of this resource"
+                f"container {self.name} does not belong to this resource"
             )
         process = identify(int(pid)) if pid.isdigit() and pid != "0" else None
         why = ", out of memory" if is_starved == "true" else ""
         return ContainerState(process, f"exit code {code}{why}")
 
     def main_process(self) -> Process | None:
-        """Return the container's main process, or what runs of one that is forgotten.
+        """Return the main process, or any marked process if the engine is down.
 
-        Raises Foreign.
+        Raises ForeignContainerError.
         """
         try:
             found = self.inspect()
-        except EngineUnavailableError:  # A daemon that is down, say.
+        except EngineUnavailableError:  # For example, dockerd is down.
             return next(iter(self.processes()), None)
         return found.process if found is not None else None
 
     def exit_description(self) -> str:
-        """Return `exit code 1`, and what it said last; empty if nobody knows."""
+        """Return the exit code and last output; empty if unknown."""
         try:
             found = self.inspect()
         except AgentFault:
             return ""
         if found is None:
             return ""
-        return f"{found.exit_description}; its last words: {self.log_tail()}"
+        return f"{found.exit_description}; last output: {self.log_tail()}"
 
     def log_tail(self) -> str:
-        """Return the end of what the container wrote, for a sentence."""
+        """Return the end of the container's output as one line."""
         try:
             _, answer = self.execute("logs", "--tail", "5", self.name, seconds=_ANSWER)
         except Failed as fault:
@@ -129,26 +129,26 @@ class Engine:
         return " ".join(answer[-300:].split()) or "nothing"
 
     def health(self, seconds: float) -> str:
-        """Ask the image's own health check; return a complaint, empty if it is well.
+        """Run the image's health check; return the problem, empty if healthy.
 
-        Docker asks it by itself and tells the last answer.
+        Docker runs the check on its own timer, so there the latest result is read.
         """
         if not self.is_docker:
             status, answer = self.execute(
                 "healthcheck", "run", self.name, seconds=seconds
             )
-            return f"its health check: {answer or status}" if status else ""
+            return f"health check failed: {answer or status}" if status else ""
         form = "{{.State.Health.Status}}"
         _, answer = self.execute(
             "inspect", "--format", form, self.name, seconds=seconds
         )
-        return "" if answer == "healthy" else f"its health check: {answer[-200:]}"
+        return "" if answer == "healthy" else f"health check failed: {answer[-200:]}"
 
     def run(self, words: "Sequence[str]", environment: "Mapping[str, str]") -> None:
-        """Make and begin the container; raises Failed.
+        """Create and start the container; raises Failed.
 
-        `words`: options, image and command. `environment`: of the engine, for values
-        that others must not see.
+        `words` holds the options, image and command. `environment` is passed to the
+        engine, for values that must not appear in the process list.
         """
         own = [f"--name={self.name}", f"--label={LABEL}={self.call.instance}"]
         own.append(f"--env={MARK}={mark_of(self.call)}")
@@ -162,21 +162,21 @@ class Engine:
             )
             raise Failed(f"{fault}; {advice}") from None
         if status:
-            raise Failed(f"`{self.base_argv[0]} run` fails: {answer[-300:]}")
+            raise Failed(f"`{self.base_argv[0]} run` failed: {answer[-300:]}")
 
     def processes(self) -> list[Process]:
-        """Return all that runs in the container, whatever the engine knows of it."""
+        """Return the container's processes, found without the engine."""
         return marked(f"{MARK}={mark_of(self.call)}")
 
     def remove(self, patience: float) -> None:
-        """End and remove our container, running or not. Raises Failed if it stays.
+        """Stop and remove the container; raise Failed if a process survives.
 
-        `patience`: seconds it may take to follow the signal.
+        `patience` is the number of seconds to wait after the stop signal.
         """
         try:
             found = self.inspect()
         except ForeignContainerError as fault:
-            log_warning(str(fault))  # So ours is not there.
+            log_warning(str(fault))  # Then ours does not exist.
             return
         except EngineUnavailableError as fault:
             log_warning(str(fault))
@@ -184,13 +184,13 @@ class Engine:
         if found is not None and found.process is not None:
             limit = min(patience + _ANSWER, self._share(0.75))
             self._try("stop", f"--time={patience:.0f}", seconds=limit)
-        # The engine may have lost it, or hang itself: then nobody else ends it.
+        # The engine may hang or have lost track of the container.
         kill_all(self.processes(), self.call)
-        # Also what is only in its storage: a name that is taken lets nothing start.
+        # Also removes a leftover in storage, whose name would block the next start.
         self._try("rm", "--force", seconds=self._share(1.0))
 
     def _share(self, part: float) -> float:
-        """Return seconds: this part of the time that we have left, but some."""
+        """Return this fraction of the remaining time, but at least 0.1 s."""
         return max(0.1, part * self.call.remaining(reserve=2.0))
 
     def _try(self, *words: str, seconds: float) -> None:
@@ -201,10 +201,10 @@ class Engine:
 
 
 def prepare_volume(text: str) -> str:
-    """Return `SOURCE:TARGET:OPTIONS` as engines know it; its folder is there then.
+    """Check a volume's source; return `SOURCE:TARGET:OPTIONS` for the engine.
 
-    The option `mkdir` makes a folder. Raises BadArguments if there is none: Docker
-    would make one, wherever a disk is not mounted.
+    The option `mkdir` creates the directory. Otherwise a missing one raises
+    BadArguments: Docker would create it, hiding that a disk is not mounted.
     """
     source, *rest = text.split(":")
     options = rest[1].split(",") if len(rest) > 1 else []
@@ -215,5 +215,5 @@ def prepare_volume(text: str) -> str:
         try:
             check_path(source)
         except (FileNotFoundError, NotADirectoryError):
-            raise BadArguments(f"no folder `{source}` on this machine") from None
+            raise BadArguments(f"directory `{source}` not found") from None
     return ":".join([source, *rest[:1], *([",".join(options)] if options else [])])

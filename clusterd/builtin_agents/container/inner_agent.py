@@ -1,10 +1,9 @@
-"""Call an agent that is in a container, and carry out what it asks of the cluster.
+"""Run an OCF agent inside a container and proxy its cluster commands to the host.
 
-An image has neither our programs nor a way to the cluster. So the container shares a
-folder with its host, in which agents find the commands of the field (`crm_attribute`
-and others) as a script for `sh`: it hands over to us what it was asked for, while the
-agent runs. What an image must have for that: `sh`, `cat`, `kill`, `mkdir`, `mkfifo`,
-`mktemp` and `rm`.
+An image has neither the cluster tools nor access to the cluster. So a shared directory
+provides `crm_attribute` and the others as a shell script that forwards each call to
+this process while the agent runs. The image needs `sh`, `cat`, `kill`, `mkdir`,
+`mkfifo`, `mktemp` and `rm`.
 """
 
 import contextlib
@@ -24,11 +23,11 @@ if TYPE_CHECKING:
     from typing import IO
 
 MOUNT_POINT = "/run/clusterd"
-"""Where the container has the folder."""
+"""The path of the shared directory inside the container."""
 
 _AGENT = """\
 #!/bin/sh
-# Call an agent. We are killed with all it started as soon as who asked for it is gone.
+# Run an agent. Kill its process group as soon as the caller on the host exits.
 here=${0%/*}
 life=$here/life.$1
 export CLUSTERD_ASK="$here/ask.$1"
@@ -45,9 +44,9 @@ exit $code
 """
 _COMMAND = """\
 #!/bin/sh
-# A command of the cluster's: who called the agent carries it out.
+# Forward a cluster command to the agent's caller on the host.
 here=${0%/*}
-[ -p "$CLUSTERD_ASK" ] || { echo "no action of an agent is under way" >&2; exit 102; }
+[ -p "$CLUSTERD_ASK" ] || { echo "no agent action is in progress" >&2; exit 102; }
 turn=$(mktemp -d "$here/turns/XXXXXX") && mkfifo "$turn/code" || exit 102
 printf '%s\\0' "${0##*/}" "$@" >"$turn/words"
 exec 3<>"$turn/code"
@@ -68,22 +67,22 @@ _FILES = {"agent": _AGENT, "command": _COMMAND, "idle": _IDLE}
 _WORDS_MAX = 1 << 20
 _PIPE_MAX = 1 << 16
 _NAMING = ("-p", "--promotion", "-r", "--resource")
-"""Options behind which agents name their own resource."""
+"""Options whose value is a resource name."""
 _RATING = ("crm_attribute", "crm_master")
-"""Commands for promotion scores. Agents rate other nodes, too, whoever is there."""
+"""Commands that set promotion scores, possibly for other nodes."""
 _UNANSWERED = 102
-"""What the commands say themselves where no daemon answers."""
+"""Exit code of the cluster commands when the daemon is unreachable."""
 
 
 class InnerAgent:
-    """The agent `PROVIDER:TYPE` in a container that shares a folder with us.
+    """The agent `PROVIDER:TYPE` inside a container.
 
-    `engine`: the words that begin a command of the container's engine. `instance`:
-    what the agent takes for the name of its resource; empty: the one it has outside.
+    `engine` is the start of the engine's command line. `instance` is the resource name
+    that the agent sees; by default the outer one.
     """
 
     idle = f"{MOUNT_POINT}/idle"
-    """For `/bin/sh`: the main process where the agent starts all that matters."""
+    """The script that serves as main process when the agent starts the service."""
 
     def __init__(
         self,
@@ -93,7 +92,6 @@ class InnerAgent:
         agent: str,
         instance: str = "",
     ) -> None:
-        """Begin; nothing runs yet."""
         self._call = call
         self._engine = engine
         self._container = container
@@ -102,26 +100,27 @@ class InnerAgent:
         self._folder = call.file("inside")
 
     def options(self) -> list[str]:
-        """Return what the container must be run with; the folder is there then."""
+        """Create the shared directory; return the `run` options that mount it."""
         self._furnish()
-        # Nothing in `/run` may be executed on Debian. Docker has no word for it, and
-        # forgets that for what is read-only.
+        # Debian mounts `/run` noexec. Podman needs `exec`; Docker has no such option
+        # and drops noexec for read-only volumes.
         may_run = "" if self._engine[0].endswith("docker") else "exec,"
-        # What root in the container can write to, we do not write to, but for answers.
+        # Only `turns` is writable from the container, and we write only responses
+        # there.
         shared = f"--volume={self._folder}:{MOUNT_POINT}:ro,{may_run}z"
         return [shared, f"--volume={self._folder}/turns:{MOUNT_POINT}/turns:z"]
 
     def remove_directory(self) -> None:
-        """Remove the folder: the container is gone."""
+        """Remove the shared directory after the container is gone."""
         import shutil  # noqa: PLC0415  # Not for monitors.
 
         shutil.rmtree(self._folder, ignore_errors=True)
 
     def run(self, parameters: "Mapping[str, str]", seconds: float) -> int | None:
-        """Have the agent do what we were asked for; return its exit code.
+        """Run the current action in the container; return its exit code.
 
-        None: it took longer than `seconds`. However we end, also by SIGKILL, it ends
-        then, too, with all it started that did not make itself independent.
+        Returns None after `seconds`. When this process exits, even by SIGKILL, the
+        inner agent's process group is killed too.
         """
         self._furnish()
         with self._pipe("life"), self._pipe("ask") as ask:
@@ -138,7 +137,7 @@ class InnerAgent:
             return None
 
     def _command(self, variables: "Mapping[str, str]") -> list[str]:
-        """Return what calls the agent; values are not in it, others could read them."""
+        """Return the `exec` command line; it omits values, which `ps` would show."""
         root = variables.get("OCF_ROOT", "/usr/lib/ocf")
         path = f"{root}/resource.d/{self._agent.replace(':', '/')}"
         names = [f"--env={name}" for name in variables]
@@ -146,7 +145,7 @@ class InnerAgent:
         return [*self._engine, "exec", "--user=0", *names, self._container, *agent]
 
     def _variables(self, parameters: "Mapping[str, str]") -> dict[str, str]:
-        """Return what the agent is told: all that we are but what is about us."""
+        """Return the inner agent's environment: ours, with its own parameters."""
         provider, _, kind = self._agent.partition(":")
         told = {
             name: value
@@ -158,10 +157,7 @@ class InnerAgent:
         return told | {RESKEY + name: value for name, value in parameters.items()}
 
     def _furnish(self) -> None:
-        """Make the folder what it should be, also after an upgrade of this file.
-
-        Others may be calling the agent meanwhile.
-        """
+        """Create or update the shared directory; other actions may be using it."""
         os.makedirs(f"{self._folder}/turns", mode=0o700, exist_ok=True)  # noqa: PTH103  # pathlib costs 9 ms.
         for name, text in _FILES.items():
             path = f"{self._folder}/{name}"
@@ -176,7 +172,7 @@ class InnerAgent:
 
     @contextlib.contextmanager
     def _pipe(self, name: str) -> "Iterator[int]":
-        """Hold a named pipe of this call open; it ends when we do."""
+        """Hold a FIFO for this action open; the kernel closes it when we exit."""
         path = f"{self._folder}/{name}.{os.getpid()}"
         remove(path)
         os.mkfifo(path, 0o600)
@@ -190,7 +186,7 @@ class InnerAgent:
     def _serve(
         self, client: "subprocess.Popen[bytes]", ask: int, deadline: float
     ) -> bool:
-        """Carry out what is asked for until the agent ends; False: too late."""
+        """Handle forwarded commands until the agent exits; False on timeout."""
         end = os.pidfd_open(client.pid)
         try:
             while (left := deadline - time.monotonic()) > 0:
@@ -207,9 +203,9 @@ class InnerAgent:
             os.close(end)
 
     def _answer(self, name: str, seconds: float) -> None:
-        """Carry out one command; `name` is the folder with its words.
+        """Run one forwarded command; `name` is the directory with its arguments.
 
-        The container made what is there: nothing of it may lead us out of the folder.
+        The container controls that directory, so nothing in it may lead outside.
         """
         if name.startswith(".") or "/" in name:
             return
@@ -226,10 +222,10 @@ class InnerAgent:
                 turn.write("code", f"{code}\n")
 
     def _name_for(self, command: str) -> str:
-        """Return the name by which `command` knows our resource.
+        """Return the resource name to pass to `command`.
 
-        It is that of all copies, but failures are counted one by one, and of several
-        copies on a node, which have a number in their name, each has a score.
+        Normally that is the name shared by all clone instances. Fail counts are per
+        instance, and so are the scores of numbered instances.
         """
         is_numbered = ":" in self._instance
         if command == "crm_failcount" or (command in _RATING and is_numbered):
@@ -237,7 +233,7 @@ class InnerAgent:
         return self._instance
 
     def _renamed(self, words: list[str], name: str) -> list[str]:
-        """Have an agent that speaks of itself mean `name`, which the cluster knows."""
+        """Replace the inner agent's own resource name in the arguments with `name`."""
         found = [*words]
         for place, word in enumerate(words):
             option, _, value = word.partition("=")
@@ -268,14 +264,14 @@ class InnerAgent:
 
 
 def _is_for_every_agent(name: str) -> bool:
-    if name in ("HA_SBIN_DIR", "HA_RSCTMP"):  # They are others in there.
+    if name in ("HA_SBIN_DIR", "HA_RSCTMP"):  # The container has its own.
         return False
     is_parameter = name.startswith(RESKEY) and not name.startswith(META)
     return not is_parameter or name.removeprefix(RESKEY) in RUNNERS_OWN
 
 
 class _Turn:
-    """A folder that the container made: its files, never what links point to."""
+    """The directory of one forwarded command; symlinks in it are never followed."""
 
     def __init__(self, path: str) -> None:
         self._folder = os.open(path, os.O_DIRECTORY | os.O_NOFOLLOW)
@@ -299,6 +295,6 @@ class _Turn:
         return open(self._open(name, flags), "wb")  # noqa: PTH123  # As above.
 
     def _open(self, name: str, flags: int) -> int:
-        # One that is a pipe must not hold us up.
+        # O_NONBLOCK: the file may be a FIFO.
         flags |= os.O_NOFOLLOW | os.O_NONBLOCK
         return os.open(name, flags, 0o644, dir_fd=self._folder)

@@ -1,4 +1,7 @@
-"""Who uses a file system: found by the names of what is open, nothing is touched."""
+"""Find the processes and kernel objects that keep a mount busy.
+
+Only path names in /proc and /sys are compared, so a hung file system is never accessed.
+"""
 
 # ruff: noqa: PTH115, PTH208
 # pathlib costs 9 ms.
@@ -13,13 +16,13 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
 _PATIENCE = 10.0
-"""Seconds; what /proc tells of one process waits for others that wait for storage."""
+"""Timeout in seconds for a scan; reading /proc can block behind hung storage."""
 
 
 def find_users(mount: Mount) -> list[Process]:
-    """Return the processes that have a file of a mount open, mapped or as home.
+    """Return the processes with an open or mapped file or directory on a mount.
 
-    Not by the device: on a bind mount that would be half of the machine.
+    Files are matched by path: for a bind mount the device would match far too many.
     """
     return _those_who(
         lambda pid: (
@@ -30,10 +33,10 @@ def find_users(mount: Mount) -> list[Process]:
 
 
 def find_namespace_users(device: str) -> list[Process]:
-    """Return the processes for which `device` (major:minor) is mounted, but not for us.
+    """Return the processes that have `device` mounted in another namespace.
 
-    Those of a container that began while it was mounted, say: it has mounts of its own.
-    Never those who share the mounts of process 1: that is the whole machine.
+    `device` is major:minor. An example is a container started while it was mounted. The
+    mount namespace of process 1 is never included.
     """
     ours = {_target("/proc/self/ns/mnt"), _target("/proc/1/ns/mnt"), ""}
     known: dict[str, bool] = {}
@@ -49,7 +52,7 @@ def find_namespace_users(device: str) -> list[Process]:
 
 
 def find_kernel_users(directory: str) -> list[str]:
-    """Name what keeps `directory` busy and is no process."""
+    """List the loop devices, swap files and NFS exports below `directory`."""
     found = []
     for name in os.listdir("/sys/block"):
         file = read_text(f"/sys/block/{name}/loop/backing_file").strip()
@@ -76,9 +79,9 @@ def _those_who(fits: "Callable[[str], bool]") -> list[Process]:
 
 
 def _sees(pid: str, mount: Mount) -> bool:
-    """Tell whether the names of a process are of this mount.
+    """Return whether the process sees this mount at its mount point.
 
-    In a container they may be of something else that is mounted at the same place.
+    In a container, something else may be mounted at the same path.
     """
     if _target(f"/proc/{pid}/ns/mnt") == _target("/proc/self/ns/mnt"):
         return True
@@ -97,7 +100,7 @@ def _names(pid: str) -> "Iterator[str]":
         yield _target(f"{folder}/{name}")
     try:
         descriptors = os.listdir(f"{folder}/fd")
-    except OSError:  # It has just gone.
+    except OSError:  # The process has exited.
         return
     for name in descriptors:
         yield _target(f"{folder}/fd/{name}")

@@ -1,4 +1,4 @@
-"""What is mounted where, as the kernel lists it: nothing here touches a file system."""
+"""Read the mount table from /proc/self/mountinfo and match mounts to devices."""
 
 # pathlib would cost every monitor 9 ms.
 import os
@@ -29,23 +29,23 @@ class Mount:
 
 
 def parse_mounts(text: str) -> list[Mount]:
-    """Read a mountinfo; what was mounted last comes last."""
+    """Parse a mountinfo file, in mount order."""
     return [Mount(line) for line in text.splitlines()]
 
 
 def mounted_at(directory: str) -> Mount | None:
-    """Return what one sees at a directory now; None if nothing is mounted on it."""
+    """Return the topmost mount on a directory, or None."""
     here = stack_at(directory)
     return here[-1] if here else None
 
 
 def stack_at(directory: str) -> list[Mount]:
-    """Return all that is mounted on a directory; each hides those before it."""
+    """Return all mounts on a directory; each hides the earlier ones."""
     return [each for each in all_mounts() if each.directory == directory]
 
 
 def mounts_below(directory: str) -> list[Mount]:
-    """Return what is mounted on a directory and below it, in the order to unmount."""
+    """Return the mounts on and below a directory, in unmount order."""
     below = directory + "/"
     return [
         each
@@ -55,7 +55,7 @@ def mounts_below(directory: str) -> list[Mount]:
 
 
 def is_mounted_at_boot(directory: str) -> bool:
-    """Tell whether /etc/fstab has a directory mounted without being asked."""
+    """Return whether /etc/fstab lists the directory without `noauto`."""
     lines = [line.split() for line in read_text("/etc/fstab").splitlines()]
     return any(
         unescape(words[1]) == directory and "noauto" not in words[3].split(",")
@@ -65,16 +65,15 @@ def is_mounted_at_boot(directory: str) -> bool:
 
 
 def is_same_source(mount: Mount, device: str) -> bool:
-    """Tell whether a mount is of this device: path, UUID=, LABEL=, server:/export.
+    """Return whether a mount is of `device`: a path, UUID=, LABEL= or NFS export.
 
-    Looks at the path of the device, which may hang if that is on a dead server.
+    This resolves the device path, which may hang on a dead server.
     """
     kind, mark, value = device.partition("=")
     if mark and kind in _BY:
         device = f"/dev/disk/{_BY[kind]}/{value}"
         if not os.path.exists(device):  # noqa: PTH110  # pathlib costs 9 ms.
-            # Nobody keeps these links here, or the disk is gone: nothing speaks
-            # against it.
+            # Without udev links, or with the disk gone, a mismatch cannot be shown.
             return True
     if mount.source.rstrip("/") == device.rstrip("/"):
         return True
@@ -89,7 +88,7 @@ def is_same_source(mount: Mount, device: str) -> bool:
 
 
 def _is_bound(mount: Mount, path: str) -> bool:
-    """Tell whether a mount shows this folder: of the same device, the same place."""
+    """Return whether a mount is a bind mount of the directory `path`."""
     # The longest path, and of several mounts on it the last one.
     holders = [
         each for each in reversed(all_mounts()) if _is_below(path, each.directory)
@@ -105,11 +104,11 @@ def _is_below(path: str, directory: str) -> bool:
 
 
 def all_mounts() -> list[Mount]:
-    """Return what is mounted for this process, in the order of mounting."""
+    """Return the mounts of this process's namespace, in mount order."""
     return parse_mounts(read_text("/proc/self/mountinfo"))
 
 
 def unescape(word: str) -> str:
-    """Undo the kernel's spelling of a blank, a backslash and three octal digits."""
+    """Decode the kernel's octal escapes in a path, such as that for a space."""
     first, *others = word.split("\\")
     return first + "".join(chr(int(part[:3], 8)) + part[3:] for part in others)

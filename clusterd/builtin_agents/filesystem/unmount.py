@@ -1,4 +1,4 @@
-"""Take a file system away for certain: from the directory, and from its device."""
+"""Unmount a file system, stopping its users, and verify that its device is free."""
 
 import errno
 import os
@@ -21,17 +21,18 @@ TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by he
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-# Shares of the runner's limit: for one `umount`, and kept back for what follows.
+# Fractions of the operation timeout: for one `umount`, and reserved for the later
+# steps.
 _FOR_UMOUNT, _FOR_THE_REST = 0.25, 0.4
 _STEP = 0.02
-"""Seconds between two looks at a device: nothing tells when it is free."""
+"""Polling interval in seconds; no event reports that a device is free."""
 
 
 class Unmounter:
-    """What a stop may do to whoever is in the way.
+    """Unmounts file systems and deals with the processes that use them.
 
-    `users`: `kill` them by these signals, `delay` seconds apart, the last one again
-    and again; `wait` for their end; or `fail`.
+    `users` is `kill`, `wait` or `fail`. `kill` sends `signals` in order, `delay`
+    seconds apart, and repeats the last one.
     """
 
     def __init__(
@@ -43,17 +44,16 @@ class Unmounter:
         self._delay = delay
 
     def unmount(self, mount: Mount, *, force: bool, lazy: bool) -> None:
-        """Unmount it; raises Failed that says who is in the way.
+        """Unmount; on failure raise Failed, naming the users of the mount.
 
-        `force` gives up what a dead server has not answered; `lazy` only hides it from
-        those who come.
+        `force` aborts pending requests to a dead server; `lazy` detaches the mount.
         """
         directory = mount.directory
         complaint = self._insist(
             lambda: self._umount(directory), lambda: find_users(mount)
         )
         if complaint and force:
-            log_warning(f"giving up what {directory} has not answered: {complaint}")
+            log_warning(f"forcing unmount of {directory}: {complaint}")
             complaint = self._force(directory)
         if complaint and lazy:
             log_warning(f"detaching {directory}: {complaint}")
@@ -62,13 +62,13 @@ class Unmounter:
             raise Failed(f"cannot unmount {directory}: {complaint}{_who(mount)}")
 
     def release(self, number: str, device: str) -> None:
-        """Return when no file system has a device: another node may mount it then.
+        """Wait until the device is unused, so that another node may mount it.
 
-        `number`: its major:minor. Containers that began while it was mounted may keep
-        it. Raises Failed.
+        `number` is its major:minor. Containers started while it was mounted may still
+        hold it. Raises Failed.
         """
         if any(each.device == number for each in all_mounts()):
-            return  # A subvolume that is mounted as well: somebody else's business.
+            return  # Another mount, such as a subvolume, is not ours to remove.
         if self._insist(
             lambda: self._await_free(device), lambda: find_namespace_users(number)
         ):
@@ -79,9 +79,9 @@ class Unmounter:
     def _insist(
         self, work: "Callable[[], str]", find: "Callable[[], list[Process]]"
     ) -> str:
-        """Repeat `work` while somebody is in its way; return its last complaint.
+        """Retry `work` while processes block it; return its last error message.
 
-        At once after each signal: who was ended may be started again by others.
+        The retry follows each signal at once, before a supervisor can restart them.
         """
         signals = list(self._signals)
         reserve = self._call.timeout * _FOR_THE_REST
@@ -90,20 +90,20 @@ class Unmounter:
             if not left or self._users == "fail":
                 return complaint
             users = find()
-            if not users:  # They have just gone, or it is nobody's fault.
+            if not users:  # They have exited, or no process is the cause.
                 return work()
             if self._users == "wait":
                 wait_for_exit(users, left)
                 continue
             name = signals.pop(0) if len(signals) > 1 else signals[0]
-            log_warning(f"the file system is in use: {name} to {pids(users)}")
+            log_warning(f"the file system is in use; sending {name} to {pids(users)}")
             for each in users:
                 send_signal(each, name)
             wait_for_exit(users, min(left, max(self._delay, _STEP)))
         return ""
 
     def _force(self, directory: str) -> str:
-        """Unmount by force; those who waited for an answer need a moment to leave."""
+        """Force the unmount, retrying while blocked processes get their errors."""
         until = time.monotonic() + self._delay
         while complaint := self._umount("--internal-only", "--force", directory):
             if time.monotonic() > until:
@@ -112,7 +112,7 @@ class Unmounter:
         return complaint
 
     def _umount(self, *words: str) -> str:
-        # The directory has the name the kernel gave it; to look it up may hang.
+        # The path comes from the kernel, and resolving it may hang.
         command = ["umount", "--no-canonicalize", *words]
         share = self._call.timeout * _FOR_UMOUNT
         limit = min(share, self._call.remaining(reserve=1.0))
@@ -125,13 +125,13 @@ class Unmounter:
 
 
 def _open_alone(device: str, seconds: float) -> None:
-    """Raise OSError if a file system has the device for longer than this."""
+    """Wait until the device can be opened exclusively; raise OSError on timeout."""
     until = time.monotonic() + seconds
     while True:
         try:
             os.close(os.open(device, os.O_RDONLY | os.O_EXCL | os.O_NONBLOCK))
         except OSError as fault:
-            if fault.errno != errno.EBUSY:  # There is no device any more.
+            if fault.errno != errno.EBUSY:  # The device is gone.
                 return
             if time.monotonic() > until:
                 raise
@@ -141,7 +141,7 @@ def _open_alone(device: str, seconds: float) -> None:
 
 
 def _who(mount: Mount) -> str:
-    """Say who keeps a mount busy."""
+    """Describe the users of a mount as a message suffix."""
     users = find_users(mount)
     found = [pids(users[:10])] if users else []
     found += find_kernel_users(mount.directory)

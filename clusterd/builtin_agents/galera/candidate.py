@@ -1,7 +1,7 @@
-"""What the members of a Galera cluster tell each other before there is one.
+"""Coordinate the Galera bootstrap through node attributes and promotion scores.
 
-Each puts one word on a board that all can read, a node attribute; whoever reports
-last gives the promotion score to the node whose turn it is.
+Each member publishes its state in a transient node attribute. The last one to report
+runs the election and gives the winner a promotion score.
 """
 
 import time
@@ -24,15 +24,15 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 PORT = 4567
-"""Where members talk to each other, unless it is said."""
+"""The default Galera replication port."""
 SCORE = 100
-"""Promotion score of whoever may have its server now."""
+"""The promotion score of a member that may start its server now."""
 _PATIENCE = 2.0
-"""Seconds a member may take to accept a connection."""
+"""Timeout in seconds for connecting to another member."""
 
 
 class Candidate:
-    """This node among the members."""
+    """The local node's part in the bootstrap election."""
 
     def __init__(self, call: Call, members: list[Member]) -> None:
         self._call = call
@@ -41,34 +41,34 @@ class Candidate:
 
     @property
     def local_member(self) -> Member:
-        """This node as a member. Raises BadArguments if it is none."""
+        """The local node's entry. Raises BadArguments if it is not a member."""
         return this_member(self._members, self._call)
 
     @property
     def published_state(self) -> str:
-        """What this node told last; empty if it takes no part."""
+        """The state that this node published last; empty if it is stopped."""
         return self._board.told
 
     def publish(self, word: str) -> None:
-        """Tell the others. Raises Failed."""
+        """Publish this node's state or position. Raises Failed."""
         if word == SERVING and (word != self.published_state or self._call.is_probe):
             set_promotion_score(SCORE)
         self._board.tell(word)
 
     def withdraw(self) -> None:
-        """Take part no longer."""
+        """Delete this node's state and promotion score."""
         try:
             clear_promotion_score()
-        except Failed as fault:  # The cluster forgets who is cut off.
+        except Failed as fault:  # The cluster clears a lost node's attributes.
             log_warning(str(fault))
         self._board.withdraw()
 
     def has_cluster(self) -> bool:
-        """Tell whether there is a cluster to join."""
+        """Return whether a primary component exists that this node can join."""
         return self._is_served(self._board.read())
 
     def update_scores(self) -> str:
-        """Give whose turn it is its score; return why it is not this node's."""
+        """Score the node that may be promoted; return why this one must wait."""
         reports = self._board.read()
         if self._is_served(reports):
             set_promotion_score(SCORE)
@@ -79,36 +79,43 @@ class Candidate:
         if verdict.node == self.local_member.name:
             return ""
         clear_promotion_score()
-        return f"{verdict.node} begins: {verdict.why}" if verdict.node else verdict.why
+        return (
+            f"{verdict.node} will bootstrap: {verdict.why}"
+            if verdict.node
+            else verdict.why
+        )
 
     def claim_bootstrap(self) -> None:
-        """Make sure that this node and no other begins the cluster. Raises Failed."""
+        """Make sure that only this node bootstraps the cluster. Raises Failed."""
         here, told = self.local_member.name, self.published_state
         names = [each.name for each in self._members]
         verdict = choose_bootstrap_node(names, self._board.read())
         if verdict.node != here:
-            raise Failed(f"not this node's turn: {verdict.node} {verdict.why}")
+            raise Failed(
+                f"this node was not elected to bootstrap: {verdict.node} {verdict.why}"
+            )
         self.publish(BOOTSTRAPPING)
-        # Of two that do this at once, the one whose word comes second sees the first.
+        # Attribute updates are totally ordered, so the second of two claimants sees the
+        # first.
         while (seen := self._board.read()).get(here) != BOOTSTRAPPING:
             if not self._call.remaining(reserve=2.0):
-                raise Failed("the cluster does not take this node's word")
+                raise Failed("timed out publishing this node's bootstrap claim")
             time.sleep(0.05)
         beginning = [name for name, word in seen.items() if word == BOOTSTRAPPING]
         if beginning != [here] or self._is_served(seen):
             self.publish(told)
-            raise Failed("another member begins at the same time")
-        log_info(f"begins the cluster: {verdict.why}")
+            raise Failed("another member is bootstrapping at the same time")
+        log_info(f"bootstrapping the cluster: {verdict.why}")
 
     def score_waiting_members(self) -> None:
-        """Let all who wait join now, not at their next monitor."""
+        """Score the waiting members, so they join before their next monitor."""
         waiting = self._board.read()
         for each in self._members:
             if each.name in waiting:
                 set_promotion_score(SCORE, node=each.name)
 
     def _is_served(self, reports: "Mapping[str, str]") -> bool:
-        """Tell whether another member serves. Its word may outlive its server."""
+        """Return whether another member serves; its attribute alone may be stale."""
         return any(
             reports.get(each.name) == SERVING
             and is_answered(each.address, each.port or PORT, _PATIENCE)

@@ -1,4 +1,4 @@
-"""What lies in the data directory of a Galera member: how new it is, if it is any."""
+"""Read a Galera member's replication position from its data directory."""
 
 # ruff: noqa: PTH112, PTH208
 # pathlib would cost every monitor 9 ms.
@@ -23,7 +23,7 @@ _SYSTEM = ("mysql", "performance_schema", "sys", "test", "lost+found")
 
 
 class DataDirectory:
-    """The data of one server that does not run now."""
+    """The data directory of a stopped MariaDB server."""
 
     def __init__(self, path: str) -> None:
         self.path = path
@@ -31,15 +31,15 @@ class DataDirectory:
 
     @property
     def is_created(self) -> bool:
-        """Whether a server could start on it."""
+        """Whether the system tables have been installed."""
         return os.path.isdir(f"{self.path}/mysql")
 
     def describe(self, recover: "Callable[[], str]") -> str:
-        """Return what a member tells the others: its position, or EMPTY, or ALONE.
+        """Return the state to publish: a position, EMPTY or STANDALONE.
 
-        `recover` runs `mariadbd --wsrep-recover` and returns its output; needed
-        unless the server ended in good order. Raises Failed where that fails: then
-        nobody knows how new this data is.
+        `recover` runs `mariadbd --wsrep-recover` and returns its output; it is called
+        unless the server shut down cleanly. Raises Failed if the position cannot be
+        recovered.
         """
         state = self._read_state()
         position = parse_state(state)
@@ -52,12 +52,12 @@ class DataDirectory:
                 raise Failed(f"{fault} from {self.path}: {why}") from None
         if position is not None:
             return str(position)
-        # Whoever was a member once has a state file. Without a position its data is
-        # what a broken state transfer left: nothing to begin from, nothing to keep.
+        # A former member has a state file. If it has no position, its data is the
+        # remains of an interrupted state transfer and can be discarded.
         return STANDALONE if self._has_databases() and not state else EMPTY
 
     def allow_bootstrap(self) -> None:
-        """Tell Galera that the data here is the newest: it was compared."""
+        """Set `safe_to_bootstrap` after this node has won the election."""
         state = self._read_state()
         if not state:
             return
@@ -71,10 +71,10 @@ class DataDirectory:
         )
 
     def remove_saved_view(self) -> None:
-        """Let the server join as a new member, not as the one that crashed.
+        """Delete `gvwstate.dat`, so that the server joins with a new identity.
 
-        Whom it last saw is only of use where members begin again by themselves. The
-        others still wait for the crashed one, and turn its namesake away for 15 s.
+        The file only serves automatic recovery of the primary component. The other
+        members still wait for the crashed identity and would reject it for 15 s.
         """
         remove_file(f"{self.path}/gvwstate.dat")
 

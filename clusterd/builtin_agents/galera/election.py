@@ -1,8 +1,8 @@
-"""Which member of a Galera cluster may begin it: the one with the newest data.
+"""Choose the Galera member that bootstraps the cluster: the one with the newest data.
 
-Pure: texts in, a verdict out. A cluster that begins with older data loses what was
-committed since, and two that begin at once are two clusters; so when in doubt
-nobody begins, and the verdict says what is missing.
+This module does no I/O. Bootstrapping from older data loses committed transactions, and
+two bootstraps create two clusters. So when in doubt no member is chosen, and the result
+says why.
 """
 
 TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
@@ -12,29 +12,29 @@ if TYPE_CHECKING:
 SERVING = "serving"
 """The member is part of a primary component."""
 BOOTSTRAPPING = "beginning"
-"""The member is about to begin the cluster."""
+"""The member is about to bootstrap the cluster."""
 NON_PRIMARY = "stranded"
-"""Its server runs and has lost the majority of the others."""
+"""The member's server is running, but outside a primary component."""
 EMPTY = "empty"
 """The member has no data at all."""
 STANDALONE = "alone"
 """The member has databases that never were part of a Galera cluster."""
 
-LOST_MAJORITY = "it has lost the majority of its cluster"
+LOST_MAJORITY = "the server is not in a primary component (Galera quorum lost)"
 
 _NO_UUID = "00000000-0000-0000-0000-000000000000"
-# -1 as some versions write it, in 64 bits without a sign.
+# Some versions write -1 as an unsigned 64-bit number.
 _UNKNOWN = ("-1", "18446744073709551615", "")
 _MARK = "Recovered position:"
 _PREPARED = "prepared transactions!"
 
 
 class Position:
-    """How far a node's data goes: `seqno` transactions of the history `uuid`.
+    """A replication position: `seqno` transactions of the history `uuid`.
 
-    `note` is `last` if it left the cluster as the last one, in good order, and `torn`
-    if transactions were taken back whose end nobody knew. As text: `UUID:SEQNO`, with
-    the note behind another colon.
+    `note` is `last` if the member was the last to leave and shut down cleanly, and
+    `torn` if prepared transactions were rolled back. The text form is
+    `UUID:SEQNO[:NOTE]`.
     """
 
     def __init__(self, uuid: str, seqno: int, note: str = "") -> None:
@@ -43,12 +43,12 @@ class Position:
         self.note = note
 
     def __str__(self) -> str:
-        """Write it as the others read it."""
+        """Format the position for the node attribute."""
         return f"{self.uuid}:{self.seqno}" + (f":{self.note}" if self.note else "")
 
 
 class ElectionResult:
-    """Who begins the cluster and why; or, with an empty `node`, why nobody may."""
+    """The node that bootstraps and why; if `node` is empty, why none may."""
 
     def __init__(self, node: str, why: str) -> None:
         self.node = node
@@ -56,7 +56,7 @@ class ElectionResult:
 
 
 def parse_position(text: str) -> Position | None:
-    """Read `UUID:SEQNO[:NOTE]`; None if it is something else or no real position."""
+    """Parse `UUID:SEQNO[:NOTE]`; None if it is malformed or undefined."""
     words = text.strip().split(":")
     if len(words) not in (2, 3) or len(words[0]) != len(_NO_UUID):
         return None
@@ -66,10 +66,10 @@ def parse_position(text: str) -> Position | None:
 
 
 def parse_state(text: str) -> Position | None:
-    """Read `grastate.dat`; None unless its server ended in good order.
+    """Parse `grastate.dat`; None unless the server shut down cleanly.
 
-    While a server runs, and after a crash, its seqno is -1. A fresh node may say
-    `safe_to_bootstrap: 1` with no data at all: that is no position either.
+    The seqno is -1 while a server runs and after a crash. A new node may have
+    `safe_to_bootstrap: 1` without any data, which is not a position either.
     """
     facts = {}
     for line in text.splitlines():
@@ -80,9 +80,9 @@ def parse_state(text: str) -> Position | None:
 
 
 def parse_recovery(output: str) -> Position | None:
-    """Find the position in what `mariadbd --wsrep-recover` says.
+    """Extract the position from the output of `mariadbd --wsrep-recover`.
 
-    None: the data has none. Raises ValueError where the server did not get so far.
+    Returns None if the data has no position. Raises ValueError if recovery failed.
     """
     _, found, rest = output.rpartition(_MARK)
     if not found:
@@ -95,24 +95,23 @@ def parse_recovery(output: str) -> Position | None:
 
 
 def has_prepared_transactions(output: str) -> bool:
-    """Tell whether a recovery found transactions whose end nobody knows any more.
+    """Return whether recovery found prepared transactions that it cannot resolve.
 
-    They are prepared, and the binary log that would tell is gone.
+    That happens when the binary log with their outcome is lost.
     """
     return _PREPARED in output
 
 
 def first_error(output: str) -> str:
-    """Return the first error that a server logs: the later ones follow from it."""
+    """Return the first error in a server log; later ones are usually consequences."""
     _, found, rest = output.partition("[ERROR] ")
     return (rest.split("\n")[0] if found else output[-200:]).strip()
 
 
 def describe_problem(status: "Mapping[str, str]") -> str:
-    """Say what is wrong with a running member; empty if it serves.
+    """Return the problem of a running member; empty if it is serving.
 
-    `status`: wsrep_cluster_status, wsrep_ready and wsrep_local_state_comment. A donor
-    serves, too.
+    `status` holds the `wsrep_*` status variables. A donor counts as serving.
     """
     if status.get("wsrep_cluster_status") != "Primary":
         return LOST_MAJORITY
@@ -122,9 +121,9 @@ def describe_problem(status: "Mapping[str, str]") -> str:
 
 
 def is_catching_up(status: "Mapping[str, str]") -> bool:
-    """Tell whether a member that does not serve gets what it missed.
+    """Return whether the member is joining and applying missed transactions.
 
-    So does one that was cut off for a moment. Started anew it would have to get more.
+    That also follows a brief disconnection. A restart would only add to the backlog.
     """
     state = status.get("wsrep_local_state_comment", "")
     return status.get("wsrep_cluster_status") == "Primary" and state.startswith("Join")
@@ -133,10 +132,10 @@ def is_catching_up(status: "Mapping[str, str]") -> bool:
 def measure_flow_control(
     before: str, status: "Mapping[str, str]", now: float
 ) -> tuple[int, str]:
-    """Return for how much of the time writes had to wait, in percent, and a record.
+    """Return the percentage of time paused by flow control, and a new sample.
 
-    They wait while a member has too much left to apply. `before` is the record of the
-    last time, `now` an instant in seconds. 0 where there is nothing to compare.
+    `before` is the previous sample and `now` a time in seconds. The percentage is 0 if
+    there is nothing to compare with.
     """
     paused = status.get("wsrep_flow_control_paused_ns", "")
     if not paused.isdigit():
@@ -145,13 +144,13 @@ def measure_flow_control(
     then, _, paused_then = before.partition(" ")
     waited = int(paused) - int(paused_then or paused)
     passed = now - float(then or now)
-    if passed <= 0 or waited < 0:  # Started anew since.
+    if passed <= 0 or waited < 0:  # The server has restarted.
         return 0, record
     return min(100, round(waited / passed / 10_000_000)), record
 
 
 def mark_safe_to_bootstrap(text: str) -> str:
-    """Return `grastate.dat` so that Galera lets this node begin."""
+    """Return the text of `grastate.dat` with `safe_to_bootstrap: 1`."""
     lines = [
         "safe_to_bootstrap: 1" if line.startswith("safe_to_bootstrap") else line
         for line in text.splitlines()
@@ -162,10 +161,10 @@ def mark_safe_to_bootstrap(text: str) -> str:
 def choose_bootstrap_node(
     members: "Sequence[str]", reports: "Mapping[str, str]"
 ) -> ElectionResult:
-    """Say who begins. `reports` are the words above or positions, by member.
+    """Elect the bootstrap node from each member's published state or position.
 
-    Ask only when nobody serves: who says so all the same has died since, and where
-    its data ends is not known yet.
+    Call this only when no member is serving. A member that still reports SERVING has
+    then crashed, and its position is unknown.
     """
     told = {
         name: reports[name]
@@ -174,9 +173,9 @@ def choose_bootstrap_node(
     }
     for name, word in told.items():
         if word == BOOTSTRAPPING:
-            return ElectionResult("", f"{name} begins the cluster")
+            return ElectionResult("", f"{name} is bootstrapping the cluster")
         if word == NON_PRIMARY:
-            return ElectionResult("", f"{name} runs, but without a majority")
+            return ElectionResult("", f"{name} is running outside a primary component")
     positions = {
         name: position
         for name, word in told.items()
@@ -194,7 +193,7 @@ def choose_bootstrap_node(
 def _contradiction(
     positions: "Mapping[str, Position]", alone: "Sequence[str]"
 ) -> ElectionResult | None:
-    """Refuse data that no rule can weigh: a human has to say which is right."""
+    """Choose no node if the data has different histories; an operator must decide."""
     histories = {position.uuid: name for name, position in positions.items()}
     names = sorted([*histories.values(), *alone])
     if len(names) < 2:
@@ -203,7 +202,7 @@ def _contradiction(
     return ElectionResult(
         "",
         f"{' and '.join(held)} hold data of different origin; empty the data "
-        "directory of those that shall take over the other's",
+        "directory on each node whose data should be discarded",
     )
 
 
@@ -212,10 +211,10 @@ def _left_last(
     told: "Mapping[str, str]",
     positions: "Mapping[str, Position]",
 ) -> ElectionResult | None:
-    """Whoever left last in good order need not wait for all.
+    """Choose the member that shut down last, once a majority has reported.
 
-    But for a majority: the others may have gone on without it since, if somebody
-    had taken it off the members for that time.
+    A majority is needed because the others may have continued without it, if it was
+    removed from `members` for a while.
     """
     newest = max((each.seqno for each in positions.values()), default=0)
     last = [
@@ -225,7 +224,7 @@ def _left_last(
     ]
     if len(last) != 1 or len(told) * 2 <= len(members):
         return None
-    return ElectionResult(last[0], f"it left last, at {newest}")
+    return ElectionResult(last[0], f"it shut down last, at seqno {newest}")
 
 
 def _missing(
@@ -234,16 +233,16 @@ def _missing(
     positions: "Mapping[str, Position]",
     alone: "Sequence[str]",
 ) -> ElectionResult | None:
-    """Wait for all; say what happens if the user knows that somebody never comes."""
+    """Wait for all members, and explain the effect of removing the missing ones."""
     silent = ", ".join(name for name in members if name not in told)
     if not silent:
         return None
-    why = f"waits for {silent}: its data may be newer"
+    why = f"waiting for {silent}, whose data may be newer"
     if told:
         then = _newest([name for name in members if name in told], positions, alone)
         why += (
-            f". If it is lost, take it off parameter `members`: then {then.node} "
-            f"begins ({then.why}), and what only {silent} had is lost, too"
+            f". If it is lost, remove it from parameter `members`: then {then.node} "
+            f"bootstraps ({then.why}), and data that only {silent} had is lost"
         )
     return ElectionResult("", why)
 
@@ -256,9 +255,11 @@ def _newest(
     if alone:
         return ElectionResult(alone[0], "only it has databases")
     if not positions:
-        return ElectionResult(members[0], "nobody has data, it is the first member")
+        return ElectionResult(members[0], "no member has data, and it is listed first")
     known = [name for name in members if name in positions]
     best = max(
         known, key=lambda name: (positions[name].seqno, positions[name].note != "torn")
     )
-    return ElectionResult(best, f"its data is the newest, at {positions[best].seqno}")
+    return ElectionResult(
+        best, f"its data is the newest, at seqno {positions[best].seqno}"
+    )

@@ -1,8 +1,8 @@
-"""Ask a MariaDB or MySQL server without a client program.
+"""A minimal MariaDB and MySQL client for status queries.
 
-Source: the client/server protocol, https://mariadb.com/kb/en/clientserver-protocol/
-(handshake version 10, text results). A monitor that forks the client every few
-seconds is the first thing to time out on a busy machine.
+A monitor that forks the `mariadb` client is the first thing to time out on a busy node.
+Source: https://mariadb.com/kb/en/clientserver-protocol/ (handshake version 10, text
+results).
 """
 
 # The C half of `socket`: the other half imports `enum` and `selectors`, 6 ms.
@@ -26,7 +26,7 @@ _NATIVE = "mysql_native_password"
 
 
 class SqlError(Exception):
-    """The server refuses; the message is its own, `code` its number.
+    """An error returned by the server, with its message and error `code`.
 
     1040: too many connections; 1045: access denied; 1047: not ready (Galera).
     """
@@ -39,12 +39,11 @@ class SqlError(Exception):
 def query_mariadb(
     where: str, sql: str, *, seconds: float, user: str = "root", password: str = ""
 ) -> dict[str, str]:
-    """Return a result of two columns as names and values.
+    """Run a query with two result columns; return the rows as a dictionary.
 
-    `where` is the path of its unix socket, or the number of a port of this machine.
-    Everything together takes at most `seconds`. Raises OSError (TimeoutError) if
-    nobody answers and SqlFault if the server refuses. `root` needs no password where
-    the account is that of the operating system, as on Debian.
+    `where` is a unix socket path or a local port number. `seconds` covers everything.
+    Raises OSError on connection errors and timeouts, and SqlError on server errors.
+    `root` needs no password with unix_socket authentication, as on Debian.
     """
     connection = _Connection(where, seconds)
     try:
@@ -84,7 +83,7 @@ class _Connection:
             + (bytes([len(proof)]) + proof)
             + (plugin.encode() + b"\0")
         )
-        # An account may allow several ways in; the server asks for one by one.
+        # The server may switch authentication plugins several times.
         while (answer := self._receive())[:1] == bytes([_END]):
             name, _, salt = answer[1:].partition(b"\0")
             self._send(_proof(name.decode(), password, salt.rstrip(b"\0")))
@@ -112,7 +111,7 @@ class _Connection:
         self._number = head[3] + 1
         body = self._exactly(int.from_bytes(head[:3], "little"))
         if not body:
-            raise OSError("the server sends an empty packet")
+            raise OSError("the server sent an empty packet")
         if body[0] == _ERROR:
             text = body[3:].decode(errors="replace")
             # `#` and five characters of SQLSTATE, but not before the login.
@@ -133,7 +132,7 @@ class _Connection:
     def _limit_time(self) -> None:
         left = self._until - time.monotonic()
         if left <= 0:
-            raise TimeoutError("no complete answer in time")
+            raise TimeoutError("timed out waiting for the response")
         self._socket.settimeout(left)
 
 
@@ -147,7 +146,7 @@ def _greeting(packet: bytes) -> tuple[bytes, str]:
 
 
 def _proof(plugin: str, password: str, salt: bytes) -> bytes:
-    """Return what this way of logging in wants; nothing if it asks the kernel."""
+    """Return the authentication response; empty for unix_socket or no password."""
     if plugin != _NATIVE or not password:
         return b""
     from hashlib import sha1  # noqa: PLC0415  # 3 ms, only with a password.
@@ -163,7 +162,7 @@ def _is_end(packet: bytes) -> bool:
 
 
 def _texts(packet: bytes) -> list[str]:
-    """Read a row: each value after its length."""
+    """Parse a row of length-prefixed values."""
     values, at = [], 0
     while at < len(packet):
         first = packet[at]

@@ -1,4 +1,4 @@
-"""The running server of a Galera member: ask how it is."""
+"""Check the health of a running Galera server through its `wsrep_*` status."""
 
 import time
 
@@ -13,7 +13,7 @@ from clusterd.ocf.faults import PromotedDegraded
 from clusterd.ocf.process import read_text, recall, relatives
 
 _ANSWER_LIMIT = 5.0
-"""Seconds it may take to answer; half the operation's limit if that is less."""
+"""Query timeout in seconds, capped at half the operation timeout."""
 _TOO_MANY, _NO_ACCESS = 1040, (1045, 1698)
 _STATUS = (
     "SHOW STATUS WHERE Variable_name IN ('wsrep_ready', 'wsrep_cluster_status', "
@@ -23,7 +23,7 @@ _STATUS = (
 
 
 class GaleraServer:
-    """Reached at its unix socket, and by `extra_port` if all connections are taken."""
+    """A server, queried on its unix socket or, if that is full, on `extra_port`."""
 
     def __init__(
         self, call: Call, socket: str, *, extra_port: int, user: str, password: str
@@ -35,22 +35,24 @@ class GaleraServer:
         self._password = password
 
     def check(self) -> tuple[str, dict[str, str]]:
-        """Return what is wrong with it, empty if it serves, and what it said.
+        """Return the server's problem (empty if it is serving) and its status.
 
-        Raises PromotedDegraded where it serves but refuses the question.
+        Raises PromotedDegraded if it is running but rejects the login.
         """
         try:
             status = self._status()
         except SqlError as fault:
             if fault.code in (_TOO_MANY, *_NO_ACCESS):
-                raise PromotedDegraded(f"it cannot be checked: {fault}") from None
+                raise PromotedDegraded(
+                    f"cannot query the server status: {fault}"
+                ) from None
             return str(fault), {}
         except OSError as fault:
-            return f"it does not answer: {fault.strerror or fault}", {}
+            return f"the server does not respond: {fault.strerror or fault}", {}
         return describe_problem(status), status
 
     def is_receiving_sst(self) -> bool:
-        """Tell whether all data of another member is on its way here."""
+        """Return whether a state snapshot transfer to this node is in progress."""
         process = recall(self._call)
         return process is not None and any(
             "wsrep_sst_" in read_text(f"/proc/{each.pid}/cmdline")
@@ -58,18 +60,19 @@ class GaleraServer:
         )
 
     def describe_flow_control(self, status: dict[str, str], *, allowed: int) -> str:
-        """Say for whom writes had to wait since the last time; empty if for nobody.
-
-        `allowed` is how much of the time, in percent, does not matter.
-        """
+        """Report flow control since the last check if above `allowed` percent."""
         path = self._call.file("flow")
         share, record = measure_flow_control(read_text(path), status, time.monotonic())
         write_file(path, record)
         if share <= allowed:
             return ""
         left = status.get("wsrep_local_recv_queue", "0")
-        who = "another member" if left == "0" else f"this member, {left} behind"
-        return f"writes waited {share} % of the time for {who}"
+        who = (
+            "another member"
+            if left == "0"
+            else f"this member, {left} write sets behind"
+        )
+        return f"flow control paused writes {share} % of the time, caused by {who}"
 
     def _status(self) -> dict[str, str]:
         try:

@@ -1,7 +1,7 @@
-"""How a RabbitMQ node starts so that there is one cluster, and no data is lost.
+"""Decide how a RabbitMQ node starts and whether it is in a minority partition.
 
-Pure: texts in, a plan out. A node with data finds its cluster by itself. What needs a
-decision is a node without any: alone it would become a cluster of its own.
+This module does no I/O. A node with data finds its cluster by itself. A node without
+data needs a decision, because on its own it would form a second cluster.
 """
 
 from clusterd.ocf.faults import Failed
@@ -15,15 +15,14 @@ SERVING = "serving"
 BLANK = "blank"
 """The node has never run: it will join the others."""
 DATA = "data"
-"""The node has data, and with it the list of those it forms a cluster with."""
+"""The node has data, which includes the list of its cluster's nodes."""
 
 
 class StartPlan:
-    """What to do now.
+    """How to start the local node.
 
-    `join`: the members that serve, one of which it joins; empty if it joins none.
-    `wait`: why not to start yet, empty if nothing stands against it. `is_first`: it
-    starts before the others, which wait.
+    `join` lists the serving members to join, if any. `wait` is the reason not to start
+    yet, if any. `is_first` means that it starts while the others wait.
     """
 
     def __init__(
@@ -35,10 +34,10 @@ class StartPlan:
 
 
 class Health:
-    """What a running node says of itself and its cluster.
+    """A running node's view of its cluster.
 
-    `running`: the nodes that form its cluster now, itself included. `split_from`:
-    those that went on without it.
+    `running` lists the running nodes, including itself. `split_from` lists the nodes
+    that it is partitioned from.
     """
 
     def __init__(
@@ -56,11 +55,11 @@ class Health:
 def plan_start(
     here: str, members: "Sequence[str]", reports: "Mapping[str, str]", *, has_lost: bool
 ) -> StartPlan:
-    """Say how `here` starts. `reports` are the words above, by member.
+    """Plan the start of node `here`, given each member's published state.
 
-    `has_lost`: its data knows nodes that are no members any more. They may have been
-    the last to stop, and it would wait for them; so one node has to forget them
-    first, and all must be there to be sure that none of them is newer.
+    `has_lost` means that its data lists nodes that are no longer members. They may have
+    stopped last, and RabbitMQ would wait for them. So one node must forget them first,
+    after all members have reported.
     """
     serving = [each for each in members if reports.get(each) == SERVING]
     is_blank = reports.get(here) == BLANK
@@ -70,17 +69,17 @@ def plan_start(
     if not is_blank and not has_lost:
         return StartPlan()
     if silent := [each for each in members if not reports.get(each)]:
-        return StartPlan(wait=f"waits for {', '.join(silent)}")
+        return StartPlan(wait=f"waiting for {', '.join(silent)}")
     first = (with_data or members)[0]
     if first == here:
         return StartPlan(is_first=True)
-    return StartPlan(wait=f"waits until {first} serves")
+    return StartPlan(wait=f"waiting for {first} to start")
 
 
 def parse_cluster(text: str) -> list[str]:
     """Read `cluster_nodes.config`: the names of all nodes of the cluster.
 
-    It is a term of Erlang: `{[rabbit@n1,'rabbit@n-2'],[rabbit@n1]}.`
+    The file holds an Erlang term: `{[rabbit@n1,'rabbit@n-2'],[rabbit@n1]}.`
     """
     # A dot ends the term, and is part of a long name.
     text = text.strip().removesuffix(".")
@@ -90,8 +89,8 @@ def parse_cluster(text: str) -> list[str]:
 
 
 def parse_status(status: str, here: str) -> Health:
-    """Read `cluster_status --formatter json`. Raises Failed where it is none."""
-    import json  # noqa: PLC0415  # 5 ms, where the node itself cannot be asked.
+    """Parse `cluster_status --formatter json`. Raises Failed if it is invalid."""
+    import json  # noqa: PLC0415  # 5 ms; only if the direct RPC fails.
 
     try:
         facts = json.loads(status)
@@ -103,21 +102,23 @@ def parse_status(status: str, here: str) -> Health:
             split_from=facts["partitions"].get(here, ()),
         )
     except (ValueError, KeyError, TypeError, AttributeError):
-        raise Failed(f"no status of the cluster: {status[-200:]}") from None
+        raise Failed(
+            f"cannot parse the output of `rabbitmqctl cluster_status`: {status[-200:]}"
+        ) from None
 
 
 def is_minority_partition(health: Health, names: "Sequence[str]") -> bool:
-    """Tell whether this node is in the smaller part of a cluster that was split.
+    """Return whether this node is on the smaller side of a partition.
 
-    Of two equal ones, in that without the first of `names`, the nodes of all members.
-    A new start brings the nodes of the smaller part back to the others.
+    In a tie, the side without the first of `names` (all members' nodes) loses. A
+    restart rejoins those nodes to the other side.
     """
     here, there = len(health.running), len(health.split_from)
     return here < there or (here == there > 0 and names[0] not in health.running)
 
 
 def describe_health(health: Health) -> str:
-    """Say what is wrong with the cluster; empty if nothing is."""
+    """Describe a partition or alarms; empty if there are none."""
     if health.split_from:
-        return f"the cluster is split: {', '.join(health.split_from)} went on apart"
+        return f"network partition: separated from {', '.join(health.split_from)}"
     return f"alarm: {', '.join(health.alarms)}" if health.alarms else ""

@@ -1,7 +1,7 @@
-"""Start a program that serves the whole machine, and so belongs to no resource.
+"""Start a host-wide daemon, such as `epmd`, that must not stop with the resource.
 
-What an agent starts is its resource's, and ends with it. That is known by the cgroup,
-by a name in the environment, and by how late timers may be: all are left here.
+A process started by an agent inherits the resource's cgroup, marker variable and timer
+slack. This module resets all three.
 """
 
 import contextlib
@@ -15,15 +15,15 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
 _USUAL_SLACK = "50000"
-"""Nanoseconds, what the kernel gives to the first process."""
+"""The kernel's default timer slack, in nanoseconds."""
 
 
 def start_detached(
     argv: "Sequence[str]", environment: "Mapping[str, str]", seconds: float
 ) -> str:
-    """Run a program that goes to the background; return what went wrong, if anything.
+    """Run a program that daemonizes; return an error message, empty on success.
 
-    `environment` is all that it gets.
+    `environment` is its whole environment.
     """
 
     def become() -> None:
@@ -34,7 +34,7 @@ def start_detached(
 
 
 def _leave() -> None:
-    """Move to the cgroup above, where the kernel permits, and forget the slack."""
+    """Move to the parent cgroup, if permitted, and reset the timer slack."""
     _write("/proc/self/timerslack_ns", _USUAL_SLACK)
     lines = read_text("/proc/self/cgroup").splitlines()
     own = next((line[3:] for line in lines if line.startswith("0::")), "")

@@ -1,16 +1,17 @@
-"""Call functions of an Erlang node, without starting an Erlang of our own.
+"""A minimal RPC client for the Erlang distribution protocol.
 
-That would cost a second of CPU per question, and time out first on a busy machine.
-Sources: the distribution protocol and the external term format,
-https://www.erlang.org/doc/apps/erts/erl_dist_protocol.html and erl_ext_dist.html.
-We are a hidden node (version 6 of the protocol, OTP 23 and later).
+Starting an Erlang VM would cost a second of CPU per check. The client connects as a
+hidden node with protocol version 6 (OTP 23 and later).
+
+Sources: https://www.erlang.org/doc/apps/erts/erl_dist_protocol.html and
+erl_ext_dist.html.
 """
 
 import os
 import time
 
-# The C half: `hashlib` looks for OpenSSL, which costs a monitor 3 ms or more.
-from _md5 import md5  # type: ignore[import-not-found]  # Known to nobody's stubs.
+# Importing `hashlib` loads OpenSSL, which costs a monitor 3 ms or more.
+from _md5 import md5  # type: ignore[import-not-found]  # No stubs exist.
 
 from clusterd.builtin_agents.rabbitmq.erlang_terms import (
     VERSION,
@@ -25,22 +26,24 @@ if TYPE_CHECKING:
     from typing import Self
 
 EPMD_PORT = 4369
-"""Port of `epmd`, which knows the ports of all nodes of a machine."""
+"""The port of `epmd`, which maps a host's node names to ports."""
 _ASK_PORT, _PORT_IS = b"z", b"w\0"
-# What OTP 26 demands: references and pids of today's size, funs, floats, maps, UTF-8
-# atoms, bit strings, the handshake of OTP 23, unlink ids, 64-bit node identities.
+# Distribution flags that OTP 26 requires: extended references and pids, funs, floats,
+# maps, UTF-8 atoms, bit strings, the OTP 23 handshake, unlink IDs, 64-bit node
+# identities.
 _ABILITIES = sum(1 << bit for bit in (2, 4, 7, 8, 9, 10, 11, 16, 17, 18, 24, 25, 34))
 _SEND_TO_NAME, _PLAIN = 6, b"p"
 
 
 class ErlangError(OSError):
-    """The node refuses, or what was called there failed."""
+    """The node rejected the connection, or the remote call failed."""
 
 
 class ErlangNode:
-    """A connection to a node such as `rabbit@n1`; everything takes at most `seconds`.
+    """A connection to a node such as `rabbit@n1`, with one deadline of `seconds`.
 
-    Raises OSError where nobody answers; ErlangFault, which is one, for a wrong cookie.
+    Raises OSError if the node is unreachable, and its subclass ErlangError if the
+    cookie is wrong.
     """
 
     def __init__(self, name: str, *, cookie: str, seconds: float) -> None:
@@ -55,7 +58,7 @@ class ErlangNode:
             raise
 
     def __enter__(self) -> "Self":
-        """Be closed at the end."""
+        """Return the connection."""
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -63,10 +66,10 @@ class ErlangNode:
         self._socket.close()
 
     def call(self, module: str, function: str, *arguments: object) -> object:
-        """Return what a function there returns: atoms and binaries are texts.
+        """Call a remote function; atoms and binaries in the result become strings.
 
-        Arguments are atoms (texts), whole numbers, lists and tuples of them. Raises
-        ErlangFault if the function does not exist or fails.
+        Arguments may be strings (sent as atoms), integers, lists and tuples. Raises
+        ErlangError if the function does not exist or fails.
         """
         here = encode(self._here)
         own = Opaque(b"X" + here + _four(1) + _four(0) + _four(1))
@@ -78,7 +81,7 @@ class ErlangNode:
         self._send(_PLAIN + head + body, 4)
         while True:
             said = self._receive(4)
-            if not said:  # A sign of life.
+            if not said:  # A keepalive tick.
                 continue
             try:
                 _, at = decode(said, 2)
@@ -95,28 +98,30 @@ class ErlangNode:
             self._send(_ASK_PORT + alive.encode(), 2)
             answer = self._exactly(2)
             if answer != _PORT_IS:
-                raise ConnectionRefusedError(f"no node {alive} runs on {host}")
+                raise ConnectionRefusedError(f"node {alive} is not running on {host}")
             return int.from_bytes(self._exactly(2), "big")
         finally:
             self._socket.close()
 
     def _shake_hands(self, cookie: str) -> None:
-        """Prove to each other that we know the cookie."""
+        """Authenticate both sides with the cookie."""
         own = self._here.encode()
         name = len(own).to_bytes(2, "big") + own
         self._send(b"N" + _ABILITIES.to_bytes(8, "big") + _four(1) + name, 2)
         status = self._receive(2)
         if status[1:3] != b"ok":
-            raise ErlangError(f"it says `{status[1:].decode(errors='replace')}`")
+            raise ErlangError(
+                f"handshake rejected: `{status[1:].decode(errors='replace')}`"
+            )
         theirs = int.from_bytes(self._receive(2)[9:13], "big")
         ours = int.from_bytes(os.urandom(4), "big")
         self._send(b"r" + _four(ours) + _proof(cookie, theirs), 2)
         try:
             answer = self._receive(2)
         except ConnectionError:
-            raise ErlangError("it has another cookie") from None
+            raise ErlangError("the Erlang cookie does not match") from None
         if answer != b"a" + _proof(cookie, ours):
-            raise ErlangError("it has another cookie")
+            raise ErlangError("the Erlang cookie does not match")
 
     def _send(self, data: bytes, width: int) -> None:
         self._socket.settimeout(left(self._until))

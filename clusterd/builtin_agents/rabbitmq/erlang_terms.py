@@ -1,4 +1,4 @@
-"""Erlang's external term format, as far as answers about a node need it.
+"""Encode and decode the subset of Erlang's external term format that RPCs need.
 
 Source: https://www.erlang.org/doc/apps/erts/erl_ext_dist.html.
 
@@ -11,25 +11,25 @@ Source: https://www.erlang.org/doc/apps/erts/erl_ext_dist.html.
 """
 
 VERSION = b"\x83"
-"""The byte before a term that stands alone."""
+"""The version byte that precedes a top-level term."""
 _ATOM, _SMALL_INTEGER, _INTEGER = 119, 97, 98
 _TUPLE, _NIL, _LIST = 104, 106, 108
 _TEXTS = {119: 1, 118: 2, 115: 1, 100: 2, 109: 4}
-"""Atoms and binaries: how many bytes tell their length."""
+"""Width in bytes of the length field, by atom or binary tag."""
 _HEADS = {104: 1, 105: 4, 108: 4, 116: 4}
-"""Tuples, lists, maps: how many bytes tell the number of their parts."""
+"""Width in bytes of the element count, by tuple, list or map tag."""
 _PIDS = {103: 9, 88: 12}
-"""Pids: how many bytes follow the name of their node."""
+"""Bytes that follow the node name, by pid tag."""
 _REFERENCES = {114: 1, 90: 4}
-"""References: the same for their first part."""
+"""Bytes of the creation field, by reference tag."""
 
 
 class Opaque(bytes):
-    """An encoded term that means nothing to us."""
+    """An encoded term that is passed through without being interpreted."""
 
 
 def encode(term: object) -> bytes:
-    """Write texts (as atoms), whole numbers, tuples and lists."""
+    """Encode strings (as atoms), integers, tuples and lists."""
     if isinstance(term, Opaque):
         return bytes(term)
     if isinstance(term, str):
@@ -43,18 +43,18 @@ def encode(term: object) -> bytes:
         parts = b"".join(map(encode, term))
         head = bytes([_LIST]) + len(term).to_bytes(4, "big") if term else b""
         return head + parts + bytes([_NIL])
-    raise TypeError(f"no term for {term!r}")
+    raise TypeError(f"cannot encode {term!r} as an Erlang term")
 
 
 def decode(data: bytes, at: int = 0) -> tuple[object, int]:
-    """Read the term that begins at `at`; return it and where it ends.
+    """Decode the term at offset `at`; return it and its end offset.
 
-    Raises ValueError for what is none, or of a kind that no answer has.
+    Raises ValueError for a malformed or unsupported term.
     """
     try:
         return _decode(data, at)
     except IndexError:
-        raise ValueError("the term is cut off") from None
+        raise ValueError("truncated Erlang term") from None
 
 
 def _decode(data: bytes, at: int) -> tuple[object, int]:
@@ -84,7 +84,7 @@ def _compound(data: bytes, at: int, kind: int) -> tuple[object, int]:
         return {str(parts[each]): parts[each + 1] for each in range(0, 2 * size, 2)}, at
     if kind != _LIST:
         return tuple(parts), at
-    _, at = _decode(data, at)  # What ends a list, usually the empty one.
+    _, at = _decode(data, at)  # The list's tail, usually nil.
     return parts, at
 
 
@@ -109,7 +109,7 @@ def _rare(data: bytes, at: int, kind: int) -> tuple[object, int]:
         _, at = _decode(data, at)
         at += _REFERENCES[kind] + 4 * size
         return Opaque(data[start:at]), at
-    raise ValueError(f"no answer has a term of kind {kind}")
+    raise ValueError(f"unsupported Erlang term tag {kind}")
 
 
 def _number(data: bytes, at: int, width: int) -> tuple[int, int]:

@@ -1,4 +1,4 @@
-"""The RabbitMQ node on this machine: its files, its tools, and what it says."""
+"""Query and control the local RabbitMQ node through Erlang RPC and `rabbitmqctl`."""
 
 # ruff: noqa: PTH110, PTH112, PTH116
 # pathlib would cost every monitor 9 ms.
@@ -23,13 +23,13 @@ if TYPE_CHECKING:
     from clusterd.ocf.command import Result
 
 RESPONSE_TIMEOUT = 5.0
-"""Seconds a node may take to answer; a quarter of the operation's if that is less."""
+"""Seconds to wait for a node, capped at a quarter of the operation timeout."""
 
 
 class RabbitNode:
     """A node such as `rabbit@n1`, with its data below `datadir`.
 
-    `programs` is the folder of RabbitMQ's own. They run as `user`, not as root,
+    `programs` is the directory of RabbitMQ's tools. They run as `user`, not as root,
     because they read and write files in `datadir`, which that account controls.
     """
 
@@ -48,23 +48,23 @@ class RabbitNode:
             "RABBITMQ_NODENAME": name,
             "RABBITMQ_USE_LONGNAME": "true" if "." in name else "false",
             "RABBITMQ_MNESIA_BASE": f"{datadir}/mnesia",
-            "LC_ALL": "C.UTF-8",  # Else the tools complain.
+            "LC_ALL": "C.UTF-8",  # The tools warn about other locales.
         }
 
     @property
     def has_data(self) -> bool:
-        """Whether it has run before."""
+        """Whether the node has run before."""
         return os.path.isdir(self.directory)
 
     @property
     def uses_khepri(self) -> bool:
-        """Whether it keeps its cluster in Khepri (RabbitMQ 4), no longer in Mnesia."""
+        """Whether the metadata store is Khepri (RabbitMQ 4) instead of Mnesia."""
         return os.path.isdir(f"{self.directory}/rabbitmq_metadata")
 
     def cluster(self) -> list[str]:
-        """Return the nodes of its cluster, itself included; nothing if unknown.
+        """Return the nodes of its cluster, including itself; empty if unknown.
 
-        While it is down its data tells it, but not that of RabbitMQ 4.
+        For a stopped node they are read from a file, which RabbitMQ 4 does not have.
         """
         try:
             with self._connected() as node:
@@ -73,29 +73,30 @@ class RabbitNode:
             return parse_cluster(read_text(f"{self.directory}/cluster_nodes.config"))
 
     def join(self, others: "Sequence[str]") -> tuple[str, ...]:
-        """Prepare to join one of them; return the arguments that the server needs."""
+        """Prepare to join one of `others`; return the extra server arguments."""
         for each in others:
-            # Its data is lost: the others may still count it in, and would refuse it.
+            # This node lost its data; the others would reject it while they list it as
+            # a member.
             done = self.ctl("forget_cluster_node", self.name, node=each)
             if done.status == 0 or "not_a_cluster_node" in done.output:
                 break
         replace_file(self._joining, "")
-        log_info(f"joins {', '.join(others)}")
+        log_info(f"joining {', '.join(others)}")
         names = ",".join(f"'{each}'" for each in others)
         return "-rabbit", "cluster_nodes", f"{{[{names}],disc}}"
 
     def require_joined(self) -> None:
-        """Raise Failed if it was to join the others and stands alone."""
+        """Raise Failed if the node should have joined a cluster but is alone."""
         if os.path.exists(self._joining):
             if len(self.cluster()) < 2:
-                raise Failed("it did not join the others")
+                raise Failed("the node did not join the RabbitMQ cluster")
             remove(self._joining)
 
     def grow_quorum_queues(self) -> None:
-        """Take a replica of each quorum queue that has an even number of them.
+        """Add a local replica to each quorum queue with an even replica count.
 
-        One is missing there since its name was forgotten, or another node was lost.
-        Never fails, for the queues serve as they are.
+        Such a queue lost a replica when a node was forgotten. A failure is only logged,
+        because the queues still work.
         """
         try:
             done = self._run("rabbitmq-queues", self.name, "grow", self.name, "even")
@@ -103,12 +104,12 @@ class RabbitNode:
         except Failed as fault:
             why = str(fault)
         if why:
-            log_warning(f"takes no replicas of quorum queues: {why}")
+            log_warning(f"cannot add quorum queue replicas: {why}")
 
     def set_aside_unjoined(self) -> None:
-        """Make room for another attempt, if it failed to join: only a new node can.
+        """Move the data aside after a failed join; only a blank node can retry.
 
-        Nothing is removed: somebody may have used it all the same.
+        The data is kept because clients may have used the node meanwhile.
         """
         try:
             self.require_joined()
@@ -116,46 +117,49 @@ class RabbitNode:
             if self.has_data:
                 changed = int(os.stat(self.directory).st_mtime)
                 aside = f"{self.directory}.alone-{changed}"
-                log_info(f"{fault}; what it has is kept in {aside}")
+                log_info(f"{fault}; moving its data to {aside}")
                 rename_entry(self.directory, aside.rpartition("/")[2])
             remove(self._joining)
 
     def is_running(self) -> bool:
-        """Tell whether RabbitMQ runs in its Erlang: it does not while it is paused.
+        """Return whether the `rabbit` application runs; false while it is paused.
 
-        Raises OSError where it cannot be asked, such as by TLS among the nodes.
+        Raises OSError if the RPC fails, for example with TLS between the nodes.
         """
         with self._connected() as node:
             return node.call("rabbit", "is_running") == "true"
 
     def health(self) -> Health:
-        """Ask how it is, and its cluster. Raises Failed."""
+        """Return the node's alarms and cluster status. Raises Failed."""
         try:
             with self._connected() as node:
                 return _health(node)
-        except OSError as fault:  # Nodes may speak TLS.
-            log_info(f"asks rabbitmqctl instead of {self.name}: {fault}")
+        except OSError as fault:  # The nodes may use TLS.
+            log_info(f"RPC to {self.name} failed, using rabbitmqctl: {fault}")
         answer = self.ctl("cluster_status", "--formatter", "json")
         return parse_status(answer.output, self.name)
 
     def drain(self) -> None:
-        """Let the others of its cluster take its clients and the lead of its queues.
+        """Move clients and queue leadership to the other nodes, if there are any.
 
-        It takes no clients any more until its next start. Never fails.
+        The node accepts no clients until it restarts. A failure is only logged.
         """
         try:
             with self._connected() as node:
                 if len(_health(node).running) > 1:
                     node.call("rabbit_maintenance", "drain")
         except OSError as fault:
-            log_warning(f"ends without handing over: {fault}")
+            log_warning(f"stopping without draining the node: {fault}")
 
     def ctl(self, *words: str, node: str = "") -> "Result":
-        """Run `rabbitmqctl`, for `node` or this one. Raises Failed at the limit."""
+        """Run `rabbitmqctl` for `node`, by default this one.
+
+        Raises Failed on timeout.
+        """
         return self._run("rabbitmqctl", node or self.name, *words)
 
     def _run(self, program: str, node: str, *words: str) -> "Result":
-        """Run a tool: it starts an Erlang, 1 s. Raises Failed at the limit."""
+        """Run a RabbitMQ tool, which takes about 1 s. Raises Failed on timeout."""
         from clusterd.ocf.command import run_command  # noqa: PLC0415  # 10 ms.
         from clusterd.ocf.launch import owner  # noqa: PLC0415  # As above.
 
@@ -168,7 +172,7 @@ class RabbitNode:
         )
 
     def _connected(self) -> ErlangNode:
-        """Return a connection to it. Raises OSError."""
+        """Open an RPC connection to the node. Raises OSError."""
         limit = min(RESPONSE_TIMEOUT, self._call.timeout / 4)
         cookie = read_text(self._cookie).strip()
         return ErlangNode(self.name, cookie=cookie, seconds=limit)
@@ -183,7 +187,7 @@ def _health(node: ErlangNode) -> Health:
 
 
 def _either(node: ErlangNode, new: str, old: str) -> object:
-    """Ask for nodes by a function of RabbitMQ 3.12, or the one from before."""
+    """Call the RabbitMQ 3.12 function `new`, falling back to `old`."""
     try:
         return node.call("rabbit_nodes", new)
     except ErlangError:
@@ -191,7 +195,7 @@ def _either(node: ErlangNode, new: str, old: str) -> object:
 
 
 def _alarms(found: object) -> "Iterator[str]":
-    """Name them: `{{resource_limit, memory, Node}, []}`, or another atom in front."""
+    """Format alarms: `{{resource_limit, memory, Node}, []}` or `{Atom, _}`."""
     for alarm in found if isinstance(found, list) else ():
         what = alarm[0] if isinstance(alarm, tuple) else alarm
         yield f"{what[1]} on {what[2]}" if isinstance(what, tuple) else str(what)

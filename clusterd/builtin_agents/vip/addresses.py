@@ -1,4 +1,4 @@
-"""Where addresses are and belong: questions that need several answers of the kernel."""
+"""Choose a VIP's interface and prefix, and wait for duplicate address detection."""
 
 import select
 import time
@@ -23,24 +23,24 @@ from clusterd.ocf.parameter import Text
 from clusterd.ocf.process import read_text, write_setting
 
 _STEP = 0.2
-"""Seconds after which to look without an event: a link that went down sends none."""
+"""Seconds between checks without an event; a link that goes down sends none."""
 
 
 class IpParameter(Text):
-    """An IPv4 or IPv6 address in any notation; reads in the canonical one."""
+    """An agent parameter that holds an IPv4 or IPv6 address in canonical form."""
 
     def parse(self, text: str) -> str:
         """Normalise, so that `2001:db8:0::1` and `2001:db8::1` are one address."""
         if "/" in text:
-            raise ValueError("must have no prefix (there is a parameter `prefix`)")
+            raise ValueError("must have no prefix length (use parameter `prefix`)")
         return format_ip(parse_ip(text.strip())) if text.strip() else ""
 
 
 class RoutingDomain:
-    """The interfaces that share one table of routes: those of a VRF, or of none.
+    """The interfaces that share a routing table: one VRF, or the main table.
 
-    One address may sit in two of them and is two addresses then. An interface `nic`
-    belongs to the network it is in; without `vrf` and `nic` it is the main one.
+    The same address in two domains counts as two addresses. The domain is that of
+    `vrf`, else that of `nic`, else the main one.
     """
 
     def __init__(self, kernel: RouteSocket, *, vrf: str = "", nic: str = "") -> None:
@@ -69,38 +69,40 @@ class RoutingDomain:
         ]
 
     def link(self, index: int) -> Link:
-        """Return an interface by its number; raises Failed if it has vanished."""
+        """Return the interface with this index; raise Failed if it no longer exists."""
         if index not in self._links:
-            raise Failed(f"interface number {index} has vanished")
+            raise Failed(f"interface with index {index} no longer exists")
         return self._links[index]
 
     def is_nic(self, index: int) -> bool:
-        """Tell whether this is the number of the interface that was named."""
+        """Return whether this is the index of the interface `nic`."""
         return self._named is not None and self._named.index == index
 
     def names(self, addresses: list[InterfaceAddress]) -> str:
-        """Name the interfaces that hold these addresses, for a sentence."""
+        """Format the names of the interfaces that hold these addresses."""
         return ", ".join(self.link(address.index).name for address in addresses)
 
     def link_for(self, ip: bytes) -> Link:
-        """Return the interface that was named, or the one whose network is nearest.
+        """Return the interface `nic`, or else the one with the best route to `ip`.
 
-        Raises BadArguments if there is none, or several.
+        Raises BadArguments if there is none or more than one.
         """
         if self._is_missing:
-            raise BadArguments(f"no VRF `{self._vrf}` on this machine")
+            raise BadArguments(f"VRF `{self._vrf}` does not exist on this node")
         if self._nic:
             if self._named is None:
-                raise BadArguments(f"no interface `{self._nic}` on this machine")
+                raise BadArguments(
+                    f"interface `{self._nic}` does not exist on this node"
+                )
             return self._named
         indexes = {route.index for route in best_routes(self._routes(ip), ip)}
         if len(indexes) != 1:
-            found = "several interfaces fit" if indexes else "no interface fits"
+            found = "several interfaces match" if indexes else "no interface matches"
             raise BadArguments(f"{found} {format_ip(ip)}; set parameter `nic`")
         return self.link(indexes.pop())
 
     def prefix_for(self, ip: bytes, link: Link) -> int:
-        """Return the prefix of its network on the link; that of a host if on none."""
+        """Return the prefix length of the link's subnet for `ip`; else 32 or 128."""
         here = [route for route in self._routes(ip) if route.index == link.index]
         for route in best_routes(here, ip):
             if route.is_direct and route.prefix:
@@ -108,7 +110,7 @@ class RoutingDomain:
         return len(ip) * 8
 
     def gateways(self, ip: bytes, link: Link) -> list[bytes]:
-        """Return the hosts on the link that lead elsewhere."""
+        """Return the gateways of the routes through this link."""
         routes = (route for route in self._routes(ip) if route.index == link.index)
         return sorted({each.gateway for each in routes if len(each.gateway) == len(ip)})
 
@@ -136,11 +138,10 @@ class RoutingDomain:
 def enable_promote_secondaries(
     kernel: RouteSocket, address: InterfaceAddress, nic: str
 ) -> None:
-    """Have the kernel promote the secondaries of an IPv4 address when it goes.
+    """Set `promote_secondaries` if this is a primary IPv4 address.
 
-    Without it the removal of the first address of a network removes all others
-    of that network: a node without its own address would be the price of a stop.
-    Raises Failed if that cannot be avoided.
+    Otherwise removing it also removes the other addresses of its subnet, possibly the
+    node's own. Raises Failed if the sysctl cannot be set and such addresses exist.
     """
     is_first = len(address.ip) == 4 and not address.flags & IFA_SECONDARY
     path = f"/proc/sys/net/ipv4/conf/{nic}/promote_secondaries"
@@ -151,25 +152,28 @@ def enable_promote_secondaries(
     except OSError as fault:
         on_link = [a for a in kernel.addresses(2) if a.index == address.index]
         if any(each.flags & IFA_SECONDARY for each in on_link):
-            raise Failed(f"other addresses of {nic} would go too: {fault}") from None
+            raise Failed(f"cannot set promote_secondaries on {nic}: {fault}") from None
 
 
 def wait_for_dad(
     kernel: RouteSocket, ip: bytes, link: Link, seconds: float, *, link_required: bool
 ) -> InterfaceAddress:
-    """Return the address as soon as services can bind to it; raises Failed if never.
+    """Wait for duplicate address detection (RFC 4862, 5.4); return the address.
 
-    `kernel` must listen to EVENTS_IPV6_ADDRESS. On a link that is down detection does
-    not begin: nobody waits for it there if the link is not required.
+    Raises Failed on a conflict or timeout. The socket must be subscribed to
+    EVENTS_IPV6_ADDRESS. Detection does not start on a link that is down, so there is no
+    wait in that case unless `link_required` is set.
     """
     until = time.monotonic() + seconds
     while True:
         here = [a for a in kernel.find(ip) if a.index == link.index]
         if not here:  # With a lifetime, the kernel removes what fails detection.
-            raise Failed(f"{format_ip(ip)} was taken away again; in use elsewhere?")
+            raise Failed(
+                f"{format_ip(ip)} was removed again; another host may be using it"
+            )
         flags = here[0].flags
         if flags & IFA_DADFAILED:
-            raise Failed(f"{format_ip(ip)} is in use by another machine (DAD failed)")
+            raise Failed(f"{format_ip(ip)} is in use by another host (DAD failed)")
         is_usable = flags & (IFA_TENTATIVE | IFA_OPTIMISTIC) != IFA_TENTATIVE
         if is_usable or not (link_required or _works(kernel, link)):
             return here[0]
@@ -183,7 +187,7 @@ def wait_for_dad(
 
 
 def enable_optimistic_dad(nic: str) -> None:
-    """Have the kernel heed IFA_OPTIMISTIC on an interface (RFC 4429)."""
+    """Enable optimistic DAD (RFC 4429) on an interface."""
     write_setting(f"/proc/sys/net/ipv6/conf/{nic}/optimistic_dad", "1")
 
 

@@ -1,8 +1,7 @@
-"""Ask the guard to hold an address for as long as this node's lease is valid.
+"""Request the guard to add or remove an address that is bound to the node's lease.
 
-With a guard (CLUSTERD_GUARD names its socket) the agent does not touch the address:
-the guard adds it with a lifetime that the kernel ends by itself, so that a frozen
-node loses it although nobody there can act.
+If CLUSTERD_GUARD names the guard's socket, the agent does not add the address itself.
+The guard adds it with a lifetime, so the kernel removes it even if the node is frozen.
 """
 
 # The C half of `socket`: the other half imports `enum` and `selectors`, 6 ms.
@@ -34,7 +33,7 @@ def hold_address(
         "nic": nic,
         "label": address.label,
     }
-    # What is as usual is left out: a guard of an older version knows nothing of it.
+    # Omit default values: an older guard does not know these keys.
     if address.scope:
         request["scope"] = address.scope
     if address.metric:
@@ -50,7 +49,7 @@ def hold_address(
 
 
 def release_address(call: Call, ip: bytes, nic: str = "") -> None:
-    """Have the guard remove the address; raises Failed if it cannot."""
+    """Request the guard to remove the address; raises Failed."""
     _ask(call, "release", ip, {"nic": nic} if nic else {}, 0.0)
 
 
@@ -81,9 +80,9 @@ def _exchange(
         answer = json.loads(connection.recv(_ANSWER) or b"null")
     except OSError as fault:
         reason = str(fault) or type(fault).__name__
-        raise Failed(f"the guard at {path} does not answer: {reason}") from None
+        raise Failed(f"the guard at {path} does not respond: {reason}") from None
     except ValueError:
-        raise Failed(f"the guard at {path} answers nonsense") from None
+        raise Failed(f"the guard at {path} sent an invalid response") from None
     finally:
         connection.close()
     return answer if isinstance(answer, dict) else {}

@@ -1,4 +1,4 @@
-"""Carry out an action in another network namespace, and come back."""
+"""Run an agent action in another network namespace."""
 
 # ruff: noqa: PTH110
 # pathlib would cost every monitor 9 ms.
@@ -20,9 +20,9 @@ _CLONE_NEWNET = 0x40000000
 def in_network_namespace(
     action: "Callable[[AnyAgent], None]",
 ) -> "Callable[[AnyAgent], None]":
-    """Have a method work in the network namespace that parameter `netns` names.
+    """Decorate an action to run in the namespace of parameter `netns`.
 
-    With one that is gone, what was in it is gone as well.
+    If the namespace does not exist, the resource counts as stopped.
     """
 
     def carry_out(agent: "AnyAgent") -> None:
@@ -34,9 +34,9 @@ def in_network_namespace(
         if os.path.exists(path):
             _inside(path, lambda: action(agent))
         elif agent.call.action == "monitor":
-            raise NotRunning(f"no network namespace `{name}` on this node")
+            raise NotRunning(f"network namespace `{name}` does not exist")
         elif agent.call.action != "stop":
-            raise BadArguments(f"no network namespace `{name}` on this machine")
+            raise BadArguments(f"network namespace `{name}` does not exist")
 
     carry_out.__doc__ = action.__doc__
     return carry_out

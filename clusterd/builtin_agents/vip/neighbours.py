@@ -1,7 +1,8 @@
-"""Talk to the neighbours of a link: who has this address, and: now I have it.
+"""Announce a VIP and detect address conflicts with ARP and IPv6 neighbour discovery.
 
-ARP over AF_PACKET for IPv4 (RFC 826, 5227), unsolicited neighbour advertisements
-over raw ICMPv6 for IPv6 (RFC 4861, 7.2.6).
+IPv4 uses ARP over AF_PACKET (RFC 826, 5227). IPv6 uses unsolicited neighbour
+advertisements over raw ICMPv6 (RFC 4861, 7.2.6). Announcements are repeated because
+neighbours may miss one, and ignore a second change within a second.
 """
 
 # The C half of `socket`: the other half imports `enum` and `selectors`, 6 ms.
@@ -29,17 +30,17 @@ _ETHERNET, _IPV4 = 1, 0x0800
 
 _ALL_NODES = "ff02::1"
 _SOLICITED = bytes.fromhex("ff0200000000000000000001ff")
-"""Whoever has an address listens to this and the address's last three bytes."""
+"""Prefix of the solicited-node multicast group; an address's last 3 bytes follow."""
 _SOLICITATION, _ADVERTISEMENT = 135, 136
 _OVERRIDE, _ROUTER = 0x20000000, 0x80000000
 _SOURCE_MAC, _TARGET_MAC = 1, 2
 _HOP_LIMIT = 255
-"""Receivers drop neighbour discovery with any other: it crossed a router."""
+"""Receivers drop neighbour discovery packets with any other hop limit."""
 _PACKET_INFO = 50
 """IPV6_PKTINFO, which `_socket` lacks: source address and interface of a packet."""
 
 _QUESTIONS = 3
-"""How often a probe asks within its time: one packet may get lost."""
+"""Requests per probe, in case one is lost."""
 
 
 class ArpSocket:
@@ -64,9 +65,9 @@ class ArpSocket:
         return self._socket.fileno()
 
     def probe(self, seconds: float) -> bytes | None:
-        """Ask who has the address; return the other holder's MAC, None if silent.
+        """Send ARP probes; return the MAC of another holder of the address, or None.
 
-        The question names no sender, so it spoils no neighbour's table.
+        A probe has no sender address, so it changes no neighbour's ARP cache.
         """
         question = _arp(_REQUEST, self._mac, b"\0" * 4, _NOBODY, self._ip)
         return _first_other(
@@ -78,9 +79,9 @@ class ArpSocket:
         )
 
     def announce(self, kinds: str = "both") -> None:
-        """Tell everybody: a gratuitous request, a reply or both.
+        """Broadcast a gratuitous ARP request, reply, or both.
 
-        Some switches and hosts learn from one of them only.
+        Some switches and hosts learn from only one kind.
         """
         if kinds != "reply":
             self.send_request(self._ip)
@@ -89,13 +90,13 @@ class ArpSocket:
             self._socket.sendto(text, self._to)
 
     def send_request(self, host: bytes) -> None:
-        """Ask in the address's name for that of a host: so it learns who has ours."""
+        """Send an ARP request for `host` from the VIP, which updates its cache."""
         text = _arp(_REQUEST, self._mac, self._ip, _NOBODY, host)
         self._socket.sendto(text, self._to)
 
 
 class NdpSocket:
-    """Neighbour discovery on one link, for the same with an IPv6 address."""
+    """Neighbour discovery on one link, to probe and announce an IPv6 address."""
 
     def __init__(self, link: Link, ip: bytes) -> None:
         self._link = link
@@ -116,7 +117,7 @@ class NdpSocket:
         return self._socket.fileno()
 
     def probe(self, seconds: float) -> bytes | None:
-        """Ask who has the address; return the other holder's MAC, None if silent."""
+        """Solicit the address; return the MAC of another holder, or None."""
         return _first_other(
             self._socket,
             lambda: self._solicit(self._ip, b"\0" * 16),
@@ -126,13 +127,13 @@ class NdpSocket:
         )
 
     def announce(self, kinds: str = "both") -> None:
-        """Tell all nodes on the link; `kinds` means nothing here."""
+        """Advertise the address to all nodes on the link; `kinds` is ignored."""
         flags = _OVERRIDE | (_ROUTER if _forwards(self._link.name) else 0)
         text = _discovery(_ADVERTISEMENT, flags, self._ip, _TARGET_MAC, self._link.mac)
         self._send(text, _ALL_NODES, self._ip)
 
     def send_request(self, host: bytes) -> None:
-        """Ask in the address's name for that of a host: so it learns who has ours."""
+        """Send a solicitation for `host` from the VIP, which updates its cache."""
         self._solicit(host, self._ip)
 
     def _solicit(self, host: bytes, sender: bytes) -> None:
@@ -141,21 +142,21 @@ class NdpSocket:
         self._send(text, group, sender)
 
     def _send(self, text: bytes, group: str, sender: bytes) -> None:
-        """Send to a group of the link; with a `sender` of zeros the kernel chooses."""
+        """Send to a multicast group; a zero `sender` lets the kernel choose."""
         place = sender + struct.pack("=I", self._link.index)
         ancillary = [(_socket.IPPROTO_IPV6, _PACKET_INFO, place)]
         self._socket.sendmsg([text], ancillary, 0, (group, 0, 0, self._link.index))
 
 
 def open_neighbour_socket(link: Link, ip: bytes) -> ArpSocket | NdpSocket:
-    """Return what speaks to the neighbours about this address."""
+    """Return an ARP or NDP socket, depending on the address family."""
     return ArpSocket(link, ip) if len(ip) == 4 else NdpSocket(link, ip)
 
 
 def parse_arp_claim(packet: bytes, ip: bytes) -> bytes | None:
     """Return the MAC that claims `ip` in this ARP packet; None if it does not.
 
-    A probe of somebody else for the same address (RFC 5227, 2.1.1) is no claim:
+    Another host's probe for the same address (RFC 5227, 2.1.1) is no claim:
     its sender address is zero.
     """
     if len(packet) < _ARP.size:
@@ -169,7 +170,7 @@ def parse_arp_claim(packet: bytes, ip: bytes) -> bytes | None:
 def parse_ndp_claim(packet: bytes, ip: bytes) -> bytes | None:
     """Return the MAC that claims `ip` in this ICMPv6 packet; None if it does not.
 
-    Without a MAC in it (RFC 4861, 4.4 permits that for some) it is all zeros.
+    The MAC is all zeros if the packet omits it, which RFC 4861, 4.4 permits.
     """
     if len(packet) < 24 or packet[0] != _ADVERTISEMENT or packet[8:24] != ip:
         return None
@@ -178,7 +179,7 @@ def parse_ndp_claim(packet: bytes, ip: bytes) -> bytes | None:
 
 
 def format_mac(mac: bytes) -> str:
-    """Write a MAC as everybody does: `02:00:5e:10:00:01`."""
+    """Format a MAC address as `02:00:5e:10:00:01`."""
     return mac.hex(":")
 
 
@@ -198,7 +199,7 @@ def _first_other(
     mac: bytes,
     seconds: float,
 ) -> bytes | None:
-    """Ask a few times; return the first holder whose MAC is not ours."""
+    """Send a few requests; return the first claiming MAC that is not ours."""
     poll = select.poll()
     poll.register(socket.fileno(), select.POLLIN)
     begun = time.monotonic()
@@ -218,10 +219,10 @@ def _forwards(nic: str) -> bool:
 
 
 class Announcement:
-    """What is said of one address on one link.
+    """Announces one address on one link.
 
-    `kinds` of ARP as in `ArpSocket.announce`. Each of `hosts` is asked something in the
-    address's name besides: one that ignores what everybody is told learns from that.
+    `kinds` is as in `ArpSocket.announce`. Each of `hosts` also gets a request from the
+    address, for devices that ignore gratuitous announcements.
     """
 
     def __init__(
@@ -234,13 +235,13 @@ class Announcement:
         self._voice = open_neighbour_socket(link, ip)
 
     def send(self) -> None:
-        """Say it once; raises OSError."""
+        """Send the announcement once; raises OSError."""
         self._voice.announce(self._kinds)
         for host in self._hosts:
             self._voice.send_request(host)
 
     def repeat(self, times: int, interval: float) -> None:
-        """Say it again every `interval` seconds, after the action has ended."""
+        """Repeat it every `interval` seconds in a background process."""
         if times > 0:
             in_background(
                 lambda: self._repeat(times, interval), keep=(self._voice.fileno(),)
@@ -249,7 +250,8 @@ class Announcement:
     def _repeat(self, times: int, interval: float) -> None:
         for _ in range(times):
             time.sleep(interval)
-            # It may have moved on: never call traffic back from its next holder.
+            # Stop if the address has moved, or we would divert its new holder's
+            # traffic.
             kernel = RouteSocket()
             here = kernel.find(self._ip)
             kernel.close()
@@ -259,7 +261,7 @@ class Announcement:
 
 
 def parse_hosts(text: str, ip: bytes, gateways: "Sequence[bytes]") -> list[bytes]:
-    """Read addresses of the same family as `ip`, and the word `gateway`.
+    """Parse `announce_to`: addresses in the family of `ip`, or `gateway`.
 
     Raises NotConfigured.
     """
@@ -273,5 +275,7 @@ def parse_hosts(text: str, ip: bytes, gateways: "Sequence[bytes]") -> list[bytes
         except ValueError as fault:
             raise NotConfigured(f"`announce_to` {fault}, not `{word}`") from None
         if len(hosts[-1]) != len(ip):
-            raise NotConfigured(f"`announce_to`: {word} never hears of {format_ip(ip)}")
+            raise NotConfigured(
+                f"`announce_to`: {word} is not in the address family of {format_ip(ip)}"
+            )
     return hosts

@@ -1,9 +1,9 @@
-"""A test kit for resource agents: a pytest plugin.
+"""A pytest plugin for testing resource agents without a cluster.
 
     T=clusterd.ocf.testing
     pytest -p $T --pyargs $T.lifecycle --agent ./Shop --agent-param port=8080
 
-Tests of one's own take the fixture `subject`, or make a `Subject` themselves.
+Your own tests can use the `subject` fixture or create a `Subject`.
 """
 
 from pathlib import Path
@@ -14,7 +14,7 @@ from clusterd.ocf.testing.subject import Subject
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """Let the agent and its parameters be named."""
+    """Add the options `--agent` and `--agent-param`."""
     group = parser.getgroup("resource agents")
     group.addoption("--agent", type=Path, metavar="FILE", help="the agent to be tested")
     group.addoption(
@@ -22,16 +22,16 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         action="append",
         default=[],
         metavar="NAME=VALUE",
-        help="a parameter with which it can be started",
+        help="a parameter to pass to the agent; may be repeated",
     )
 
 
 @pytest.fixture
 def subject(request: pytest.FixtureRequest, tmp_path: Path) -> Subject:
-    """Return the agent named by `--agent`, stopped, with a folder of its own."""
+    """Return the agent given by `--agent`, stopped, with its own state directory."""
     agent: Path | None = request.config.getoption("--agent")
     if agent is None:
-        pytest.skip("no --agent was named")
+        pytest.skip("no --agent was given")
     given: list[str] = request.config.getoption("--agent-param")
     pairs = (each.partition("=") for each in given)
     made = Subject(
@@ -44,6 +44,6 @@ def subject(request: pytest.FixtureRequest, tmp_path: Path) -> Subject:
 
 
 def _leave_nothing(subject: Subject) -> None:
-    """Stop it, and end what a failed test may have left."""
+    """Stop the resource and kill any process that a failed test left."""
     subject.run("stop")
     subject.kill()

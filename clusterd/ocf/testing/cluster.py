@@ -1,7 +1,7 @@
-"""A cluster's memory for agents under test: attributes of nodes, one file each.
+"""Fake cluster commands that store node attributes in files, for agents under test.
 
-It keeps the contract of the commands by which agents read and change them, as far as
-agents use those; the promotion score is an attribute like any other.
+They implement the options of `attrd_updater`, `crm_attribute`, `crm_master` and
+`crm_node` that agents use. The promotion score is stored as an ordinary attribute.
 """
 
 from pathlib import Path
@@ -47,10 +47,10 @@ esac
 
 
 class Cluster:
-    """What a cluster knows of its nodes, in a folder that they share."""
+    """The node attributes of a fake cluster, stored in a shared directory."""
 
     def __init__(self, folder: Path) -> None:
-        """Begin with nothing, or with what is there already."""
+        """Install the commands in `folder`, keeping any attributes stored there."""
         self._memory = folder / "memory"
         self._tools = folder / "tools"
         for each in (self._memory, self._tools):
@@ -72,12 +72,12 @@ class Cluster:
         return set(self.told(_SCORE))
 
     def told(self, name: str) -> dict[str, str]:
-        """Return an attribute on all nodes."""
+        """Return the values of an attribute by node."""
         folder = self._memory / name
         files = folder.iterdir() if folder.is_dir() else ()
         return {each.name: each.read_text().strip() for each in files}
 
     def lose(self, node: str) -> None:
-        """Forget what a node said: it has lost its power."""
+        """Delete a node's attributes, as when it loses power."""
         for each in self._memory.glob(f"*/{node}"):
             each.unlink()

@@ -1,4 +1,4 @@
-"""An agent under test: run as a cluster runs it, and nothing kinder."""
+"""Run an agent under test with the environment and timeouts that a cluster uses."""
 
 import contextlib
 import os
@@ -17,7 +17,7 @@ from clusterd.ocf.parameter import parse_seconds
 from clusterd.ocf.testing.cluster import Cluster
 
 LIMIT = 60.0
-"""Seconds for an action whose limit is not advised."""
+"""Timeout in seconds for an action whose metadata advises none."""
 _REASON = "ocf-exit-reason:"
 _OUTPUT_MAX = 1 << 20
 _READS_MAX = 64
@@ -28,9 +28,9 @@ _PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Answer:
-    """How an action ended. `code` is None where the time limit ended it.
+    """The result of an action. `code` is None if it timed out.
 
-    `let_go`: nothing that the agent left behind holds its output any more.
+    `let_go` is true if no remaining process holds the agent's stdout or stderr.
     """
 
     action: str
@@ -44,9 +44,9 @@ class Answer:
 
 @dataclass(slots=True, kw_only=True)
 class Subject:
-    """One resource on one node: an agent, its parameters, a folder for its state.
+    """One resource on one node: an agent, its parameters and a state directory.
 
-    `cluster` remembers what the agent tells: attributes and promotion scores.
+    `cluster` stores the node attributes and promotion scores that the agent sets.
     """
 
     agent: Path
@@ -57,7 +57,7 @@ class Subject:
     _limits: dict[str, float] | None = field(default=None, repr=False)
 
     def __post_init__(self) -> None:
-        """Give it a cluster of its own."""
+        """Create the fake cluster."""
         self.cluster = Cluster(self.folder / "cluster")
 
     def run(
@@ -69,10 +69,11 @@ class Subject:
         level: int | None = None,
         changed: Mapping[str, str | None] | None = None,
     ) -> Answer:
-        """Run an action; times in seconds. `changed`: other parameters, None: unset.
+        """Run an action. Times are in seconds.
 
-        Without `timeout` it gets the one that the agent advises. Over when the process
-        ends, not when its output does; at the limit its whole group gets SIGKILL.
+        `changed` overrides parameters; None unsets one. `timeout` defaults to the
+        advised one, after which the process group gets SIGKILL. Returns when the agent
+        exits, even if its pipes stay open.
         """
         if timeout is None:
             timeout = self._advised().get(action, LIMIT)
@@ -99,13 +100,13 @@ class Subject:
         )
 
     def metadata(self) -> ET.Element:
-        """Return what it says of itself. Raises ParseError."""
+        """Return the parsed metadata. Raises ParseError."""
         return ET.fromstring(self.run("meta-data").stdout)  # noqa: S314  # Our own agent.
 
     def _advised(self) -> dict[str, float]:
-        """Return the time limits in its description; none while that is broken."""
+        """Return the advised timeouts by action; empty if the metadata is invalid."""
         if self._limits is None:
-            self._limits = {}  # For the action that asks it.
+            self._limits = {}  # Prevents recursion from `metadata`.
             with contextlib.suppress(ET.ParseError, ValueError):
                 self._limits = {
                     each.get("name", ""): parse_seconds(each.get("timeout", ""))
@@ -114,7 +115,7 @@ class Subject:
         return self._limits
 
     def processes(self) -> list[int]:
-        """Return what runs for this resource now: by its mark, which all inherit."""
+        """Return the pids of the processes with this resource's marker variable."""
         wanted = f"{_MARK}={self._marked}".encode()
         found = []
         for folder in Path("/proc").iterdir():
@@ -125,7 +126,7 @@ class Subject:
         return sorted(found)
 
     def kill(self) -> list[int]:
-        """End everything that runs for this resource, as a crash would."""
+        """Kill all processes of this resource, as a crash would; return their pids."""
         victims = self.processes()
         for pid in victims:
             with contextlib.suppress(ProcessLookupError):
@@ -137,7 +138,7 @@ class Subject:
 
     @property
     def _marked(self) -> str:
-        """A mark that two tests at the same time do not share."""
+        """A marker value that concurrent tests do not share."""
         return f"{self.instance}@{self.folder}"
 
     def _begun(
@@ -197,18 +198,18 @@ class Subject:
 
 
 class _Pipe:
-    """Output of the agent, read while it comes: a full pipe would stop it."""
+    """Collects the agent's output as it runs, so a full pipe cannot block it."""
 
     def __init__(self, stream: IO[bytes] | None) -> None:
-        assert stream is not None, "it was asked for"
+        assert stream is not None, "the agent was started with pipes"
         self.descriptor = stream.fileno()
         self.is_open = True
-        """Whether somebody may still write to it."""
+        """Whether a writer still holds the pipe."""
         self._kept = bytearray()
         os.set_blocking(self.descriptor, False)
 
     def drain(self) -> None:
-        """Read what is there, keep its end; somebody may write for ever."""
+        """Read available output and keep its tail; bounded, in case it never ends."""
         for _ in range(_READS_MAX):
             if not self.is_open:
                 return
@@ -225,7 +226,7 @@ class _Pipe:
 
 
 def _await_exit(pid: int, pipes: Sequence[_Pipe], until: float) -> bool:
-    """Read until the process exits; tell whether it did before the deadline."""
+    """Read output until the process exits; return False at the deadline."""
     exited = os.pidfd_open(pid)
     try:
         while (left := until - time.monotonic()) > 0:

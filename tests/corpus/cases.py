@@ -9,14 +9,14 @@ LONG_AFTER = 2_000_000_000.0
 """For cases without a date: no failure of theirs is recent."""
 
 
-def unpacked(folder: Path, into: Path) -> Path:
+def unpacked(directory: Path, into: Path) -> Path:
     """Unpack the cases; return the folder that has xml, scores, dot, expected."""
-    with tarfile.open(folder / "cases.tar.xz") as packed:
+    with tarfile.open(directory / "cases.tar.xz") as packed:
         packed.extractall(into, filter="data")
     return into
 
 
-def instant(args: list[str], written: str | None) -> float | None:
+def case_time(args: list[str], written: str | None) -> float | None:
     """Return the time a case is run at: `-t TIME`, else the CIB's own, else any."""
     if args:
         moment = parse_date(args[1])

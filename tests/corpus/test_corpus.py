@@ -19,7 +19,7 @@ from clusterd.config.cib.reader import read_cib
 from clusterd.policy.decide import decide
 from clusterd.policy.output.comparison import document
 from clusterd.policy.output.dot import dot_lines
-from tests.corpus.cases import instant, unpacked
+from tests.corpus.cases import case_time, unpacked
 
 Verdict = Mapping[str, object]
 
@@ -38,16 +38,16 @@ def outcomes(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> dict[str, Outcome]:
     """Decide about every case once."""
-    folder = request.config.getoption("--corpus")
-    if folder is None:
+    directory = request.config.getoption("--corpus")
+    if directory is None:
         pytest.skip("no --corpus given")
-    cases = unpacked(folder, tmp_path_factory.mktemp("corpus"))
-    judge = _judge(folder / "score.py")
+    cases = unpacked(directory, tmp_path_factory.mktemp("corpus"))
+    scorer = _load_scorer(directory / "score.py")
     paths = sorted((cases / "expected").glob("*.json"))
-    return {path.stem: _outcome(cases, path.stem, judge) for path in paths}
+    return {path.stem: _outcome(cases, path.stem, scorer) for path in paths}
 
 
-def _judge(path: Path) -> ModuleType:
+def _load_scorer(path: Path) -> ModuleType:
     spec = importlib.util.spec_from_file_location("corpus_score", path)
     assert spec is not None
     assert spec.loader is not None
@@ -56,10 +56,10 @@ def _judge(path: Path) -> ModuleType:
     return module
 
 
-def _outcome(cases: Path, name: str, judge: ModuleType) -> Outcome:
+def _outcome(cases: Path, name: str, scorer: ModuleType) -> Outcome:
     expected = json.loads((cases / "expected" / f"{name}.json").read_text())
     cib = read_cib((cases / "xml" / f"{name}.xml").read_bytes(), file=name)
-    now = instant(expected["args"], cib.get("execution-date"))
+    now = case_time(expected["args"], cib.get("execution-date"))
     decision = decide(cib, now, trail=False, scores=True, sanitized=True)
     return Outcome(
         scores=(
@@ -70,7 +70,7 @@ def _outcome(cases: Path, name: str, judge: ModuleType) -> Outcome:
             _lines(cases / "dot" / f"{name}.dot"),
             sorted({line.strip() for line in dot_lines(decision.world)}),
         ),
-        verdict=judge.compare(expected, document(decision)),
+        verdict=scorer.compare(expected, document(decision)),
     )
 
 

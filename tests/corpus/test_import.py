@@ -22,7 +22,7 @@ from clusterd.policy.decide import Decision, decide
 from clusterd.policy.output.comparison import document
 from clusterd.policy.output.dot import dot_lines
 from clusterd.policy.to_cib.cib import configuration_to_cib
-from tests.corpus.cases import instant, unpacked
+from tests.corpus.cases import case_time, unpacked
 
 Said = tuple[object, list[str], list[str]]
 
@@ -42,10 +42,10 @@ def outcomes(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> dict[str, Outcome]:
     """Import every case once."""
-    folder = request.config.getoption("--corpus")
-    if folder is None:
+    directory = request.config.getoption("--corpus")
+    if directory is None:
         pytest.skip("no --corpus given")
-    cases = unpacked(folder, tmp_path_factory.mktemp("imported"))
+    cases = unpacked(directory, tmp_path_factory.mktemp("imported"))
     paths = sorted((cases / "expected").glob("*.json"))
     assert paths, "an empty corpus proves nothing"
     return {path.stem: _outcome(cases, path.stem) for path in paths}
@@ -55,7 +55,7 @@ def _outcome(cases: Path, name: str) -> Outcome:
     text = (cases / "xml" / f"{name}.xml").read_bytes()
     args = json.loads((cases / "expected" / f"{name}.json").read_text())["args"]
     cib = read_cib(text, file=name)
-    now = instant(args, cib.get("execution-date"))
+    now = case_time(args, cib.get("execution-date"))
     imported = import_cib(text, file=name).configuration
     again = load(write(imported), file=name, metadata=None).configuration
     return Outcome(

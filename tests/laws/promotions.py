@@ -47,7 +47,7 @@ class Call:
         """Where."""
         return self.operation.node
 
-    def tells(self, when: str, what: str, node: NodeName) -> bool:
+    def notifies(self, when: str, what: str, node: NodeName) -> bool:
         """Tell whether this is the news that `node` is about to, or did, do `what`."""
         meta = self.operation.meta
         return (
@@ -61,7 +61,7 @@ class Promotions:
     """Three nodes with a copy each. `calls`: what the agents were asked to do."""
 
     def __init__(self, seed: int) -> None:
-        self._dice = Random(seed)  # noqa: S311  # Chance, not secrets.
+        self._rng = Random(seed)  # noqa: S311  # Chance, not secrets.
         log = joined(*NODES)
         dbs = replace(
             clone("dbs", primitive(DB, *MONITORS)), promotable=True, notify=True
@@ -99,7 +99,7 @@ class Promotions:
         (monitor,) = (each for each in recurring if each.interval == PROMOTED_EVERY)
         self._commit(Record(results=(a_result(monitor, ExitCode.NOT_RUNNING),)))
 
-    def unheard(self) -> Iterator[str]:
+    def missed_notifications(self) -> Iterator[str]:
         """Yield each copy that was there at a promotion and was not told of it."""
         for promotion in self.calls:
             if promotion.operation.operation != "promote":
@@ -107,13 +107,13 @@ class Promotions:
             for node in NODES:
                 news = [each for each in self.calls if each.node == node]
                 if not any(
-                    each.tells("pre", "promote", promotion.node)
+                    each.notifies("pre", "promote", promotion.node)
                     and each.ended <= promotion.begun
                     for each in news
                 ):
                     yield f"{node}: {promotion.node} is about to be promoted"
                 if not any(
-                    each.tells("post", "promote", promotion.node)
+                    each.notifies("post", "promote", promotion.node)
                     and each.begun >= promotion.ended
                     for each in news
                 ):
@@ -121,7 +121,7 @@ class Promotions:
 
     def _later(self, least: float, most: float, happen: Callable[[], None]) -> None:
         self._events += 1
-        at = self._scene.now + self._dice.uniform(least, most)
+        at = self._scene.now + self._rng.uniform(least, most)
         heapq.heappush(self._queue, (at, self._events, happen))
 
     def _follow(self, effects: list[Effect]) -> None:
@@ -157,10 +157,8 @@ class Promotions:
 
     def _begin(self, operation: Operation) -> None:
         begun = self._scene.now
-        is_slow = self._dice.random() < 0.3
-        took = (
-            self._dice.uniform(0.5, 2.0) if is_slow else self._dice.uniform(0.02, 0.2)
-        )
+        is_slow = self._rng.random() < 0.3
+        took = self._rng.uniform(0.5, 2.0) if is_slow else self._rng.uniform(0.02, 0.2)
         if operation.operation in BECOMES:
             self._later(0.0, took, lambda: self._rate(operation))
         self._later(took, took, lambda: self._end(operation, begun))

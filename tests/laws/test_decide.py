@@ -17,7 +17,7 @@ from clusterd.policy.output.dot import dot_lines
 from clusterd.policy.output.result_events import result_events
 from clusterd.policy.output.simulation import execute
 from clusterd.policy.output.summary_line import texts
-from tests.bench.differential.shapes import configuration, text
+from tests.bench.differential.random_config import configuration, text
 
 NOW = 1_800_000_000.0
 SEEDS = st.integers(min_value=0, max_value=1_000_000)

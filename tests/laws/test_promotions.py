@@ -13,6 +13,6 @@ def test_each_copy_hears_of_each_promotion(seed: int) -> None:
     played.kill_the_promoted()
     played.play(until=60.0)
 
-    assert list(played.unheard()) == []
+    assert list(played.missed_notifications()) == []
     assert played.is_settled
     assert sorted(played.roles.values()) == ["promoted", "unpromoted", "unpromoted"]

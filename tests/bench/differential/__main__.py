@@ -74,11 +74,11 @@ def _outcomes(
 
 
 def _tell(outcome: Outcome, report: Report, total: int) -> None:
-    if outcome.fault:
-        _note(f"seed {outcome.seed}: oracle: {outcome.fault}")
+    if outcome.error:
+        _note(f"seed {outcome.seed}: oracle: {outcome.error}")
     elif outcome.unexplained:
-        told = "; ".join(outcome.story)
-        _note(f"seed {outcome.seed}: {', '.join(sorted(outcome.apart))} ({told})")
+        told = "; ".join(outcome.edits)
+        _note(f"seed {outcome.seed}: {', '.join(sorted(outcome.differing))} ({told})")
     done = report.inputs + report.skipped
     if done % 100 == 0:
         _note(f"{done} of {total}: {100 * report.share:.2f} %")
@@ -89,12 +89,12 @@ def _note(text: str) -> None:
     sys.stderr.write(f"{text}\n")
 
 
-def _keep(outcome: Outcome, folder: Path, *, shrink: bool) -> None:
-    folder.mkdir(parents=True, exist_ok=True)
+def _keep(outcome: Outcome, directory: Path, *, shrink: bool) -> None:
+    directory.mkdir(parents=True, exist_ok=True)
     if shrink:
         outcome = smallest(outcome)
-    (folder / f"{outcome.seed}.xml").write_bytes(outcome.cib)
-    (folder / f"{outcome.seed}.txt").write_text("\n".join(outcome.lines) + "\n")
+    (directory / f"{outcome.seed}.xml").write_bytes(outcome.cib)
+    (directory / f"{outcome.seed}.txt").write_text("\n".join(outcome.lines) + "\n")
 
 
 if __name__ == "__main__":

@@ -5,15 +5,15 @@ from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
 
-from tests.bench.differential.dialect import in_old_words
-from tests.bench.differential.known import Ask, explanation
-from tests.bench.differential.life import OracleFault, situation
+from tests.bench.differential.known_differences import Ask, explanation
+from tests.bench.differential.legacy_cib import to_legacy_cib
 from tests.bench.differential.oracle import ask
 from tests.bench.differential.ours import decided
+from tests.bench.differential.random_history import OracleError, random_cib
 from tests.bench.differential.variants import variant
-from tests.bench.differential.verdict import Verdict, lines_apart, parts_apart
+from tests.bench.differential.verdict import Verdict, differing_lines, differing_parts
 
-ITSELF = "the file differs before anything happens to it"
+BASE_FILE_DIFFERS = "the file differs before anything happens to it"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -22,75 +22,79 @@ class Outcome:
 
     seed: int
     cib: bytes = b""
-    apart: frozenset[str] = frozenset()
+    differing: frozenset[str] = frozenset()
     """Names of the parts that differ; `crash` if ours died."""
     lines: tuple[str, ...] = ()
     known: tuple[str, ...] = ()
     """The known differences that explain all of it."""
-    fault: str = ""
+    error: str = ""
     """Why the oracle said nothing."""
-    story: tuple[str, ...] = ()
+    edits: tuple[str, ...] = ()
     """Of a variant: the file it is one of, and the edits."""
 
     @property
     def unexplained(self) -> bool:
         """Whether this is a finding."""
-        return bool(self.apart) and not self.known
+        return bool(self.differing) and not self.known
 
 
 def compare(seed: int, *, rare: bool = False, files: tuple[Path, ...] = ()) -> Outcome:
     """Decide the input of a seed twice: a random cluster, or a variant of a file."""
     with tempfile.TemporaryDirectory() as name:
-        folder = Path(name)
+        directory = Path(name)
         if files:
-            cib, story = variant(files, seed)
-            outcome = replace(judge(seed, cib, oracle_in(folder)), story=story)
-            file = next(each for each in files if each.stem == story[0])
+            cib, edits = variant(files, seed)
+            outcome = replace(compare_cib(seed, cib, oracle_in(directory)), edits=edits)
+            file = next(each for each in files if each.stem == edits[0])
             if outcome.unexplained and _differs_itself(file):
-                return replace(outcome, known=(ITSELF,))
+                return replace(outcome, known=(BASE_FILE_DIFFERS,))
             return outcome
         try:
-            cib = situation(seed, folder, rare=rare)
-        except OracleFault as fault:
-            return Outcome(seed=seed, fault=str(fault))
-        return judge(seed, cib, oracle_in(folder))
+            cib = random_cib(seed, directory, rare=rare)
+        except OracleError as error:
+            return Outcome(seed=seed, error=str(error))
+        return compare_cib(seed, cib, oracle_in(directory))
 
 
 @cache
 def _differs_itself(file: Path) -> bool:
     """Tell whether a file is decided otherwise before anything happens to it."""
     with tempfile.TemporaryDirectory() as name:
-        outcome = judge(0, in_old_words(file.read_bytes()), oracle_in(Path(name)))
-    return bool(outcome.apart)
+        outcome = compare_cib(
+            0, to_legacy_cib(file.read_bytes()), oracle_in(Path(name))
+        )
+    return bool(outcome.differing)
 
 
-def oracle_in(folder: Path) -> Ask:
+def oracle_in(directory: Path) -> Ask:
     """Return the oracle, working in a folder."""
-    source = folder / "input.xml"
+    source = directory / "input.xml"
 
     def asked(cib: bytes) -> Verdict:
         source.write_bytes(cib)
-        return ask(source, folder)
+        return ask(source, directory)
 
     return asked
 
 
-def judge(seed: int, cib: bytes, oracle: Ask) -> Outcome:
+def compare_cib(seed: int, cib: bytes, oracle: Ask) -> Outcome:
     """Let both decide `cib` and name the differences."""
     try:
         theirs = oracle(cib)
         ours = decided(cib)
-        apart = parts_apart(ours, theirs)
+        apart = differing_parts(ours, theirs)
         known = explanation(cib, theirs, oracle) if apart else ()
-    except OracleFault as fault:
-        return Outcome(seed=seed, cib=cib, fault=str(fault))
-    except Exception as fault:  # noqa: BLE001  # Any escape is a finding.
-        line = f"{type(fault).__name__}: {fault}"
-        return Outcome(seed=seed, cib=cib, apart=frozenset({"crash"}), lines=(line,))
+    except OracleError as error:
+        return Outcome(seed=seed, cib=cib, error=str(error))
+    except Exception as error:  # noqa: BLE001  # Any escape is a finding.
+        line = f"{type(error).__name__}: {error}"
+        return Outcome(
+            seed=seed, cib=cib, differing=frozenset({"crash"}), lines=(line,)
+        )
     return Outcome(
         seed=seed,
         cib=cib,
-        apart=apart,
-        lines=tuple(lines_apart(ours, theirs)),
+        differing=apart,
+        lines=tuple(differing_lines(ours, theirs)),
         known=known,
     )

@@ -6,7 +6,7 @@ Each returns what it did in words, or nothing if there was nothing to edit.
 from random import Random
 from xml.etree.ElementTree import Element, SubElement
 
-from tests.bench.differential.dialect import set_option
+from tests.bench.differential.legacy_cib import set_option
 
 _OPTIONS = {
     "no-quorum-policy": ("stop", "freeze", "ignore", "demote", "suicide"),
@@ -75,44 +75,44 @@ _OF_OPERATIONS = (
 )
 
 
-def option(root: Element, dice: Random) -> str:
+def option(root: Element, rng: Random) -> str:
     """Set a cluster option."""
-    name = dice.choice(list(_OPTIONS))
-    value = dice.choice(_OPTIONS[name])
+    name = rng.choice(list(_OPTIONS))
+    value = rng.choice(_OPTIONS[name])
     set_option(root, name, value)
     return f"{name}={value}"
 
 
-def quorum(root: Element, dice: Random) -> str:
+def quorum(root: Element, rng: Random) -> str:
     """Win or lose quorum."""
-    root.set("have-quorum", dice.choice(("0", "0", "1")))
+    root.set("have-quorum", rng.choice(("0", "0", "1")))
     return f"have-quorum={root.get('have-quorum')}"
 
 
-def meta(root: Element, dice: Random) -> str:
+def meta(root: Element, rng: Random) -> str:
     """Set a meta-attribute of a resource."""
     resources = _resources(root)
     if not resources:
         return ""
-    resource = dice.choice(resources)
+    resource = rng.choice(resources)
     is_clone = resource.tag in {"clone", "master"}
-    table = _META_OF_CLONES if is_clone and dice.random() < 0.7 else _META
-    name = dice.choice(list(table))
-    value = dice.choice(table[name])
+    table = _META_OF_CLONES if is_clone and rng.random() < 0.7 else _META
+    name = rng.choice(list(table))
+    value = rng.choice(table[name])
     _set_meta(resource, name, value)
     return f"{resource.get('id')}: {name}={value}"
 
 
-def constraint(root: Element, dice: Random) -> str:
+def constraint(root: Element, rng: Random) -> str:
     """Change a constraint, or take it away."""
     section = root.find("configuration/constraints")
     if section is None or not len(section):
         return ""
-    one = dice.choice(list(section))
-    if dice.random() < 0.2:
+    one = rng.choice(list(section))
+    if rng.random() < 0.2:
         section.remove(one)
         return f"without {one.get('id')}"
-    name, value = dice.choice(_OF_CONSTRAINTS.get(one.tag, (("", ""),)))
+    name, value = rng.choice(_OF_CONSTRAINTS.get(one.tag, (("", ""),)))
     rule = one.find("rule")
     holder = rule if rule is not None and name == "score" else one
     if not name or (name == "score" and "score" not in holder.attrib):
@@ -123,14 +123,14 @@ def constraint(root: Element, dice: Random) -> str:
     return f"{one.get('id')}: {name}={value}"
 
 
-def new_constraint(root: Element, dice: Random) -> str:
+def new_constraint(root: Element, rng: Random) -> str:
     """Tie two resources together, always the later one to the earlier: no circles."""
     section = root.find("configuration/constraints")
     bundled = set(root.findall("configuration/resources/bundle/primitive"))
     resources = [each for each in _resources(root) if each not in bundled]
     if section is None or len(resources) < 2:
         return ""
-    first, second = sorted(dice.sample(range(len(resources)), 2))
+    first, second = sorted(rng.sample(range(len(resources)), 2))
     earlier, later = resources[first], resources[second]
     if later in set(earlier.iter()):
         return ""
@@ -139,44 +139,44 @@ def new_constraint(root: Element, dice: Random) -> str:
         later.get("id", ""),
         earlier.get("id", ""),
     )
-    if dice.random() < 0.5:
-        score = dice.choice(("INFINITY", "INFINITY", "-INFINITY", "100", "-100"))
+    if rng.random() < 0.5:
+        score = rng.choice(("INFINITY", "INFINITY", "-INFINITY", "100", "-100"))
         ends = {"id": name, "rsc": mine, "with-rsc": other, "score": score}
         SubElement(section, "rsc_colocation", ends)
         return f"{mine} with {other}: {score}"
-    kind = dice.choice(("Mandatory", "Mandatory", "Optional", "Serialize"))
+    kind = rng.choice(("Mandatory", "Mandatory", "Optional", "Serialize"))
     ends = {"id": name, "first": other, "then": mine, "kind": kind}
     SubElement(section, "rsc_order", ends)
     return f"{other} then {mine}: {kind}"
 
 
-def operation(root: Element, dice: Random) -> str:
+def operation(root: Element, rng: Random) -> str:
     """Change a configured operation."""
     operations = root.findall("configuration/resources//op")
     if not operations:
         return ""
-    one = dice.choice(operations)
-    name, value = dice.choice(_OF_OPERATIONS)
+    one = rng.choice(operations)
+    name, value = rng.choice(_OF_OPERATIONS)
     one.set(name, value)
     return f"{one.get('id')}: {name}={value}"
 
 
-def parameter(root: Element, dice: Random) -> str:
+def parameter(root: Element, rng: Random) -> str:
     """Change a parameter of a resource: what runs has another digest."""
     pairs = root.findall("configuration/resources//instance_attributes/nvpair")
     if not pairs:
         return ""
-    one = dice.choice(pairs)
+    one = rng.choice(pairs)
     one.set("value", f"{one.get('value')}x")
     return f"{one.get('id')} changed"
 
 
-def removal(root: Element, dice: Random) -> str:
+def removal(root: Element, rng: Random) -> str:
     """Remove a top-level resource with its constraints; its history stays."""
     section = root.find("configuration/resources")
     if section is None or len(section) < 2 or section.find("template") is not None:
         return ""
-    gone = dice.choice(list(section))
+    gone = rng.choice(list(section))
     section.remove(gone)
     names = {each.get("id") for each in gone.iter()}
     constraints = root.find("configuration/constraints")

@@ -4,7 +4,7 @@ import re
 import subprocess
 from pathlib import Path
 
-from tests.bench.differential.life import OracleFault
+from tests.bench.differential.random_history import OracleError
 from tests.bench.differential.verdict import Verdict
 
 SUMMARY = re.compile(
@@ -13,9 +13,9 @@ SUMMARY = re.compile(
 )
 
 
-def ask(cib: Path, folder: Path) -> Verdict:
+def ask(cib: Path, directory: Path) -> Verdict:
     """Let the installed `crm_simulate` decide."""
-    dot = folder / "oracle.dot"
+    dot = directory / "oracle.dot"
     dot.unlink(missing_ok=True)
     done = subprocess.run(
         ["crm_simulate", "-R", "-s", "-x", cib, "-D", dot],
@@ -24,7 +24,7 @@ def ask(cib: Path, folder: Path) -> Verdict:
         check=False,
     )
     if done.returncode != 0 or not dot.exists():
-        raise OracleFault(done.stderr.decode(errors="replace")[-300:])
+        raise OracleError(done.stderr.decode(errors="replace")[-300:])
     output = done.stdout.decode(errors="replace")
     actions, edges = dot_lines(dot.read_text().splitlines())
     return Verdict(

@@ -21,18 +21,18 @@ class Report:
 
     def add(self, outcome: Outcome) -> None:
         """Count one."""
-        if outcome.fault:
+        if outcome.error:
             self.skipped += 1
             return
         self.inputs += 1
-        self.decided_alike += not outcome.apart & (DECISIONS | {"crash"})
-        if not outcome.apart:
+        self.decided_alike += not outcome.differing & (DECISIONS | {"crash"})
+        if not outcome.differing:
             self.same += 1
         elif outcome.known:
             self.explained += 1
             self.known.update(outcome.known)
         else:
-            self.parts.update(outcome.apart)
+            self.parts.update(outcome.differing)
 
     @property
     def share(self) -> float:

@@ -6,7 +6,7 @@ from pathlib import Path
 from xml.etree import ElementTree as ET
 from xml.etree.ElementTree import Element
 
-from tests.bench.differential.compare import Outcome, judge, oracle_in
+from tests.bench.differential.compare import Outcome, compare_cib, oracle_in
 
 REMOVABLE = {
     "primitive", "group", "clone", "meta_attributes", "instance_attributes", "nvpair",
@@ -22,10 +22,10 @@ def smallest(outcome: Outcome) -> Outcome:
         oracle = oracle_in(Path(name))
 
         def still(cib: bytes) -> bool:
-            found = judge(outcome.seed, cib, oracle)
-            return found.unexplained and outcome.apart <= found.apart
+            found = compare_cib(outcome.seed, cib, oracle)
+            return found.unexplained and outcome.differing <= found.differing
 
-        return judge(outcome.seed, shrink(outcome.cib, still), oracle)
+        return compare_cib(outcome.seed, shrink(outcome.cib, still), oracle)
 
 
 def shrink(cib: bytes, disagrees: Callable[[bytes], bool], limit: int = 600) -> bytes:

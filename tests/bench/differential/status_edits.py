@@ -26,49 +26,49 @@ _ATTRIBUTES = (
 _CODES = ("0", "1", "2", "3", "4", "5", "6", "7", "8", "9", "190", "191")
 
 
-def node_changes(root: Element, dice: Random) -> str:
+def node_changes(root: Element, rng: Random) -> str:
     """Let a cluster node come, go, or be unclear."""
     states = [s for s in _states(root) if s.get("remote_node") is None]
     if not states:
         return ""
-    state = dice.choice(states)
-    what = dice.choice(list(_PRESENCES))
+    state = rng.choice(states)
+    what = rng.choice(list(_PRESENCES))
     names = ("in_ccm", "crmd", "join", "expected")
     state.attrib.update(zip(names, _PRESENCES[what], strict=True))
     return f"{state.get('uname')} {what}"
 
 
-def node_attribute(root: Element, dice: Random) -> str:
+def node_attribute(root: Element, rng: Random) -> str:
     """Set an attribute that means something to the scheduler."""
-    return _set_transient(root, dice, *dice.choice(_ATTRIBUTES))
+    return _set_transient(root, rng, *rng.choice(_ATTRIBUTES))
 
 
-def promotion_score(root: Element, dice: Random) -> str:
+def promotion_score(root: Element, rng: Random) -> str:
     """Let an agent say how good its copy is."""
-    name = _primitive(root, dice)
-    score = dice.choice(("5", "10", "100", "-1", "0", "INFINITY", "-INFINITY"))
-    return _set_transient(root, dice, f"master-{name}", score) if name else ""
+    name = _primitive(root, rng)
+    score = rng.choice(("5", "10", "100", "-1", "0", "INFINITY", "-INFINITY"))
+    return _set_transient(root, rng, f"master-{name}", score) if name else ""
 
 
-def failures(root: Element, dice: Random) -> str:
+def failures(root: Element, rng: Random) -> str:
     """Let a resource have failed on a node."""
-    name = _primitive(root, dice)
-    operation = dice.choice(("start_0", "monitor_10000", "stop_0"))
-    count = dice.choice(("1", "3", "INFINITY"))
+    name = _primitive(root, rng)
+    operation = rng.choice(("start_0", "monitor_10000", "stop_0"))
+    count = rng.choice(("1", "3", "INFINITY"))
     if not name:
         return ""
-    return _set_transient(root, dice, f"fail-count-{name}#{operation}", count)
+    return _set_transient(root, rng, f"fail-count-{name}#{operation}", count)
 
 
-def result(root: Element, dice: Random) -> str:
+def result(root: Element, rng: Random) -> str:
     """Let an operation have ended otherwise, or not yet."""
     operations = list(root.iter("lrm_rsc_op"))
     if not operations:
         return ""
-    operation = dice.choice(operations)
+    operation = rng.choice(operations)
     key = operation.get("transition-key") or "1:1:0:nobody"
-    code, status = dice.choice(_CODES), "4"
-    match dice.randrange(6):
+    code, status = rng.choice(_CODES), "4"
+    match rng.randrange(6):
         case 0:
             code, status = "193", "-1"
             operation.set("call-id", "-1")
@@ -83,27 +83,27 @@ def result(root: Element, dice: Random) -> str:
     return f"{operation.get('id')}: status {status}, exit code {code}"
 
 
-def forgotten(root: Element, dice: Random) -> str:
+def forgotten(root: Element, rng: Random) -> str:
     """Let a node have forgotten an operation, or all of a resource."""
-    tag = dice.choice(("lrm_resource", "lrm_resources"))
+    tag = rng.choice(("lrm_resource", "lrm_resources"))
     parents = [each for each in root.iter(tag) if len(each)]
     if not parents:
         return ""
-    parent = dice.choice(parents)
-    gone = dice.choice(list(parent))
+    parent = rng.choice(parents)
+    gone = rng.choice(list(parent))
     parent.remove(gone)
     return f"forgot {gone.get('id')}"
 
 
-def seen_twice(root: Element, dice: Random) -> str:
+def seen_twice(root: Element, rng: Random) -> str:
     """Let another node remember the same of a resource."""
     homes = [each for each in root.iter("lrm_resources") if len(each)]
     others = list(root.iter("lrm_resources"))
     if not homes or len(others) < 2:
         return ""
-    home = dice.choice(homes)
-    there = dice.choice([each for each in others if each is not home])
-    seen = dice.choice(list(home))
+    home = rng.choice(homes)
+    there = rng.choice([each for each in others if each is not home])
+    seen = rng.choice(list(home))
     for known in there.findall("lrm_resource"):
         if known.get("id") == seen.get("id"):
             there.remove(known)
@@ -111,13 +111,13 @@ def seen_twice(root: Element, dice: Random) -> str:
     return f"{seen.get('id')} is seen twice"
 
 
-def ticket(root: Element, dice: Random) -> str:
+def ticket(root: Element, rng: Random) -> str:
     """Grant, revoke or suspend a ticket."""
     names = sorted({each.get("ticket", "") for each in root.iter("rsc_ticket")})
     status = root.find("status")
     if not names or status is None:
         return ""
-    name = dice.choice(names)
+    name = rng.choice(names)
     tickets = status.find("tickets")
     if tickets is None:
         tickets = Element("tickets")
@@ -125,7 +125,7 @@ def ticket(root: Element, dice: Random) -> str:
     for known in tickets.findall("ticket_state"):
         if known.get("id") == name:
             tickets.remove(known)
-    granted, standby = dice.choice(
+    granted, standby = rng.choice(
         (("true", "false"), ("false", "false"), ("true",) * 2)
     )
     attributes = {"id": name, "granted": granted, "standby": standby}
@@ -137,18 +137,18 @@ def _states(root: Element) -> list[Element]:
     return root.findall("status/node_state")
 
 
-def _primitive(root: Element, dice: Random) -> str:
+def _primitive(root: Element, rng: Random) -> str:
     names = [
         e.get("id", "") for e in root.findall("configuration/resources//primitive")
     ]
-    return dice.choice(names) if names else ""
+    return rng.choice(names) if names else ""
 
 
-def _set_transient(root: Element, dice: Random, name: str, value: str) -> str:
+def _set_transient(root: Element, rng: Random, name: str, value: str) -> str:
     states = _states(root)
     if not states:
         return ""
-    state = dice.choice(states)
+    state = rng.choice(states)
     mine = state.get("id") or ""
     attributes = state.find("transient_attributes")
     if attributes is None:

@@ -8,7 +8,7 @@ from xml.etree import ElementTree as ET
 from xml.etree.ElementTree import Element
 
 from tests.bench.differential import configuration_edits, status_edits
-from tests.bench.differential.dialect import in_old_words
+from tests.bench.differential.legacy_cib import to_legacy_cib
 
 Edit: TypeAlias = Callable[[Element, Random], str]
 
@@ -26,8 +26,8 @@ EDITS: tuple[Edit, ...] = (
 
 def variant(files: tuple[Path, ...], seed: int) -> tuple[bytes, tuple[str, ...]]:
     """Return a CIB of `files` with one to four edits, and the edits in words."""
-    dice = Random(seed)  # noqa: S311  # Reproducible on purpose.
-    file = dice.choice(files)
-    root = ET.fromstring(in_old_words(file.read_bytes()))  # noqa: S314
-    made = [dice.choice(EDITS)(root, dice) for _ in range(dice.choice((1, 2, 3, 4)))]
+    rng = Random(seed)  # noqa: S311  # Reproducible on purpose.
+    file = rng.choice(files)
+    root = ET.fromstring(to_legacy_cib(file.read_bytes()))  # noqa: S314
+    made = [rng.choice(EDITS)(root, rng) for _ in range(rng.choice((1, 2, 3, 4)))]
     return ET.tostring(root), (file.stem, *filter(None, made))

@@ -22,12 +22,12 @@ class Verdict:
         return found
 
 
-def parts_apart(ours: Verdict, theirs: Verdict) -> frozenset[str]:
+def differing_parts(ours: Verdict, theirs: Verdict) -> frozenset[str]:
     """Return the names of the parts that differ."""
     return frozenset(name for name in PARTS if ours.part(name) != theirs.part(name))
 
 
-def lines_apart(ours: Verdict, theirs: Verdict) -> list[str]:
+def differing_lines(ours: Verdict, theirs: Verdict) -> list[str]:
     """Return what only one of the two says."""
     apart = []
     for name in PARTS:

@@ -4,7 +4,7 @@ from clusterd.model.names import ResourceName
 from clusterd.model.transition import Transition
 from clusterd.policy.explain.transition import explain
 from clusterd.policy.render import render_placement, render_plan, render_summary
-from tests.golden.policy.story import read_cluster
+from tests.golden.policy.scenario import read_cluster
 from tests.unit.policy.cluster import Cluster
 
 RULE = "----"
@@ -13,11 +13,11 @@ RULE = "----"
 def expected_of(text: str) -> str:
     """Return the case as it is when the policy is asked again."""
     head, sections = split(text)
-    told = read_cluster(head)
-    transition = told.plan()
+    live = read_cluster(head)
+    transition = live.plan()
     parts = [head.rstrip() + "\n"]
     parts += (
-        f"{title}\n{RULE}\n{_section(title, told, transition)}" for title in sections
+        f"{title}\n{RULE}\n{_section(title, live, transition)}" for title in sections
     )
     return "".join(parts)
 
@@ -30,7 +30,7 @@ def split(text: str) -> tuple[str, list[str]]:
     return "\n".join(lines[: places[0]]), titles
 
 
-def _section(title: str, told: Cluster, transition: Transition) -> str:
+def _section(title: str, live: Cluster, transition: Transition) -> str:
     match title.split():
         case ["plan"]:
             return render_plan(transition)
@@ -39,7 +39,7 @@ def _section(title: str, told: Cluster, transition: Transition) -> str:
         case ["recheck"]:
             return f"{transition.recheck_wall}\n"
         case ["why", name]:
-            found = explain(transition, told.configuration, ResourceName(name))
+            found = explain(transition, live.configuration, ResourceName(name))
             return "".join(render_placement(each) for each in found.placements)
         case _:
             raise ValueError(f"what is section `{title}`?")

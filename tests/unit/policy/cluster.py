@@ -147,7 +147,7 @@ class Cluster:
     fault: Fault = no_fault
     shared: set[str] = field(default_factory=set)
     """Primitives that may run more than once: copies of clones."""
-    told: list[str] = field(default_factory=list)
+    executed: list[str] = field(default_factory=list)
 
     def __repr__(self) -> str:
         """Return what a failing law needs to be understood."""
@@ -160,7 +160,7 @@ class Cluster:
         parts = [f"nodes {nodes}", *map(repr, self.configuration.resources)]
         parts += [*map(repr, self.configuration.constraints), *known]
         parts += [*map(repr, self.status.holds), *map(repr, self.status.fail_counts)]
-        return "\n".join([*parts, f"told {self.told}"])
+        return "\n".join([*parts, f"told {self.executed}"])
 
     def state(self) -> ClusterState:
         """Return what the policy sees."""
@@ -191,7 +191,7 @@ class Cluster:
             if not transition.actions:
                 return self
             self.carry_out(transition)
-        raise AssertionError(f"still busy after {rounds} plans: {self.told[-10:]}")
+        raise AssertionError(f"still busy after {rounds} plans: {self.executed[-10:]}")
 
     def carry_out(self, transition: Transition) -> None:
         """Do every action whose predecessors succeeded."""
@@ -202,7 +202,9 @@ class Cluster:
 
     def do(self, action: Action) -> bool:
         """Carry out one action; tell whether it succeeded."""
-        self.told.append(f"{action.kind.value} {action.instance or ''} {action.node}")
+        self.executed.append(
+            f"{action.kind.value} {action.instance or ''} {action.node}"
+        )
         match action.kind:
             case ActionKind.FENCE:
                 self.release(action.node)

@@ -25,49 +25,49 @@ def a_pair() -> Cluster:
     ).settle()
 
 
-def held(told: Cluster, *holds: Hold) -> Cluster:
+def held(live: Cluster, *holds: Hold) -> Cluster:
     """Return the cluster with these holds."""
-    return replace(told, status=replace(told.status, holds=holds))
+    return replace(live, status=replace(live.status, holds=holds))
 
 
 def test_the_first_hold_to_end_says_when_to_look_again() -> None:
     """`recheck_wall` is the earliest of all ends still to come."""
-    told = held(
+    live = held(
         a_pair(),
         Hold(kind=HoldKind.BAN, node=N2, resource=VIP, until_wall=1500.0),
         Hold(kind=HoldKind.BAN, node=N1, resource=VIP, until_wall=1200.0),
         Hold(kind=HoldKind.PIN, node=N1, resource=VIP, until_wall=900.0),
     )
 
-    assert told.plan().recheck_wall == 1200.0
+    assert live.plan().recheck_wall == 1200.0
 
 
 def test_a_ban_of_both_nodes_stops_it() -> None:
     """-INFINITY beats everything (PLC-2)."""
     bans = [Hold(kind=HoldKind.BAN, node=node, resource=VIP) for node in (N1, N2)]
 
-    told = held(a_pair(), *bans, Hold(kind=HoldKind.PIN, node=N1, resource=VIP))
+    live = held(a_pair(), *bans, Hold(kind=HoldKind.PIN, node=N1, resource=VIP))
 
-    assert lines(told.plan()) == ["stop vip n1"]
+    assert lines(live.plan()) == ["stop vip n1"]
 
 
 def test_maintenance_of_the_whole_cluster_rests_everything() -> None:
     """Neither node nor resource: all of it (INP-45)."""
-    told = held(a_pair(), Hold(kind=HoldKind.MAINTENANCE))
-    told.configuration = replace(
-        told.configuration, nodes=(NodeSettings(name=N1, standby=True),)
+    live = held(a_pair(), Hold(kind=HoldKind.MAINTENANCE))
+    live.configuration = replace(
+        live.configuration, nodes=(NodeSettings(name=N1, standby=True),)
     )
 
-    assert lines(told.plan()) == []
+    assert lines(live.plan()) == []
 
 
 def test_maintenance_of_a_group_covers_its_members() -> None:
     """A hold names what the administrator named."""
     web = group("web", primitive("ip"), primitive("app"))
-    told = cluster(["n1", "n2"], [web]).settle()
+    live = cluster(["n1", "n2"], [web]).settle()
 
     resting = held(
-        told,
+        live,
         Hold(kind=HoldKind.MAINTENANCE, resource=ResourceName("web")),
         Hold(kind=HoldKind.STANDBY, node=N1),
     )
@@ -77,10 +77,10 @@ def test_maintenance_of_a_group_covers_its_members() -> None:
 
 def test_a_move_ends_where_it_was_asked_to() -> None:
     """D11: and it stays there after the move is over, by its stickiness."""
-    told = a_pair()
+    live = a_pair()
     moving = replace(
-        told,
-        status=replace(told.status, moves=(Move(resource=VIP, node=N2, source=N1),)),
+        live,
+        status=replace(live.status, moves=(Move(resource=VIP, node=N2, source=N1),)),
     )
 
     moving.settle()
@@ -93,12 +93,12 @@ def test_a_move_ends_where_it_was_asked_to() -> None:
 def test_a_move_of_a_member_moves_its_group() -> None:
     """Members stay together."""
     web = group("web", primitive("ip"), primitive("app"))
-    told = cluster(["n1", "n2"], [web], defaults=Meta(stickiness=100)).settle()
+    live = cluster(["n1", "n2"], [web], defaults=Meta(stickiness=100)).settle()
     move = Move(resource=ResourceName("app"), node=N2, source=N1)
 
-    told.status = replace(told.status, moves=(move,))
+    live.status = replace(live.status, moves=(move,))
 
-    assert starts_and_stops(told.plan()) == [
+    assert starts_and_stops(live.plan()) == [
         "stop app n1",
         "stop ip n1",
         "start ip n2",
@@ -108,7 +108,7 @@ def test_a_move_of_a_member_moves_its_group() -> None:
 
 def test_a_move_to_a_node_that_is_gone_changes_nothing() -> None:
     """A wish is no command: what cannot be, is not."""
-    told = held(a_pair(), Hold(kind=HoldKind.STANDBY, node=N2))
-    told.status = replace(told.status, moves=(Move(resource=VIP, node=N2, source=N1),))
+    live = held(a_pair(), Hold(kind=HoldKind.STANDBY, node=N2))
+    live.status = replace(live.status, moves=(Move(resource=VIP, node=N2, source=N1),))
 
-    assert lines(told.plan()) == []
+    assert lines(live.plan()) == []

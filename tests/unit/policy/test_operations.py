@@ -10,17 +10,17 @@ from clusterd.model.transition import ActionKind
 from tests.unit.policy.cluster import Cluster, clone, cluster, monitor, primitive
 
 
-def operations(told: Cluster, kind: ActionKind) -> list[Operation]:
+def operations(live: Cluster, kind: ActionKind) -> list[Operation]:
     """Return what nodes are told to do of that kind."""
-    return [a.operation for a in told.plan().actions if a.kind is kind and a.operation]
+    return [a.operation for a in live.plan().actions if a.kind is kind and a.operation]
 
 
 def test_a_start_carries_everything_but_the_coordinators_part() -> None:
     """Identity and session are for the coordinator to fill in."""
     made = primitive("vip", OperationSpec(name="start", timeout=7.0), ip="10.0.0.1")
-    told = cluster(["n1"], [made])
+    live = cluster(["n1"], [made])
 
-    (start,) = operations(told, ActionKind.START)
+    (start,) = operations(live, ActionKind.START)
 
     assert (start.operation_id, start.session, start.transition) == ("", 0, "")
     assert (start.operation, start.interval, start.timeout) == ("start", 0.0, 7.0)
@@ -42,9 +42,9 @@ def test_a_monitor_has_its_interval_and_its_own_parameters() -> None:
         on_fail=OnFail.BLOCK,
         params={"OCF_CHECK_LEVEL": "10"},
     )
-    told = cluster(["n1"], [primitive("vip", deep, ip="1")])
+    live = cluster(["n1"], [primitive("vip", deep, ip="1")])
 
-    (watch,) = operations(told, ActionKind.MONITOR)
+    (watch,) = operations(live, ActionKind.MONITOR)
 
     assert watch.interval == 10.0
     assert watch.meta["interval"] == "10000"
@@ -54,9 +54,9 @@ def test_a_monitor_has_its_interval_and_its_own_parameters() -> None:
 
 def test_a_probe_expects_nothing() -> None:
     """Without a name and interval agents know it is a probe."""
-    told = cluster(["n1"], [primitive("vip", monitor(timeout=3.0))])
+    live = cluster(["n1"], [primitive("vip", monitor(timeout=3.0))])
 
-    (probe,) = operations(told, ActionKind.PROBE)
+    (probe,) = operations(live, ActionKind.PROBE)
 
     assert (probe.operation, probe.expected) == ("monitor", 7)
     assert "name" not in probe.meta
@@ -68,16 +68,16 @@ def test_a_probe_expects_nothing() -> None:
 
 def test_without_a_word_an_operation_may_take_twenty_seconds() -> None:
     """INP-14."""
-    told = cluster(["n1"], [primitive("vip")])
+    live = cluster(["n1"], [primitive("vip")])
 
-    assert {each.timeout for each in operations(told, ActionKind.PROBE)} == {20.0}
+    assert {each.timeout for each in operations(live, ActionKind.PROBE)} == {20.0}
 
 
 def test_a_copy_knows_that_it_is_one() -> None:
     """`ocf_is_clone` decides by clone_max; a copy needs no lease."""
-    told = cluster(["n1", "n2"], [clone("all", primitive("each"))])
+    live = cluster(["n1", "n2"], [clone("all", primitive("each"))])
 
-    starts = operations(told, ActionKind.START)
+    starts = operations(live, ActionKind.START)
 
     assert [start.instance for start in starts] == ["each:0", "each:1"]
     assert starts[1].meta["clone"] == "1"
@@ -93,9 +93,9 @@ def test_two_copies_on_one_node_are_one() -> None:
     greedy = Clone(
         name=ResourceName("all"), child=primitive("each"), maximum=4, maximum_per_node=2
     )
-    told = cluster(["n1", "n2"], [greedy])
+    live = cluster(["n1", "n2"], [greedy])
 
-    assert len(operations(told, ActionKind.START)) == 2
+    assert len(operations(live, ActionKind.START)) == 2
 
 
 def test_release_and_doubt_come_from_the_settings() -> None:
@@ -106,9 +106,9 @@ def test_release_and_doubt_come_from_the_settings() -> None:
         meta=Meta(release=Release.KERNEL, events=False),
     )
     kept = replace(primitive("cache"), meta=Meta(on_doubt=OnDoubt.KEEP))
-    told = cluster(["n1"], [kernel, kept])
+    live = cluster(["n1"], [kernel, kept])
 
-    vip, cache = operations(told, ActionKind.START)
+    vip, cache = operations(live, ActionKind.START)
 
     assert (vip.exclusive, vip.release, vip.watch) == (True, "kernel", False)
     assert (cache.exclusive, cache.release) == (False, "")

@@ -4,7 +4,7 @@ from clusterd.model.score import INFINITY
 from clusterd.policy.act.collective import create_resource
 from clusterd.policy.world.enums import Kind, Role
 from clusterd.policy.world.resource import Replica
-from tests.unit.policy.act.worlds import actions, collective, primitive, world
+from tests.unit.policy.act.builders import actions, collective, primitive, world
 
 
 def test_a_group_has_four_ordering_points() -> None:

@@ -10,7 +10,7 @@ from clusterd.policy.act.fence import (
 )
 from clusterd.policy.world.enums import QuorumPolicy, Requires
 from clusterd.policy.world.order_flags import FIRST_FORCES_THEN
-from tests.unit.policy.act.worlds import edges, primitive, remote, world
+from tests.unit.policy.act.builders import edges, primitive, remote, world
 
 
 def test_a_fenced_cluster_node_is_unclean_with_an_optional_op() -> None:

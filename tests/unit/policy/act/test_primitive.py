@@ -2,7 +2,7 @@
 
 from clusterd.policy.act.primitive import create_primitive
 from clusterd.policy.world.enums import MultipleActive, Role
-from tests.unit.policy.act.worlds import actions, orderings, primitive, world
+from tests.unit.policy.act.builders import actions, orderings, primitive, world
 
 
 def test_what_stays_gets_an_optional_restart() -> None:

@@ -4,7 +4,7 @@ from clusterd.policy.act.probes import create_probes
 from clusterd.policy.world.enums import Kind, ProbeMode, Role
 from clusterd.policy.world.order_flags import FIRST_BLOCKS_THEN, ORDERED
 from clusterd.policy.world.resource import Replica
-from tests.unit.policy.act.worlds import (
+from tests.unit.policy.act.builders import (
     actions,
     collective,
     orderings,

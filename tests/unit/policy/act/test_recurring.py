@@ -9,7 +9,7 @@ from clusterd.policy.world.enums import Role
 from clusterd.policy.world.order_flags import FIRST_BLOCKS_THEN, FIRST_FORCES_THEN
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
-from tests.unit.policy.act.worlds import actions, op, orderings, primitive, world
+from tests.unit.policy.act.builders import actions, op, orderings, primitive, world
 
 
 def _running(w: World, *ops: Op, role: Role = Role.STARTED) -> Resource:

@@ -17,7 +17,7 @@ from clusterd.policy.world.order_flags import (
     ORDERED,
     THEN_FORCES_FIRST,
 )
-from tests.unit.policy.act.worlds import orderings, primitive, remote, world
+from tests.unit.policy.act.builders import orderings, primitive, remote, world
 
 _AFTER = GUEST_OK | FIRST_BLOCKS_THEN
 

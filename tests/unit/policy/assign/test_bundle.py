@@ -6,7 +6,7 @@ from clusterd.policy.world.enums import Kind, NodeKind
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Replica, Resource
 from clusterd.policy.world.world import World
-from tests.unit.policy.assign.building import (
+from tests.unit.policy.assign.builders import (
     a_clone,
     a_node,
     a_primitive,

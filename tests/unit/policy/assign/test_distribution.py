@@ -4,7 +4,7 @@ from clusterd.model.score import INFINITY
 from clusterd.policy.assign.assignment import assign
 from clusterd.policy.assign.instance_order import sort_instances
 from clusterd.policy.world.enums import Role
-from tests.unit.policy.assign.building import a_clone, a_node, a_world
+from tests.unit.policy.assign.builders import a_clone, a_node, a_world
 
 
 def test_every_node_gets_one_instance() -> None:

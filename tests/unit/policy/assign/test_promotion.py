@@ -11,7 +11,7 @@ from clusterd.policy.world.enums import NodeKind, ProbeMode, QuorumPolicy, Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
-from tests.unit.policy.assign.building import (
+from tests.unit.policy.assign.builders import (
     a_clone,
     a_group,
     a_node,

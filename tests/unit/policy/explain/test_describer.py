@@ -5,7 +5,7 @@ import pytest
 from clusterd.policy.explain.describer import CibDescriber
 from clusterd.policy.world.enums import Requires
 from clusterd.policy.world.node import Node
-from tests.unit.policy.output.scene import add, online, primitive, world
+from tests.unit.policy.output.builders import add, online, primitive, world
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from clusterd.policy.explain.durations import durations_of_cib, durations_of_sta
 from clusterd.policy.world.enums import Kind
 from clusterd.policy.world.resource import Resource
 from tests.unit.policy.cluster import cluster, primitive
-from tests.unit.policy.output.scene import add, online, world
+from tests.unit.policy.output.builders import add, online, world
 
 
 def _node(name: str, **op: str) -> NodeState:

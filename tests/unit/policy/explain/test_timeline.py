@@ -7,7 +7,7 @@ from clusterd.policy.explain.timeline import interruptions, timeline
 from clusterd.policy.output.locations import locations_after
 from clusterd.policy.output.simulation import execute
 from clusterd.policy.world.enums import Role
-from tests.unit.policy.output.scene import (
+from tests.unit.policy.output.builders import (
     add,
     before,
     graph_of,

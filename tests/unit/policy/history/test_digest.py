@@ -12,7 +12,7 @@ from clusterd.policy.history.digest import (
     digests,
 )
 from clusterd.policy.world.world import World
-from tests.unit.policy.history.remembered import (
+from tests.unit.policy.history.builders import (
     configured,
     dashed,
     node,

@@ -7,7 +7,7 @@ from clusterd.policy.history.failcount import fail_count, last_failure
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
-from tests.unit.policy.history.remembered import (
+from tests.unit.policy.history.builders import (
     NOW,
     clone,
     configured,

@@ -4,7 +4,7 @@ from clusterd.model.cib import HistoryOp
 from clusterd.policy.world.enums import Role
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
-from tests.unit.policy.history.remembered import (
+from tests.unit.policy.history.builders import (
     did,
     history,
     node,

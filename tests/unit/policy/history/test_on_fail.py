@@ -7,7 +7,7 @@ import pytest
 from clusterd.policy.history.on_fail import OnFail, resolve_on_fail, role_after_failure
 from clusterd.policy.history.record import Record
 from clusterd.policy.world.enums import Role
-from tests.unit.policy.history.remembered import configured, did, primitive, state
+from tests.unit.policy.history.builders import configured, did, primitive, state
 
 PROMOTED_MONITOR = {
     "name": "monitor",

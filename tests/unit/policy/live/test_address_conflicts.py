@@ -45,14 +45,14 @@ def reconfigure(told: Cluster, *resources: Resource, on: str = "n2") -> Cluster:
         constraints=tuple(location(each.name, on) for each in resources),
     )
     told.shared = shared_names(resources)
-    told.told.clear()
+    told.executed.clear()
     return told
 
 
 def order_of(told: Cluster) -> list[str]:
     """Carry everything out; return the starts and stops as they were done."""
     told.settle()
-    return [each for each in told.told if each.split()[0] in ("start", "stop")]
+    return [each for each in told.executed if each.split()[0] in ("start", "stop")]
 
 
 def test_a_renamed_address_starts_when_the_old_one_has_stopped() -> None:

@@ -98,7 +98,7 @@ def test_what_cannot_be_sent_is_started_anew() -> None:
     machine.settle()
 
     assert len(machine.places(VM)) == 1
-    assert "stop vm n1" in machine.told
+    assert "stop vm n1" in machine.executed
 
 
 def test_a_lost_source_ends_the_migration() -> None:

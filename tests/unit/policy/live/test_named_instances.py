@@ -134,9 +134,9 @@ def test_what_was_a_copy_before_they_had_names_is_gone_first() -> None:
     webs = cluster([N1, N2, N3], [alike]).settle()
     for each in (named, alike):
         webs.configuration = replace(webs.configuration, resources=(each,))
-        webs.told.clear()
+        webs.executed.clear()
         webs.settle()
-        done = [line.partition(" ")[0] for line in webs.told]
+        done = [line.partition(" ")[0] for line in webs.executed]
         changes = [each for each in done if each in ("start", "stop")]
         assert changes == sorted(changes, reverse=True)
         assert {*changes} == {"start", "stop"}

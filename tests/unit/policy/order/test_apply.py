@@ -12,7 +12,7 @@ from clusterd.policy.world.order_flags import (
     FIRST_FORCES_THEN,
     ORDERED,
 )
-from tests.unit.policy.order.building import (
+from tests.unit.policy.order.builders import (
     a_collective,
     a_node,
     a_primitive,

@@ -4,7 +4,7 @@ import pytest
 
 from clusterd.policy.order.propagate import completion_of
 from clusterd.policy.world.enums import Kind
-from tests.unit.policy.order.building import (
+from tests.unit.policy.order.builders import (
     a_collective,
     a_primitive,
     a_world,

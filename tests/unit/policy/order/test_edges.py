@@ -2,7 +2,7 @@
 
 from clusterd.policy.order.edges import add_edge
 from clusterd.policy.world.order_flags import FIRST_BLOCKS_THEN, GRAPH_THEN, ORDERED
-from tests.unit.policy.order.building import a_node, a_primitive, a_world, an_action
+from tests.unit.policy.order.builders import a_node, a_primitive, a_world, an_action
 
 
 def test_an_edge_without_flags_is_none() -> None:

@@ -14,7 +14,7 @@ from clusterd.policy.world.order_flags import (
     ORDERED,
     UNLESS_MIGRATING,
 )
-from tests.unit.policy.order.building import a_node, a_primitive, a_world, an_action
+from tests.unit.policy.order.builders import a_node, a_primitive, a_world, an_action
 
 
 def test_edges_from_one_action_are_one_input_and_sorted() -> None:

@@ -3,7 +3,7 @@
 from clusterd.model.score import INFINITY
 from clusterd.policy.order.internal import internal_constraints
 from clusterd.policy.world.enums import Kind
-from tests.unit.policy.order.building import (
+from tests.unit.policy.order.builders import (
     a_collective,
     a_node,
     a_primitive,

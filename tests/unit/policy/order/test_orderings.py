@@ -4,7 +4,7 @@ from clusterd.policy.order.orderings import order_anti_colocation, order_resourc
 from clusterd.policy.world.constraint import Colocation
 from clusterd.policy.world.enums import Kind, Role
 from clusterd.policy.world.order_flags import ANTI_SAME_NODE, ORDERED, UNLESS_MIGRATING
-from tests.unit.policy.order.building import (
+from tests.unit.policy.order.builders import (
     a_collective,
     a_node,
     a_primitive,

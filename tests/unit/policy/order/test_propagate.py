@@ -26,12 +26,7 @@ from clusterd.policy.world.order_flags import (
     UNFENCE_SAME_NODE,
 )
 from clusterd.policy.world.world import World
-from tests.unit.policy.order.building import (
-    a_node,
-    a_primitive,
-    a_world,
-    an_action,
-)
+from tests.unit.policy.order.builders import a_node, a_primitive, a_world, an_action
 
 
 def two(first: str, then: str) -> tuple[World, Action, Action, Node]:

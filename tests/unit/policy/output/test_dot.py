@@ -2,7 +2,7 @@
 
 from clusterd.policy.output.dot import dot_lines
 from clusterd.policy.world.order_flags import LOAD_SAME_NODE, ORDERED
-from tests.unit.policy.output.scene import add, before, online, primitive, world
+from tests.unit.policy.output.builders import add, before, online, primitive, world
 
 NODE = online("n1")
 
@@ -12,8 +12,8 @@ def test_what_is_done_is_green_and_what_is_only_wanted_red() -> None:
     w, rsc = world(), primitive("rsc")
     add(w, rsc, "start", NODE).in_graph = True
     add(w, rsc, "stop", NODE)
-    joint = add(w, rsc, "running", None)
-    joint.pseudo = joint.in_graph = True
+    pseudo = add(w, rsc, "running", None)
+    pseudo.pseudo = pseudo.in_graph = True
 
     lines = set(dot_lines(w))
 

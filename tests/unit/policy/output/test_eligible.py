@@ -4,7 +4,7 @@ import pytest
 
 from clusterd.policy.output.eligible import eligible
 from clusterd.policy.world.action import Action
-from tests.unit.policy.output.scene import add, online, primitive, world
+from tests.unit.policy.output.builders import add, online, primitive, world
 
 
 def _start() -> Action:
@@ -73,8 +73,8 @@ def test_fencing_and_joints_need_no_node_that_answers() -> None:
     away = online("n1")
     away.online = False
     fencing = add(world(), None, "stonith", away)
-    joint = add(world(), primitive("rsc"), "start", None)
-    joint.pseudo = True
+    pseudo = add(world(), primitive("rsc"), "start", None)
+    pseudo.pseudo = True
 
     assert eligible(fencing)
-    assert eligible(joint)
+    assert eligible(pseudo)

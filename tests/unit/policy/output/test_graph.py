@@ -3,7 +3,7 @@
 from clusterd.policy.output.graph import build_graph
 from clusterd.policy.world.enums import Kind
 from clusterd.policy.world.resource import Resource
-from tests.unit.policy.output.scene import add, before, online, primitive, world
+from tests.unit.policy.output.builders import add, before, online, primitive, world
 
 NODE = online("n1")
 
@@ -16,13 +16,13 @@ def test_a_group_comes_before_its_members_and_new_before_old() -> None:
     w.resources = [group]
     fencing = add(w, None, "stonith", NODE)
     stop, start = add(w, member, "stop", NODE), add(w, member, "start", NODE)
-    joint = add(w, group, "start", None)
-    joint.pseudo = True
+    pseudo = add(w, group, "start", None)
+    pseudo.pseudo = True
 
     graph = build_graph(w)
 
     emitted = [each.action for each in graph.synapses]
-    assert emitted == [joint, start, stop, fencing]
+    assert emitted == [pseudo, start, stop, fencing]
     assert [each.id for each in graph.synapses] == [0, 1, 2, 3]
 
 
@@ -32,11 +32,11 @@ def test_a_clones_instances_come_before_the_clone() -> None:
     clone = Resource(id="a", kind=Kind.CLONE, cib=None, children=[instance])
     instance.parent = clone
     w.resources = [clone]
-    joint = add(w, clone, "start", None)
-    joint.pseudo = True
+    pseudo = add(w, clone, "start", None)
+    pseudo.pseudo = True
     start = add(w, instance, "start", NODE)
 
-    assert [each.action for each in build_graph(w).synapses] == [start, joint]
+    assert [each.action for each in build_graph(w).synapses] == [start, pseudo]
 
 
 def test_a_clones_joint_becomes_required_with_its_instances() -> None:
@@ -45,11 +45,11 @@ def test_a_clones_joint_becomes_required_with_its_instances() -> None:
     clone = Resource(id="a", kind=Kind.CLONE, cib=None, children=[instance])
     instance.parent = clone
     w.resources = [clone]
-    joint = add(w, clone, "start", None)
-    joint.pseudo = joint.optional = True
+    pseudo = add(w, clone, "start", None)
+    pseudo.pseudo = pseudo.optional = True
     add(w, instance, "start", NODE)
 
-    assert joint in build_graph(w).of_action
+    assert pseudo in build_graph(w).of_action
 
 
 def test_inputs_stand_in_the_order_of_their_numbers() -> None:

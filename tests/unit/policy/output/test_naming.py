@@ -3,7 +3,7 @@
 import pytest
 
 from clusterd.policy.output.naming import display_name, printed_id
-from tests.unit.policy.output.scene import add, online, primitive, world
+from tests.unit.policy.output.builders import add, online, primitive, world
 
 NODE = online("n1")
 

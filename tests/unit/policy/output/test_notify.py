@@ -14,7 +14,7 @@ from clusterd.policy.world.node import Node
 from clusterd.policy.world.order_flags import FIRST_FORCES_THEN, ORDERED
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
-from tests.unit.policy.output.scene import add, online, primitive, world
+from tests.unit.policy.output.builders import add, online, primitive, world
 
 ONE, TWO = online("n1"), online("n2")
 
@@ -97,13 +97,13 @@ def test_who_runs_hears_of_a_start_before_and_after() -> None:
 
     create_notifications(w, clone)
 
-    told = {each.key for each in w.actions if each.task == "notify"}
-    assert told >= {
+    notified = {each.key for each in w.actions if each.task == "notify"}
+    assert notified >= {
         "a:0_pre_notify_start_0",
         "a:0_post_notify_start_0",
         "a:1_post_notify_start_0",
     }
-    assert "a:1_pre_notify_start_0" not in told
+    assert "a:1_pre_notify_start_0" not in notified
     assert _keyed(w, "a:0_post_notify_start_0").priority == INFINITY
 
 
@@ -175,8 +175,8 @@ def test_who_stops_is_told_before_and_the_others_also_after() -> None:
 
     create_notifications(w, clone)
 
-    told = {each.key for each in w.actions if each.resource in clone.children}
-    assert told == {
+    notified = {each.key for each in w.actions if each.resource in clone.children}
+    assert notified == {
         "a:0_stop_0",
         "a:0_pre_notify_stop_0",
         "a:1_pre_notify_stop_0",

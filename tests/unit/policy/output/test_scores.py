@@ -3,7 +3,7 @@
 from clusterd.model.score import INFINITY
 from clusterd.policy.output.scores import print_promotion, print_scores
 from clusterd.policy.world.world import World
-from tests.unit.policy.output.scene import online, primitive, world
+from tests.unit.policy.output.builders import online, primitive, world
 
 NODE = online("n1")
 

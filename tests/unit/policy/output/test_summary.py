@@ -7,7 +7,7 @@ from clusterd.policy.world.enums import Role
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
-from tests.unit.policy.output.scene import add, online, primitive, world
+from tests.unit.policy.output.builders import add, online, primitive, world
 
 ONE, TWO = online("n1"), online("n2")
 

@@ -4,7 +4,7 @@ from clusterd.model.score import INFINITY
 from clusterd.policy.unpack.parameters import parameters
 from clusterd.policy.world.enums import ProbeMode
 from clusterd.policy.world.world import World
-from tests.unit.policy.unpack.cibs import ids, node, primitive, scores, unpacked
+from tests.unit.policy.unpack.builders import ids, node, primitive, scores, unpacked
 
 _NETWORK = '<network ip-range-start="192.168.122.131" host-netmask="24"/>'
 _DOCKER = '<docker image="web" replicas="2"/>'

@@ -5,7 +5,7 @@ import pytest
 from clusterd.policy.unpack.colocations import add_colocation
 from clusterd.policy.world.enums import Role
 from clusterd.policy.world.world import World
-from tests.unit.policy.unpack.cibs import constrained, meta, primitive, unpacked
+from tests.unit.policy.unpack.builders import constrained, meta, primitive, unpacked
 
 _FOUR = "".join(primitive(name) for name in "abcd")
 

@@ -1,7 +1,7 @@
 """Node health as constraints."""
 
 from clusterd.model.score import INFINITY
-from tests.unit.policy.unpack.cibs import constrained, meta, primitive
+from tests.unit.policy.unpack.builders import constrained, meta, primitive
 
 _SICK = (
     '<node id="1" uname="n1"><instance_attributes id="a">'

@@ -5,7 +5,7 @@ from clusterd.policy.unpack.locations import apply_location
 from clusterd.policy.world.constraint import Location
 from clusterd.policy.world.enums import ProbeMode, Role
 from clusterd.policy.world.world import World
-from tests.unit.policy.unpack.cibs import (
+from tests.unit.policy.unpack.builders import (
     constrained,
     meta,
     node,

@@ -4,7 +4,7 @@ import pytest
 
 from clusterd.policy.unpack.nodes import node_rank
 from clusterd.policy.world.enums import NodeKind
-from tests.unit.policy.unpack.cibs import meta, node, primitive, unpacked
+from tests.unit.policy.unpack.builders import meta, node, primitive, unpacked
 
 _REMOTE = 'class="ocf" provider="pacemaker" type="remote"'
 

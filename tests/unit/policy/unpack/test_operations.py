@@ -5,7 +5,7 @@ import pytest
 from clusterd.policy.unpack.operations import find_op, op_meta
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
-from tests.unit.policy.unpack.cibs import params, primitive, unpacked
+from tests.unit.policy.unpack.builders import params, primitive, unpacked
 
 _OP_DEFAULTS = """<op_defaults><meta_attributes id="d">
   <rule id="dr" boolean-op="and">

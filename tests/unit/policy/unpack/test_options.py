@@ -3,7 +3,7 @@
 import pytest
 
 from clusterd.policy.world.enums import QuorumPolicy
-from tests.unit.policy.unpack.cibs import unpacked
+from tests.unit.policy.unpack.builders import unpacked
 
 
 def test_an_option_has_a_legacy_name() -> None:

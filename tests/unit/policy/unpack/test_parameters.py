@@ -1,7 +1,7 @@
 """Resource parameters as a node sees them."""
 
 from clusterd.policy.unpack.parameters import parameters
-from tests.unit.policy.unpack.cibs import node, params, primitive, unpacked
+from tests.unit.policy.unpack.builders import node, params, primitive, unpacked
 
 _BY_NODE = """<instance_attributes id="x">
   <rule id="xr">

@@ -6,7 +6,7 @@ from clusterd.model.cib import Expression, Malformed, Rule
 from clusterd.policy.unpack.rules import rules_pass
 from clusterd.policy.world.enums import NodeKind
 from clusterd.policy.world.node import Node
-from tests.unit.policy.unpack.cibs import unpacked
+from tests.unit.policy.unpack.builders import unpacked
 
 _NODE = Node(id="1", name="n1", kind=NodeKind.CLUSTER, score=0, attributes={"a": "1"})
 _TRUE = Expression(attribute="a", operation="defined")

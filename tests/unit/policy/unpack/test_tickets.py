@@ -7,7 +7,7 @@ from clusterd.policy.unpack.configuration import unpack_constraints
 from clusterd.policy.world.enums import Role
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
-from tests.unit.policy.unpack.cibs import node, primitive, scores, unpacked
+from tests.unit.policy.unpack.builders import node, primitive, scores, unpacked
 
 _GRANTED = '<tickets><ticket_state id="T" granted="true" standby="{}"/></tickets>'
 _BANNED = {"n1": -INFINITY, "n2": -INFINITY}

@@ -14,7 +14,7 @@ from clusterd.policy.unpack.values import (
     seconds,
 )
 from clusterd.policy.world.enums import Role
-from tests.unit.policy.unpack.cibs import unpacked
+from tests.unit.policy.unpack.builders import unpacked
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,40 @@
+"""What one case left in the memory makes no difference to the next.
+
+pytest tests/corpus/test_incremental.py --corpus DIR
+"""
+
+import json
+
+import pytest
+
+from clusterd.config.cib.reader import read_cib
+from clusterd.policy.decide import decide
+from clusterd.policy.incremental.cache import DecisionCache
+from clusterd.policy.incremental.decide import decide_incrementally
+from tests.corpus.cases import case_time, unpacked
+from tests.laws.outcomes import outcome
+
+
+def test_memory_of_another_case_does_not_leak(
+    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    """Each case is decided after the one before it, and after itself."""
+    directory = request.config.getoption("--corpus")
+    if directory is None:
+        pytest.skip("no --corpus given")
+    cases = unpacked(directory, tmp_path_factory.mktemp("corpus"))
+    memory: DecisionCache | None = None
+    different: list[str] = []
+
+    for path in sorted((cases / "expected").glob("*.json")):
+        cib = read_cib((cases / "xml" / f"{path.stem}.xml").read_bytes())
+        args = json.loads(path.read_text())["args"]
+        now = case_time(args, cib.get("execution-date"))
+        whole = outcome(decide(cib, now, trail=False))
+        for _ in range(2):
+            again = decide_incrementally(cib, now, memory, trail=False)
+            memory = again.memory
+            if outcome(again.decision) != whole:
+                different.append(path.stem)
+
+    assert not different

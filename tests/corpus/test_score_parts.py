@@ -1,0 +1,48 @@
+"""Every score of hundreds of real clusters is the sum of its told parts."""
+
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from clusterd.config.cib.reader import read_cib
+from clusterd.model.score import add_scores
+from clusterd.policy.decide import decide, execution_date
+from clusterd.policy.explain.score_parts import parts_of
+
+LONG_AFTER = 2_000_000_000.0
+
+
+def test_parts_add_up_and_have_rules(
+    request: pytest.FixtureRequest, tmp_path: Path
+) -> None:
+    """Without a remainder, for every primitive on every node."""
+    directory = request.config.getoption("--corpus")
+    if directory is None:
+        pytest.skip("no --corpus given")
+    with tarfile.open(directory / "cases.tar.xz") as packed:
+        packed.extractall(tmp_path, filter="data")
+
+    wrong = [
+        told
+        for path in sorted((tmp_path / "xml").glob("*.xml"))
+        for told in _unexplained(path)
+    ]
+
+    assert wrong == []
+
+
+def _unexplained(path: Path) -> list[str]:
+    cib = read_cib(path.read_bytes(), file=path.name)
+    w = decide(cib, execution_date(cib) or LONG_AFTER).world
+    found: list[str] = []
+    for leaf in (leaf for top in w.resources for leaf in top.leaves()):
+        for node, total in leaf.table.scores.items():
+            added = 0
+            for part in parts_of(leaf, node):
+                added = add_scores(added, part.score)
+                if not part.rule:
+                    found.append(f"{path.stem}: {part.what} has no rule")
+            if added != total:
+                found.append(f"{path.stem}: {leaf.id} on {node.name}: {added}, {total}")
+    return found

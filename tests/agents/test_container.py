@@ -11,10 +11,10 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
+from scripts.lab.waiting import wait_until
 from tests.agents.image import IMAGE, LIMITS, find_runtime, make_archive, podman
 from tests.agents.namespaces import two_machines
 from tests.agents.runner import AGENTS, PATH, Resource
-from tests.waiting import wait_until
 
 pytestmark = pytest.mark.process
 

@@ -15,10 +15,10 @@ import pytest
 
 from clusterd.builtin_agents.galera.mariadb import query_mariadb
 from clusterd.ocf.testing.cluster import Cluster
+from scripts.lab.waiting import wait_until
 from tests.agents.namespaces import two_machines
 from tests.agents.runner import AGENTS, PATH, Resource
 from tests.agents.test_kit import judged
-from tests.waiting import wait_until
 
 SYSTEM = "/usr/sbin:/usr/bin"
 pytestmark = [

@@ -16,8 +16,8 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
+from scripts.lab.waiting import wait_until
 from tests.agents.runner import AGENTS, Resource
-from tests.waiting import wait_until
 
 pytestmark = [
     pytest.mark.process,

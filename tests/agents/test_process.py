@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from scripts.lab.waiting import wait_until
 from tests.agents.runner import AGENTS, Resource
-from tests.waiting import wait_until
 
 pytestmark = pytest.mark.process
 

@@ -13,10 +13,10 @@ from pathlib import Path
 import pytest
 
 from clusterd.ocf.testing.cluster import Cluster
+from scripts.lab.waiting import wait_until
 from tests.agents.namespaces import machines
 from tests.agents.runner import AGENTS, PATH, Outcome, Resource, execute
 from tests.agents.test_kit import judged
-from tests.waiting import wait_until
 
 PROGRAMS = Path("/usr/lib/rabbitmq/bin")
 PATIENCE = 360

@@ -5,6 +5,8 @@ import sys
 import time
 from statistics import median
 
+from scripts.lab.cluster import ROOT, Cluster
+from scripts.lab.topology import lab
 from tests.bench import (
     commits,
     executor,
@@ -18,8 +20,6 @@ from tests.bench import (
 )
 from tests.bench.idle import Idle, observe
 from tests.bench.planning import measure
-from tests.lab.cluster import ROOT, Cluster
-from tests.lab.topology import lab
 
 OTHERS = {
     each.__name__.rpartition(".")[2]: each

@@ -35,8 +35,8 @@ class _Disk:
         await self._saved.get()
 
 
-async def _follow(folder: Path, port: str) -> None:
-    disk = _Disk(folder / f"{port}.db")
+async def _follow(directory: Path, port: str) -> None:
+    disk = _Disk(directory / f"{port}.db")
 
     async def append(lines: AsyncIterator[bytes], stream: Stream) -> None:
         async for line in lines:
@@ -52,8 +52,8 @@ async def _follow(folder: Path, port: str) -> None:
     await server.wait_for_termination()
 
 
-async def _lead(folder: Path, ports: list[str]) -> None:
-    disk = _Disk(folder / "leader.db")
+async def _lead(directory: Path, ports: list[str]) -> None:
+    disk = _Disk(directory / "leader.db")
     channels = [grpc.aio.insecure_channel(f"127.0.0.1:{port}") for port in ports]
     for channel in channels:
         await channel.channel_ready()
@@ -76,19 +76,19 @@ async def _lead(folder: Path, ports: list[str]) -> None:
         writer.close()
         await asyncio.feed_batched(*copies)
 
-    server = await asyncio.start_unix_server(serve, folder / "bare.sock")
+    server = await asyncio.start_unix_server(serve, directory / "bare.sock")
     sys.stdout.write("ready\n")
     sys.stdout.flush()
     await server.serve_forever()
 
 
-def main(folder: str, *ports: str) -> None:
+def main(directory: str, *ports: str) -> None:
     """Be one of the three, until killed."""
     enable_realtime()
     if len(ports) == 1:
-        asyncio.run(_follow(Path(folder), ports[0]))
+        asyncio.run(_follow(Path(directory), ports[0]))
     else:
-        asyncio.run(_lead(Path(folder), list(ports)))
+        asyncio.run(_lead(Path(directory), list(ports)))
 
 
 if __name__ == "__main__":

@@ -101,10 +101,10 @@ def _clusterd() -> Iterator[Callable[[], Change]]:
 def _bare() -> Iterator[Callable[[], Change]]:
     ports = [str(reserve_port()) for _ in range(2)]
     with contextlib.ExitStack() as stack:
-        folder = stack.enter_context(tempfile.TemporaryDirectory())
+        directory = stack.enter_context(tempfile.TemporaryDirectory())
 
         def start(*own: str) -> subprocess.Popen[bytes]:
-            words = [sys.executable, "-m", "tests.bench.bare", folder, *own]
+            words = [sys.executable, "-m", "tests.bench.bare", directory, *own]
             process = subprocess.Popen(words, stdout=subprocess.PIPE)
             stack.enter_context(process)
             stack.callback(process.kill)
@@ -117,11 +117,11 @@ def _bare() -> Iterator[Callable[[], Change]]:
         leader.stdout.readline()  # It says when it listens.
 
         def change(_: int) -> None:
-            with socket.socket(socket.AF_UNIX) as door:
-                door.settimeout(10.0)
-                door.connect(f"{folder}/bare.sock")
-                door.sendall(b"0" * SIZE + b"\n")
-                if not door.recv(1):
+            with socket.socket(socket.AF_UNIX) as socket_path:
+                socket_path.settimeout(10.0)
+                socket_path.connect(f"{directory}/bare.sock")
+                socket_path.sendall(b"0" * SIZE + b"\n")
+                if not socket_path.recv(1):
                     raise ConnectionError("the bare leader gave no answer")
 
         yield lambda: change
@@ -134,12 +134,12 @@ def _etcd() -> Iterator[Callable[[], Change]]:
     peers = [f"http://127.0.0.1:{peer}" for _, peer in ports]
     whole = ",".join(f"{n}={at}" for n, at in zip(names, peers, strict=True))
     with contextlib.ExitStack() as stack:
-        folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         for name, (client, _), peer in zip(names, ports, peers, strict=True):
             own = f"http://127.0.0.1:{client}"
             words = {
                 "name": name,
-                "data-dir": folder / name,
+                "data-dir": directory / name,
                 "listen-client-urls": own,
                 "advertise-client-urls": own,
                 "listen-peer-urls": peer,
@@ -150,7 +150,7 @@ def _etcd() -> Iterator[Callable[[], Change]]:
             process = subprocess.Popen(
                 ["etcd", *(f"--{key}={value}" for key, value in words.items())],
                 stdout=subprocess.DEVNULL,
-                stderr=(folder / "log").open("ab"),
+                stderr=(directory / "log").open("ab"),
             )
             stack.callback(process.wait)
             stack.callback(process.kill)

@@ -10,11 +10,17 @@ from statistics import median
 
 from clusterd.safety.lease import takeover_wait
 from clusterd.safety.timing import BOUNDS, FAST, FASTEST, Timing
-from tests.lab.demo.faults import BY_NAME
-from tests.lab.demo.screen import Screen
-from tests.lab.demo.stage import LIMIT, Stage, boot_now, stage, switched
-from tests.lab.demo.trial import play
-from tests.lab.host import LabFault
+from scripts.lab.demo.faults import BY_NAME
+from scripts.lab.demo.trial import run_trial
+from scripts.lab.host import LabError
+from scripts.lab.progress import Screen
+from scripts.lab.testbed import (
+    RECOVERY_TIMEOUT,
+    Testbed,
+    boot_now,
+    example_testbed,
+    power_switch,
+)
 
 CLUSTERS = 5
 CUTS = ("power-cut-vip", "power-cut-coordinator")
@@ -33,16 +39,18 @@ def _measure(timing: Timing, faults: tuple[str, ...], *, fences: bool) -> None:
     doubles = 0.0
     for _ in range(CLUSTERS):
         with (
-            stage(Screen((), on_stderr=True), keep=False, timing=timing.name) as built,
-            switched(built, is_known=fences),
+            example_testbed(
+                Screen((), on_stderr=True), keep=False, timing=timing.name
+            ) as built,
+            power_switch(built, is_known=fences),
         ):
             for name in faults:
-                trial = play(built, BY_NAME[name])
+                trial = run_trial(built, BY_NAME[name])
                 if not trial.recovered:
-                    raise LabFault(f"{name}: {trial.trouble}")
+                    raise LabError(f"{name}: {trial.error}")
                 outages[name].append(trial.outage_s)
             outages["all-off, from power on"].append(_blackout(built))
-            doubles += built.holders.double_seconds(0.0)
+            doubles += built.holders.overlap_seconds(0.0)
     lines = [
         f"{timing.name}, {'a' if fences else 'no'} fence device: the inequality gives"
         f" {takeover_wait(timing, BOUNDS.kernel_filter):.2f} s; two holders for {doubles:.3f} s",
@@ -55,15 +63,17 @@ def _measure(timing: Timing, faults: tuple[str, ...], *, fences: bool) -> None:
     sys.stdout.flush()
 
 
-def _blackout(built: Stage) -> float:
+def _blackout(built: Testbed) -> float:
     """Return the seconds from the return of all power to the first answer."""
     for node in built.lab.nodes:
         built.holders.unwatch(node.name)
         node.power_cut()
-    began = built.struck_at = boot_now()
+    began = built.injected_at = boot_now()
     for node in built.lab.nodes:
         node.boot()
         built.watch(node)
         built.cluster.launch(node)
-    built.cluster.wait("service", lambda: built.traffic.is_served(began), LIMIT)
+    built.cluster.wait(
+        "service", lambda: built.traffic.is_served(began), RECOVERY_TIMEOUT
+    )
     return min(each.end for each in built.traffic.since(began) if each.is_ok) - began

@@ -9,10 +9,10 @@ import time
 from pathlib import Path
 
 from clusterd.host.clock import wall_time
+from scripts.lab.cluster import Cluster
+from scripts.lab.host import Host, LabError
+from scripts.lab.topology import lab
 from tests.bench.idle import processes, seconds_of
-from tests.lab.cluster import Cluster
-from tests.lab.host import Host, LabFault
-from tests.lab.topology import lab
 
 SIZES = (50, 200)
 PATIENCE = 240.0
@@ -36,7 +36,7 @@ def main() -> None:
 
 
 def _measure(cluster: Cluster, agent: str, size: int) -> None:
-    file = cluster.lab.folder / "fleet.yaml"
+    file = cluster.lab.directory / "fleet.yaml"
     lines = (f"  d{number}: {{agent: {agent}}}" for number in range(size))
     file.write_text("\n".join(("cluster: {name: demo}", "resources:", *lines)))
     before = _used(cluster.lab.nodes)
@@ -74,7 +74,7 @@ def await_calm(cluster: Cluster) -> None:
     deadline = time.monotonic() + PATIENCE
     while not is_calm():
         if time.monotonic() > deadline:
-            raise LabFault(f"not all runs: {'; '.join(cluster.complaints())}")
+            raise LabError(f"not all runs: {'; '.join(cluster.describe_state())}")
         time.sleep(LOOK)
 
 

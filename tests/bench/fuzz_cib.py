@@ -70,13 +70,13 @@ def guarded(attempt: Callable[[bytes], None], text: bytes) -> str:
         ready, _, _ = select.select([reader], [], [], SECONDS_MAX)
         if not ready:
             os.kill(child, signal.SIGKILL)
-        said = os.read(reader, 60_000).decode(errors="replace")
+        output = os.read(reader, 60_000).decode(errors="replace")
         _, status = os.waitpid(child, 0)
     finally:
         os.close(reader)
     if not ready:
         return f"no answer within {SECONDS_MAX:g} s"
-    return said if status == 0 else f"the process died: status {status}"
+    return output if status == 0 else f"the process died: status {status}"
 
 
 def _failure(attempt: Callable[[bytes], None], text: bytes) -> str:

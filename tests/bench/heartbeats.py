@@ -14,11 +14,11 @@ from collections.abc import Iterable
 from itertools import pairwise
 
 from clusterd.host.clock import wall_time
+from scripts.lab.address_observer import socket_in
+from scripts.lab.cluster import Cluster
+from scripts.lab.host import Host
+from scripts.lab.topology import lab
 from tests.bench.fleet import await_calm
-from tests.lab.cluster import Cluster
-from tests.lab.holders import socket_in
-from tests.lab.host import Host
-from tests.lab.topology import lab
 
 MONITORS = 1000
 STARTS = 200
@@ -111,7 +111,7 @@ def main() -> None:
 
 
 def _configure(cluster: Cluster, size: int) -> None:
-    file = cluster.lab.folder / "fleet.yaml"
+    file = cluster.lab.directory / "fleet.yaml"
     lines = (f"  d{number}: {{agent: clusterd:Dummy}}" for number in range(size))
     file.write_text("\n".join(("cluster: {name: demo}", "resources:", *lines)))
     words = ("config", "apply", str(file), "--yes", "--no-wait", "--timeout", "60s")

@@ -5,7 +5,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.lab.host import Host
+from scripts.lab.host import Host
 
 TICKS = os.sysconf("SC_CLK_TCK")
 PROC = Path("/proc")
@@ -70,18 +70,18 @@ def processes(node: Host) -> dict[int, str]:
     """Map the pids of a node's processes that we know (as seen here) to their part."""
     own = (PROC / str(node.pid) / "ns/pid").readlink()
     found: dict[int, str] = {}
-    for folder in PROC.iterdir():
-        if not folder.name.isdigit():
+    for directory in PROC.iterdir():
+        if not directory.name.isdigit():
             continue
         try:
-            if (folder / "ns/pid").readlink() != own:
+            if (directory / "ns/pid").readlink() != own:
                 continue
-            line = (folder / "cmdline").read_bytes().replace(b"\0", b" ").decode()
+            line = (directory / "cmdline").read_bytes().replace(b"\0", b" ").decode()
         except OSError:
             continue  # It has ended meanwhile.
         part = next((name for text, name in PARTS.items() if text in line), None)
         if part is not None:
-            found[int(folder.name)] = part
+            found[int(directory.name)] = part
     return found
 
 

@@ -34,16 +34,16 @@ def main():
     try:
         subprocess.run([*unshare, sys.executable, "-m", __name__, cgroups], check=True)
     finally:
-        for folder, _, _ in os.walk(cgroups, topdown=False):
-            Path(folder).rmdir()
+        for directory, _, _ in os.walk(cgroups, topdown=False):
+            Path(directory).rmdir()
 
 
 def _measure_all(cgroups):
     for _ in range(FOREIGN):
         os.posix_spawnp("sleep", ["sleep", "600"], os.environ)
     _say(f"{RESOURCES} resources, {FOREIGN} foreign processes")
-    for label, folder in (("with cgroups", cgroups), ("without cgroups", None)):
-        rounds = [_measure(folder, inspect=bool(n % 2)) for n in range(ROUNDS)]
+    for label, directory in (("with cgroups", cgroups), ("without cgroups", None)):
+        rounds = [_measure(directory, inspect=bool(n % 2)) for n in range(ROUNDS)]
         starts, kills = zip(*rounds, strict=True)
         _say(
             f"  {label:16} all gone after {median(kills) * 1000:.0f} ms "

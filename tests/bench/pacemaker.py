@@ -8,8 +8,8 @@ import shutil
 import subprocess
 import time
 
-from tests.lab.host import Host, LabFault
-from tests.lab.topology import Lab
+from scripts.lab.host import Host, LabError
+from scripts.lab.topology import Lab
 
 PROGRAMS = ("corosync", "pacemakerd", "crm", "pcs")
 LIMIT = 120.0
@@ -53,20 +53,20 @@ def raise_pacemaker(lab: Lab, resources: int) -> None:
     )
     for node in lab.nodes:
         subprocess.run(
-            [*node.entrance(), "sh", "-c", _PREPARE],
+            [*node.nsenter_command(), "sh", "-c", _PREPARE],
             input=_COROSYNC.format(nodes=nodes),
             text=True,
             check=True,
         )
-        node.spawn(["corosync", "-f"], lab.folder / f"{node.name}.corosync")
+        node.spawn(["corosync", "-f"], lab.directory / f"{node.name}.corosync")
     for node in lab.nodes:
         _await(node, "corosync-cmapctl", "runtime.members")
-        node.spawn(["pacemakerd", "-f"], lab.folder / f"{node.name}.pacemaker")
+        node.spawn(["pacemakerd", "-f"], lab.directory / f"{node.name}.pacemaker")
     first, names = lab.nodes[0], " ".join(each.name for each in lab.nodes)
     _await(first, "crm_mon -1", f"Online: [ {names} ]")
     lines = ["property stonith-enabled=false"]
     lines += [f"primitive r{n} ocf:heartbeat:Dummy" for n in range(resources)]
-    file = lab.folder / "dummies.crm"
+    file = lab.directory / "dummies.crm"
     file.write_text("\n".join([*lines, ""]))
     first.run(["crm", "configure", "load", "update", str(file)])
     _await(first, "crm_mon -1", "Started", resources)
@@ -77,5 +77,5 @@ def _await(node: Host, command: str, text: str, times: int = 1) -> None:
     deadline = time.monotonic() + LIMIT
     while node.run(command.split(), check=False).stdout.count(text) < times:
         if time.monotonic() > deadline:
-            raise LabFault(f"{node.name}: {command} never says {text!r}")
+            raise LabError(f"{node.name}: {command} never says {text!r}")
         time.sleep(0.5)  # Nothing announces it.

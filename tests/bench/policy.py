@@ -44,11 +44,11 @@ def main(arguments: list[str]) -> None:
     chosen = parser.parse_args(arguments)
     heads = ("crm s", "MB", "ctl s", "MB", "decide", "change", "MB", "ratio", "of")
     _say(_ROW.format("size", "scenario", *heads))
-    with tempfile.TemporaryDirectory() as folder:
+    with tempfile.TemporaryDirectory() as directory:
         for size in chosen.sizes.split(","):
             asked = _within(size, chosen.oracle_up_to)
             for scenario in Scenario:
-                path = Path(folder) / "cib.xml"
+                path = Path(directory) / "cib.xml"
                 _generate(size, scenario, path)
                 _tell(_measure(size, scenario, path, chosen.limit, asked=asked))
     _say("ratio: decide / crm_simulate; of: change / decide; -: not run or too long\n")

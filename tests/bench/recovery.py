@@ -7,10 +7,10 @@ import sys
 from collections.abc import Callable
 from statistics import median
 
+from scripts.lab.cluster import ROOT, Cluster
+from scripts.lab.host import Host, LabError
+from scripts.lab.topology import VIP, lab
 from tests.lab import galera
-from tests.lab.cluster import ROOT, Cluster
-from tests.lab.host import Host, LabFault
-from tests.lab.topology import VIP, lab
 
 FAULTS = 20
 PATIENCE = 60.0
@@ -56,7 +56,8 @@ def _database() -> None:
             cluster.wait(
                 "a database of three",
                 lambda: (
-                    cluster.is_whole(cluster.status()) and galera.is_serving(cluster)
+                    cluster.is_converged(cluster.status())
+                    and galera.is_serving(cluster)
                 ),
                 galera.PATIENCE,
             )
@@ -70,7 +71,9 @@ def _times(
     cluster: Cluster, resource: str, fault: Callable[[Host], str]
 ) -> tuple[float, float]:
     """Do it where the address is."""
-    cluster.wait("all is well", lambda: cluster.is_whole(cluster.status()), PATIENCE)
+    cluster.wait(
+        "all is well", lambda: cluster.is_converged(cluster.status()), PATIENCE
+    )
     victim = cluster.holder(cluster.status())
     assert victim is not None
     return _watch(cluster, victim, fault, resource, "started")
@@ -104,7 +107,7 @@ def _watch(
 
     try:
         cluster.wait(f"the failure of {resource}", is_noticed, UNNOTICED)
-    except LabFault:
+    except LabError:
         return _watch(cluster, victim, fault, resource, end)
     cluster.wait(f"{resource} is back", is_mended, PATIENCE)
     return seen["failed"], seen[end]
@@ -124,12 +127,12 @@ def _remove_address(_: Host) -> str:
 
 
 def _configure(cluster: Cluster, text: str) -> None:
-    file = cluster.lab.folder / "bench.yaml"
+    file = cluster.lab.directory / "bench.yaml"
     file.write_text(text.replace("migration-threshold: 3", "migration-threshold: 0"))
     words = ("config", "apply", str(file), "--yes", f"--wait={PATIENCE:g}s")
     # It fails if a start did at first: on a busy machine one may come too late.
     cluster.ctl(cluster.lab.nodes[0], *words, check=False, timeout=2 * PATIENCE)
-    cluster.wait("all runs", lambda: cluster.is_whole(cluster.status()), PATIENCE)
+    cluster.wait("all runs", lambda: cluster.is_converged(cluster.status()), PATIENCE)
 
 
 def _tell(name: str, times: list[tuple[float, float]]) -> None:

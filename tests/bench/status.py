@@ -9,10 +9,10 @@ import time
 from pathlib import Path
 from statistics import median
 
+from scripts.lab.cluster import Cluster
+from scripts.lab.host import LabError
+from scripts.lab.topology import lab
 from tests.bench.pacemaker import PROGRAMS, is_installed, raise_pacemaker
-from tests.lab.cluster import Cluster
-from tests.lab.host import LabFault
-from tests.lab.topology import lab
 
 RESOURCES = 6
 ROUNDS = 20
@@ -22,12 +22,12 @@ def main() -> None:
     """Measure in turn and print the figures. Raises LabFault."""
     if not is_installed():
         packages = "apt-get install --no-install-recommends pacemaker crmsh pcs"
-        raise LabFault(f"needs {', '.join(PROGRAMS)}; try: {packages}")
+        raise LabError(f"needs {', '.join(PROGRAMS)}; try: {packages}")
     with lab() as built:
         cluster = Cluster(built)
         cluster.start_all()
         cluster.form()
-        cluster.apply(_configuration(built.folder))
+        cluster.apply(_configuration(built.directory))
         raise_pacemaker(built, RESOURCES)
         tools = {
             "clusterctl status": [str(cluster.programs / "clusterctl"), "status"],
@@ -48,8 +48,8 @@ def main() -> None:
         )
 
 
-def _configuration(folder: Path) -> Path:
+def _configuration(directory: Path) -> Path:
     agents = [f"  r{n}: {{agent: clusterd:Dummy}}" for n in range(RESOURCES)]
-    file = folder / "dummies.yaml"
+    file = directory / "dummies.yaml"
     file.write_text("\n".join(["cluster: {name: demo}", "resources:", *agents, ""]))
     return file

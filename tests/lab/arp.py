@@ -5,8 +5,8 @@ import struct
 import threading
 import time
 
-from tests.lab.holders import socket_in
-from tests.lab.host import Host
+from scripts.lab.address_observer import socket_in
+from scripts.lab.host import Host
 from tests.lab.turns import Turns
 
 PERIOD = 0.01

@@ -7,8 +7,8 @@ have been gone by then.
 import socket
 import threading
 
-from tests.lab.holders import socket_in
-from tests.lab.host import Host
+from scripts.lab.address_observer import socket_in
+from scripts.lab.host import Host
 from tests.lab.turns import Turns
 
 PORT = 7700

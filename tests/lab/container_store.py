@@ -16,12 +16,12 @@ podman import ARCHIVE IMAGE
 """
 
 
-def filled_store(folder: Path) -> str:
+def filled_store(directory: Path) -> str:
     """Return the script that gives a host containers of its own, and the image.
 
     `folder`: where the image may lie. Skips the test where nothing runs containers.
     """
-    archive = make_archive(folder)
+    archive = make_archive(directory)
     if archive is None:
         pytest.skip("podman or busybox is not installed")
     podman("import", str(archive), IMAGE)

@@ -4,8 +4,8 @@ import os
 import shutil
 from pathlib import Path
 
-from tests.lab.cluster import Cluster
-from tests.lab.host import Host
+from scripts.lab.cluster import Cluster
+from scripts.lab.host import Host
 
 PATIENCE = 150.0
 """Seconds within which three servers find together."""
@@ -55,7 +55,7 @@ def run_galera(cluster: Cluster) -> None:
         (node.disk / "srv/my.cnf").write_text(_SERVER)
         cluster.start(node)
     cluster.form()
-    wanted = cluster.lab.folder / "galera.yaml"
+    wanted = cluster.lab.directory / "galera.yaml"
     members = " ".join(f"{each.name}={each.address}" for each in nodes)
     wanted.write_text(_CONFIGURATION % members)
     cluster.ctl(nodes[0], "config", "apply", str(wanted), "--yes", "--no-wait")

@@ -82,8 +82,8 @@ class Speaker:
 class GuardProcess:
     """One guard in the server's namespace; it can be killed and started anew."""
 
-    def __init__(self, hosts: TwoHosts, folder: Path, *more: str) -> None:
-        self.path = folder / "guard.sock"
+    def __init__(self, hosts: TwoHosts, directory: Path, *more: str) -> None:
+        self.path = directory / "guard.sock"
         self._hosts = hosts
         self._more = more
         self._process: subprocess.Popen[bytes] | None = None
@@ -125,10 +125,10 @@ class GuardProcess:
         if number in {signal.SIGKILL, signal.SIGTERM}:
             self._process.wait()
 
-    def wait(self, patience: float) -> int:
+    def wait(self, timeout: float) -> int:
         """Return its exit status once it has ended."""
         assert self._process is not None
-        return self._process.wait(patience)
+        return self._process.wait(timeout)
 
     def connect(self) -> Speaker:
         """Return a new connection."""
@@ -166,12 +166,12 @@ def marked_process(instance: str) -> Iterator[subprocess.Popen[bytes]]:
         process.wait()
 
 
-def ended(process: subprocess.Popen[bytes], patience: float) -> float:
+def ended(process: subprocess.Popen[bytes], timeout: float) -> float:
     """Wait until the process has ended; return when that was."""
     handle = os.pidfd_open(process.pid)
     with selectors.DefaultSelector() as selector:
         selector.register(handle, selectors.EVENT_READ)
-        assert selector.select(patience), "the process lives on"
+        assert selector.select(timeout), "the process lives on"
     os.close(handle)
     return boottime()
 
@@ -193,15 +193,15 @@ def own_cgroups() -> Iterator[Path]:
     roots = [Path(mount[1]) for mount in mounts if mount[2] == "cgroup2"]
     if not roots:
         pytest.skip("no cgroup2 here")
-    folder = roots[0] / f"clusterd-test-{os.getpid()}"
+    directory = roots[0] / f"clusterd-test-{os.getpid()}"
     try:
-        folder.mkdir()
+        directory.mkdir()
     except OSError as error:
         pytest.skip(f"cannot make a cgroup: {error}")
     try:
-        yield folder
+        yield directory
     finally:
-        for each in folder.iterdir():
+        for each in directory.iterdir():
             if each.is_dir():
                 each.rmdir()
-        folder.rmdir()
+        directory.rmdir()

@@ -5,7 +5,7 @@ import sys
 import sysconfig
 import venv
 
-from tests.lab.cluster import Cluster
+from scripts.lab.cluster import Cluster
 
 LAUNCHERS = {"clusterd": "clusterd.daemon.main", "clusterctl": "clusterd.cli.main"}
 

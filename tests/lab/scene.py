@@ -3,13 +3,13 @@
 import contextlib
 from collections.abc import Iterator, Sequence
 
+from scripts.lab.address_observer import AddressObserver
+from scripts.lab.cluster import Cluster
+from scripts.lab.host import Host
+from scripts.lab.storm.write_checker import WriteChecker
+from scripts.lab.topology import VIP, lab
 from tests.lab import beacon
 from tests.lab.arp import ArpWitness
-from tests.lab.cluster import Cluster
-from tests.lab.holders import Holders
-from tests.lab.host import Host
-from tests.lab.storm.ledger import Ledger
-from tests.lab.topology import VIP, lab
 
 LIMIT = 30.0
 CONFIGURATION = """\
@@ -34,10 +34,10 @@ class Scene:
     def __init__(self, cluster: Cluster, client: Host) -> None:
         """Begin to watch."""
         self.cluster = cluster
-        self.holders = Holders(VIP)
+        self.holders = AddressObserver(VIP)
         self.arp = ArpWitness(client, VIP)
         self.beacon = beacon.BeaconWitness(client)
-        self.ledger = Ledger(cluster)
+        self.ledger = WriteChecker(cluster)
         for node in cluster.lab.nodes:
             self.watch(node)
 
@@ -53,7 +53,7 @@ class Scene:
 
     def is_whole(self) -> bool:
         """Tell whether everything runs."""
-        return self.cluster.is_whole(self.cluster.status())
+        return self.cluster.is_converged(self.cluster.status())
 
     def holder(self) -> Host:
         """Return the node that has the address."""
@@ -79,7 +79,7 @@ def configure(
 ) -> None:
     """Apply address and service; `more`: one line with another resource."""
     command = beacon.command(client)
-    file = cluster.lab.folder / "cluster.yaml"
+    file = cluster.lab.directory / "cluster.yaml"
     file.write_text(
         CONFIGURATION.format(vip=VIP, command=command, policy=policy, more=more)
     )

@@ -84,8 +84,8 @@ class SystemdHost:
     def until(self, condition: str) -> None:
         """Wait until a shell command succeeds there."""
         loop = f"until {condition}; do sleep 0.05; done"
-        code, said = self.run("timeout", "30", "sh", "-c", loop)
-        assert code == 0, f"{condition}: {said[-2000:]}"
+        code, output = self.run("timeout", "30", "sh", "-c", loop)
+        assert code == 0, f"{condition}: {output[-2000:]}"
 
     def state(self, unit: str) -> str:
         """Return what systemd says of a unit."""
@@ -139,8 +139,8 @@ def _own_cgroup() -> Iterator[Path]:
         deadline = time.monotonic() + BOOT_SECONDS
         while kill_cgroup(cgroup) and time.monotonic() < deadline:
             time.sleep(0.02)
-        for folder, _, _ in os.walk(cgroup, topdown=False):
-            Path(folder).rmdir()
+        for directory, _, _ in os.walk(cgroup, topdown=False):
+            Path(directory).rmdir()
 
 
 def is_possible() -> bool:

@@ -12,11 +12,11 @@ from signal import SIGKILL
 import pytest
 import yaml
 
-from tests.lab.cluster import DAEMON, ROOT, Cluster
-from tests.lab.demo.stage import boot_now, wall_now
-from tests.lab.holders import Holders
-from tests.lab.host import Host, LabFault
-from tests.lab.topology import VIP, lab
+from scripts.lab.address_observer import AddressObserver
+from scripts.lab.cluster import DAEMON, ROOT, Cluster
+from scripts.lab.host import Host, LabError
+from scripts.lab.testbed import boot_now, wall_now
+from scripts.lab.topology import VIP, lab
 
 pytestmark = pytest.mark.lab
 
@@ -62,7 +62,7 @@ class Stricken:
         self.cluster = cluster
         self.nodes = cluster.lab.nodes
         self.daemons: dict[str, subprocess.Popen[bytes]] = {}
-        self.holders = Holders(VIP)
+        self.holders = AddressObserver(VIP)
         for node in self.nodes:
             assert node.pid is not None
             self.holders.watch(node.name, node.pid)
@@ -96,7 +96,7 @@ class Stricken:
 
     def is_well(self) -> bool:
         """Tell whether the cluster has nothing to complain about."""
-        return self.cluster.is_well(self.cluster.status())
+        return self.cluster.is_healthy(self.cluster.status())
 
     def is_well_again(self) -> bool:
         """Tell whether all is well but for what failed before, which is forgotten."""
@@ -107,8 +107,8 @@ class Stricken:
         """Wait until the cluster has nothing to complain about."""
         try:
             self.until("all well", self.is_well)
-        except LabFault as fault:
-            raise LabFault(
+        except LabError as fault:
+            raise LabError(
                 f"{fault}; the last status: {self.cluster.status()}"
             ) from fault
 
@@ -127,7 +127,7 @@ class Stricken:
 
     def apply(self, document: object) -> None:
         """Apply a configuration and do not wait for what comes of it."""
-        file = self.cluster.lab.folder / "changed.yaml"
+        file = self.cluster.lab.directory / "changed.yaml"
         file.write_text(yaml.safe_dump(document, sort_keys=False))
         words = ("config", "apply", str(file), "--yes", "--no-wait")
         self.cluster.ctl(self.nodes[0], *words)
@@ -168,7 +168,7 @@ def well(stricken: Stricken) -> Iterator[None]:
     yield
     stricken.until("all well again", stricken.is_well_again)
     stricken.apply_plain()
-    assert stricken.holders.double_seconds(begun) == 0.0
+    assert stricken.holders.overlap_seconds(begun) == 0.0
 
 
 @pytest.mark.parametrize("companion", ["planner", "runner", "guard"])
@@ -258,14 +258,14 @@ def test_an_agent_that_one_node_lacks_is_used_on_the_others(
     (stricken.cluster.agents / "test/Rare").symlink_to("Slow")
     lacking.run(mount)
 
-    file = stricken.cluster.lab.folder / "changed.yaml"
+    file = stricken.cluster.lab.directory / "changed.yaml"
     file.write_text(yaml.safe_dump(document, sort_keys=False))
     stricken.cluster.ctl(asking, "config", "apply", str(file), "--yes", "--no-wait")
     stricken.until("a start", lambda: _place(stricken, "rare") not in (None, lacking))
-    said = stricken.cluster.ctl(asking, "explain", "rare").stdout
+    output = stricken.cluster.ctl(asking, "explain", "rare").stdout
 
-    assert lacking.name in said
-    assert "agent `ocf:test:Rare` not found" in said
+    assert lacking.name in output
+    assert "agent `ocf:test:Rare` not found" in output
     lacking.run(["umount", str(stricken.cluster.agents / "test")])
 
 
@@ -346,11 +346,11 @@ def test_a_corrupted_log_is_cured_by_joining_again(stricken: Stricken) -> None:
 
     status = stricken.cluster.launch(node).wait(LIMIT)
     stricken.until("the VIP elsewhere", lambda: stricken.holder() not in (None, node))
-    said = stricken.log(node)
+    output = stricken.log(node)
 
     assert status == CANNOT_RUN
     for step in (f"clusterctl node remove {node.name}", "rm -r /var/lib/clusterd"):
-        assert step in said
+        assert step in output
     stricken.cluster.ctl(member, "node", "remove", node.name, "--yes")
     token = stricken.cluster.token()
     node.run(["sh", "-c", "rm -r /var/lib/clusterd/*"])

@@ -6,13 +6,13 @@ from collections.abc import Iterator
 
 import pytest
 
+from scripts.lab.address_observer import AddressObserver
+from scripts.lab.cluster import BIN, Cluster
+from scripts.lab.host import Host
+from scripts.lab.topology import NETWORK
 from tests.agents.image import IMAGE
-from tests.lab.cluster import BIN, Cluster
 from tests.lab.container_store import filled_store
-from tests.lab.holders import Holders
-from tests.lab.host import Host
 from tests.lab.test_foreign_databases import running
-from tests.lab.topology import NETWORK
 
 pytestmark = [
     pytest.mark.lab,
@@ -64,9 +64,9 @@ mount --bind /srv/cni /var/lib/cni
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
     """Run three hosts with what is made of the CIB."""
-    folder = tmp_path_factory.mktemp("image")
-    store = filled_store(folder)
-    cib = folder / "cib.xml"
+    directory = tmp_path_factory.mktemp("image")
+    store = filled_store(directory)
+    cib = directory / "cib.xml"
     cib.write_text(CIB)
     command = [str(BIN / "clusterctl"), "config", "import", str(cib)]
     made = subprocess.run(command, check=True, capture_output=True, text=True)
@@ -78,7 +78,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
 def healthy(cluster: Cluster) -> None:
     cluster.wait(
         "a healthy cluster before the test",
-        lambda: cluster.is_well(cluster.status()),
+        lambda: cluster.is_healthy(cluster.status()),
         PATIENCE,
     )
 
@@ -112,7 +112,7 @@ def test_copies_with_addresses_have_roles(cluster: Cluster) -> None:
         return homes(cluster, "db", "promoted")
 
     def has_one() -> bool:
-        return cluster.is_well(cluster.status()) and len(promoted()) == 1
+        return cluster.is_healthy(cluster.status()) and len(promoted()) == 1
 
     def is_another() -> bool:
         return has_one() and promoted() != before
@@ -122,8 +122,8 @@ def test_copies_with_addresses_have_roles(cluster: Cluster) -> None:
     ((name, home),) = before.items()
     (other,) = homes(cluster, "db", "unpromoted").values()
     node = cluster.lab.node(home)
-    said = node.run(["podman", "exec", name, "ls", "/run/resource-agents"]).stdout
-    assert "role.pid" in said.split()
+    output = node.run(["podman", "exec", name, "ls", "/run/resource-agents"]).stdout
+    assert "role.pid" in output.split()
 
     cluster.ctl(node, "move", "db", other, "--yes", "--wait")
     cluster.wait("the other promoted", is_another, PATIENCE)
@@ -139,14 +139,14 @@ def test_each_copy_has_its_address_and_folder_wherever_it_runs(
         return [who_answers(cluster, number) for number in range(3)] == names
 
     def is_well() -> bool:
-        return cluster.is_well(cluster.status()) and all_answer()
+        return cluster.is_healthy(cluster.status()) and all_answer()
 
     cluster.wait("three answers", is_well, PATIENCE)
     before = homes(cluster)
     assert sorted(before) == names
     assert len(set(before.values())) == 3
 
-    observer = Holders(f"{NETWORK}.{FIRST + 1}")
+    observer = AddressObserver(f"{NETWORK}.{FIRST + 1}")
     for node in cluster.lab.nodes:
         assert node.outer_pid is not None
         observer.watch(node.name, node.outer_pid)
@@ -158,7 +158,7 @@ def test_each_copy_has_its_address_and_folder_wherever_it_runs(
     lost.black_hole()
     cluster.wait("three answers from two nodes", all_answer, PATIENCE)
     after = homes(cluster, lost=lost)
-    doubled = observer.double_seconds(0.0)
+    doubled = observer.overlap_seconds(0.0)
     observer.stop()
     assert lost.name not in after.values()
     assert after["web-2"] == before["web-2"]

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import pytest
 
+from scripts.lab.cluster import BIN, Cluster
+from scripts.lab.host import Host
 from tests.agents.image import IMAGE, LIMITS
-from tests.lab.cluster import BIN, Cluster
 from tests.lab.container_store import filled_store
 from tests.lab.galera import is_serving
-from tests.lab.host import Host
 from tests.lab.test_foreign_databases import (
     AGENTS,
     GALERA,

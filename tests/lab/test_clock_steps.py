@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.demo.stage import boot_now, wall_now
-from tests.lab.host import Host
+from scripts.lab.host import Host
+from scripts.lab.testbed import boot_now, wall_now
 from tests.lab.scene import LIMIT, Scene, scene_of
 
 pytestmark = pytest.mark.lab
@@ -75,5 +75,5 @@ def test_steps_move_nothing_and_a_cut_ends_the_lease(scene: Scene, step: int) ->
     holder.end_black_hole()
     cluster.wait("everything runs", scene.is_whole, LIMIT)
 
-    assert scene.holders.double_seconds(booted) == 0
+    assert scene.holders.overlap_seconds(booted) == 0
     assert scene.ledger.audit() == []

@@ -12,13 +12,13 @@ from signal import SIGHUP, SIGKILL
 import pytest
 
 from clusterd.api.protocol import Exit
-from tests.lab.cluster import DAEMON
-from tests.lab.demo.faults import API, BY_NAME, HAPROXY
-from tests.lab.demo.screen import Screen
-from tests.lab.demo.stage import Stage, boot_now, stage, wall_now
-from tests.lab.demo.trial import play
-from tests.lab.host import Host
-from tests.lab.topology import VIP
+from scripts.lab.cluster import DAEMON
+from scripts.lab.demo.faults import API, BY_NAME, HAPROXY
+from scripts.lab.demo.trial import run_trial
+from scripts.lab.host import Host
+from scripts.lab.progress import Screen
+from scripts.lab.testbed import Testbed, boot_now, example_testbed, wall_now
+from scripts.lab.topology import VIP
 
 pytestmark = [pytest.mark.lab, pytest.mark.smoke]
 
@@ -26,17 +26,19 @@ PATIENCE = 60.0
 
 
 @pytest.fixture(scope="module")
-def shared() -> Iterator[Stage]:
+def shared() -> Iterator[Testbed]:
     """Run the control plane of the examples."""
-    with stage(Screen((), on_stderr=True), keep=False) as built:
+    with example_testbed(Screen((), on_stderr=True), keep=False) as built:
         yield built
 
 
 @pytest.fixture
-def running(shared: Stage) -> Stage:
+def running(shared: Testbed) -> Testbed:
     """Return the shared cluster once everything runs and the client is served."""
-    shared.struck_at = boot_now()
-    shared.cluster.wait("a healthy cluster before the test", shared.is_whole, PATIENCE)
+    shared.injected_at = boot_now()
+    shared.cluster.wait(
+        "a healthy cluster before the test", shared.is_converged, PATIENCE
+    )
     return shared
 
 
@@ -44,7 +46,7 @@ def _service_pids(node: Host) -> list[int]:
     return sorted(node.pids(HAPROXY) + node.pids(API))
 
 
-def _ask(running: Stage) -> dict[str, object]:
+def _ask(running: Testbed) -> dict[str, object]:
     client = running.lab.client
     assert client is not None
     fetch = (
@@ -56,7 +58,7 @@ def _ask(running: Stage) -> dict[str, object]:
     return found
 
 
-def test_the_address_answers_and_is_on_one_node(running: Stage) -> None:
+def test_the_address_answers_and_is_on_one_node(running: Testbed) -> None:
     """The example serves as it stands: address, HAProxy, API, and one custom agent."""
     status = running.cluster.status()
 
@@ -69,41 +71,41 @@ def test_the_address_answers_and_is_on_one_node(running: Stage) -> None:
 
 
 def test_power_cut_moves_the_address_without_overlap(
-    running: Stage,
+    running: Testbed,
 ) -> None:
     """A lost node's address starts elsewhere only when its lease has ended."""
-    trial = play(running, BY_NAME["power-cut-vip"])
+    trial = run_trial(running, BY_NAME["power-cut-vip"])
 
-    assert trial.recovered, trial.trouble
+    assert trial.recovered, trial.error
     assert trial.two_holders_s == 0
     assert trial.outage_s > 0, "the client noticed the fault"
 
 
-def test_a_daemon_that_comes_back_adopts_what_runs(running: Stage) -> None:
+def test_a_daemon_that_comes_back_adopts_what_runs(running: Testbed) -> None:
     """Resources outlive the daemon: SIGKILL and a new start restart nothing.
 
     The address may move: where the start takes longer than the lease, it has to.
     """
     node = running.vip_node()
     pids = _service_pids(node)
-    start = running.struck_at = boot_now()
+    start = running.injected_at = boot_now()
     node.send_signal(SIGKILL, DAEMON)
 
     running.cluster.start(node)
-    running.cluster.wait("all runs again", running.is_whole, PATIENCE)
+    running.cluster.wait("all runs again", running.is_converged, PATIENCE)
     running.cluster.ctl(node, "cleanup", "--yes")  # What the address may have left.
-    running.cluster.wait("all well again", running.is_whole, PATIENCE)
+    running.cluster.wait("all well again", running.is_converged, PATIENCE)
 
     assert _service_pids(node) == pids
-    assert running.holders.double_seconds(start) == 0
+    assert running.holders.overlap_seconds(start) == 0
 
 
-def test_a_new_process_takes_over_and_nothing_moves(running: Stage) -> None:
+def test_a_new_process_takes_over_and_nothing_moves(running: Testbed) -> None:
     """SIGHUP at the worst place: the coordinator, which has the address."""
     node = running.coordinator()
     running.move_vip(node)
     pids, before = _service_pids(node), set(node.pids(DAEMON))
-    start = running.struck_at = boot_now()
+    start = running.injected_at = boot_now()
     since = wall_now()
 
     node.send_signal(SIGHUP, DAEMON)
@@ -114,14 +116,14 @@ def test_a_new_process_takes_over_and_nothing_moves(running: Stage) -> None:
         lambda: bool(now := set(node.pids(DAEMON))) and not now & before,
         PATIENCE,
     )
-    cluster.wait("all well", running.is_whole, PATIENCE)
+    cluster.wait("all well", running.is_converged, PATIENCE)
     assert _service_pids(node) == pids
     assert running.vip_node() is node
     assert {each["kind"] for each in cluster.history(since)} <= {"coordinator"}
-    assert running.holders.double_seconds(start) == 0
+    assert running.holders.overlap_seconds(start) == 0
 
 
-def test_status_answers_without_quorum(running: Stage) -> None:
+def test_status_answers_without_quorum(running: Testbed) -> None:
     """Reading needs no majority; what changes something is refused with status 7."""
     first, second, last = running.lab.nodes
     for node in (first, second):
@@ -140,5 +142,5 @@ def test_status_answers_without_quorum(running: Stage) -> None:
         node.boot()
         running.watch(node)
         running.cluster.start(node)
-    running.struck_at = boot_now()
-    running.cluster.wait("all well again", running.is_whole, PATIENCE)
+    running.injected_at = boot_now()
+    running.cluster.wait("all well again", running.is_converged, PATIENCE)

@@ -7,12 +7,12 @@ from signal import SIGSTOP
 
 import pytest
 
+from scripts.lab.address_observer import AddressObserver
+from scripts.lab.cluster import DAEMON, Cluster
+from scripts.lab.host import Host
+from scripts.lab.storm.faults import BY_NAME, GUARD, RUNNER
+from scripts.lab.topology import lab
 from tests.lab.arp import ArpWitness
-from tests.lab.cluster import DAEMON, Cluster
-from tests.lab.holders import Holders
-from tests.lab.host import Host
-from tests.lab.storm.blows import BY_NAME, GUARD, RUNNER
-from tests.lab.topology import lab
 
 pytestmark = pytest.mark.lab
 
@@ -87,7 +87,7 @@ def cluster() -> Iterator[Cluster]:
             (node.disk / "srv/data").mkdir()
             made.start(node)
         made.form()
-        file = built.folder / "cut-off.yaml"
+        file = built.directory / "cut-off.yaml"
         file.write_text(CONFIGURATION)
         made.apply(file)
         yield made
@@ -105,7 +105,7 @@ class Watched:
         """Begin to watch."""
         assert cluster.lab.client is not None
         self.cluster = cluster
-        self.holders = Holders(IP)
+        self.holders = AddressObserver(IP)
         self.arp = ArpWitness(cluster.lab.client, IP)
         for node in cluster.lab.nodes:
             self.watch(node)
@@ -127,7 +127,7 @@ class Watched:
 
     def cut_off(self, node: Host) -> None:
         """Part it from the others until one took over. It still hears ARP."""
-        BY_NAME["deaf"].strike(self, node)
+        BY_NAME["deaf"].inject(self, node)
         self.until(
             "the address elsewhere",
             lambda: holder(self.cluster, "address", node) not in (None, node),
@@ -161,7 +161,7 @@ def test_an_address_of_a_foreign_agent_is_never_on_two_nodes(seen: Watched) -> N
 
     seen.cut_off(node)
 
-    assert seen.holders.double_seconds(0.0) == 0.0
+    assert seen.holders.overlap_seconds(0.0) == 0.0
     assert len(seen.holders.now) == 1
 
 
@@ -199,7 +199,7 @@ def test_it_ends_also_while_its_start_is_under_way(seen: Watched, frozen: str) -
 
     assert len(heard()) == 2, "two answered for one address"
     if not frozen:
-        assert seen.holders.double_seconds(0.0) == 0.0
+        assert seen.holders.overlap_seconds(0.0) == 0.0
 
 
 @pytest.mark.parametrize("frozen", [RUNNER, OURS], ids=["runner", "all"])
@@ -251,4 +251,4 @@ def test_a_mounted_disk_waits_for_a_proof(cluster: Cluster) -> None:
 
     node.end_black_hole()
 
-    cluster.wait("all runs", lambda: cluster.is_whole(cluster.status()), PATIENCE)
+    cluster.wait("all runs", lambda: cluster.is_converged(cluster.status()), PATIENCE)

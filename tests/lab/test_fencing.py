@@ -5,13 +5,13 @@ from collections.abc import Iterator
 import pytest
 import yaml
 
-from tests.lab.cluster import Cluster
-from tests.lab.demo.faults import BY_NAME
-from tests.lab.demo.screen import Screen
-from tests.lab.demo.stage import CONTROL_PLANE, Stage, formed, watched
-from tests.lab.demo.trial import play
-from tests.lab.host import Host
-from tests.lab.power import PowerSwitch
+from scripts.lab.cluster import Cluster
+from scripts.lab.demo.faults import BY_NAME
+from scripts.lab.demo.trial import run_trial
+from scripts.lab.host import Host
+from scripts.lab.power_switch import PowerSwitch
+from scripts.lab.progress import Screen
+from scripts.lab.testbed import CONTROL_PLANE, Testbed, bootstrapped_cluster, observed
 
 pytestmark = [pytest.mark.lab, pytest.mark.smoke]
 
@@ -28,21 +28,23 @@ DATABASE = {
 
 
 @pytest.fixture(scope="module")
-def site() -> Iterator[tuple[Stage, PowerSwitch]]:
+def site() -> Iterator[tuple[Testbed, PowerSwitch]]:
     """Run the control plane, a database, and two ways to switch a node off."""
     screen = Screen((), on_stderr=True)
-    with formed(screen, keep=False) as cluster:
+    with bootstrapped_cluster(screen, keep=False) as cluster:
         switch = PowerSwitch(cluster)
         _configure(cluster, switch)
-        with watched(cluster, screen) as built:
+        with observed(cluster, screen) as built:
             yield built, switch
         switch.stop()
 
 
 @pytest.fixture(autouse=True)
-def healthy(site: tuple[Stage, PowerSwitch]) -> None:
+def healthy(site: tuple[Testbed, PowerSwitch]) -> None:
     built, switch = site
-    built.cluster.wait("a healthy cluster before the test", built.is_whole, PATIENCE)
+    built.cluster.wait(
+        "a healthy cluster before the test", built.is_converged, PATIENCE
+    )
     switch.log.clear()
 
 
@@ -57,29 +59,29 @@ def _configure(cluster: Cluster, switch: PowerSwitch) -> None:
         {"pattern": ".*", "level": level, "devices": [feed]}
         for level, feed in enumerate(FEEDS, start=1)
     ]
-    file = cluster.lab.folder / "with-fencing.yaml"
+    file = cluster.lab.directory / "with-fencing.yaml"
     file.write_text(yaml.safe_dump(wanted, sort_keys=False))
     cluster.apply(file)
 
 
-def _database(built: Stage) -> Host | None:
+def _database(built: Testbed) -> Host | None:
     return built.cluster.holder(built.cluster.status(), "database")
 
 
-def test_a_power_cut_is_proven_by_the_switch(site: tuple[Stage, PowerSwitch]) -> None:
+def test_a_power_cut_is_proven_by_the_switch(site: tuple[Testbed, PowerSwitch]) -> None:
     """The lost node is fenced, its address moves, and it is unfenced on its return."""
     built, switch = site
 
-    trial = play(built, BY_NAME["power-cut-vip"])
+    trial = run_trial(built, BY_NAME["power-cut-vip"])
 
-    assert trial.recovered, trial.trouble
+    assert trial.recovered, trial.error
     assert trial.two_holders_s == 0
     assert trial.outage_s > 0, "the client noticed the fault"
     assert switch.log == [("first", "off", trial.node), (GATE, "on", trial.node)]
 
 
 def test_what_does_not_stop_is_fenced_by_the_device_that_still_works(
-    site: tuple[Stage, PowerSwitch],
+    site: tuple[Testbed, PowerSwitch],
 ) -> None:
     """The stop fails, killing does not help, the first level fails: the second."""
     built, switch = site

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.cluster import Cluster
-from tests.lab.host import Host
-from tests.lab.topology import lab
+from scripts.lab.cluster import Cluster
+from scripts.lab.host import Host
+from scripts.lab.topology import lab
 
 pytestmark = [pytest.mark.lab, pytest.mark.long]
 
@@ -60,7 +60,7 @@ def cluster() -> Iterator[Cluster]:
             node.run(["sh", "-ec", PREPARE])
             made.start(node)
         made.form()
-        wanted = built.folder / "redis.yaml"
+        wanted = built.directory / "redis.yaml"
         wanted.write_text(CONFIGURATION)
         made.apply(wanted)
         yield made

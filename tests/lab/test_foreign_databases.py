@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.cluster import Cluster
+from scripts.lab.cluster import Cluster
+from scripts.lab.host import Host
+from scripts.lab.topology import lab
 from tests.lab.galera import is_serving, sql
-from tests.lab.host import Host
-from tests.lab.topology import lab
 
 AGENTS = Path("/usr/lib/ocf/resource.d/heartbeat")
 pytestmark = [
@@ -104,7 +104,7 @@ def running(configuration: str, prepare: str) -> Iterator[Cluster]:
             (node.disk / "srv/hosts").write_text(f"127.0.0.1 localhost\n{names}")
             begin(made, node, prepare)
         made.form()
-        wanted = built.folder / "wanted.yaml"
+        wanted = built.directory / "wanted.yaml"
         wanted.write_text(configuration)
         made.ctl(built.nodes[0], "config", "apply", str(wanted), "--yes", "--no-wait")
         yield made

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.cluster import Cluster
+from scripts.lab.cluster import Cluster
+from scripts.lab.host import Host
 from tests.lab.galera import sql
-from tests.lab.host import Host
 from tests.lab.test_foreign_databases import AGENTS, begin, requires, running
 
 pytestmark = [
@@ -205,7 +205,7 @@ def is_followed(cluster: Cluster) -> bool:
 
     Before, no replica would let itself be promoted.
     """
-    told = cluster.ask("attributes", {"name": "db-data-status"})
+    told = cluster.request("attributes", {"name": "db-data-status"})
     found = re.findall(r"LATEST|STREAMING", json.dumps(told))
     return sorted(found) == ["LATEST", "STREAMING", "STREAMING"]
 
@@ -259,7 +259,7 @@ def test_paf_promotes_and_fails_over(original: Path) -> None:
 
 def are_rated(cluster: Cluster) -> bool:
     """Tell whether the promoted copy has rated all: nobody else can take its place."""
-    told = cluster.ask("attributes", {"name": "master-db"})
+    told = cluster.request("attributes", {"name": "master-db"})
     return sorted(re.findall(r"1001|1000|990", json.dumps(told))) == SCORES
 
 

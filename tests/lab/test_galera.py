@@ -5,10 +5,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from tests.lab.cluster import Cluster
+from scripts.lab.cluster import Cluster
+from scripts.lab.host import Host
+from scripts.lab.topology import lab
 from tests.lab.galera import PATIENCE, is_serving, missing, run_galera, sql
-from tests.lab.host import Host
-from tests.lab.topology import lab
 
 pytestmark = [
     pytest.mark.lab,

@@ -165,7 +165,7 @@ def test_a_lapsed_lease_ends_the_address_at_its_deadline(
 
         released = daemon.hear_event("released")
 
-        gone = hosts.gone_at(ip, patience=1)
+        gone = hosts.gone_at(ip, timeout=1)
     late = (released["at"] - until) * 1000
     report(f"{ip}: released {late:.1f} ms after T, last word {_last(seen, until)}")
     assert until <= released["at"] < until + 0.1
@@ -187,7 +187,7 @@ def test_a_frozen_guard_is_silent_at_the_deadline_and_the_address_goes(
 
         guard.signal(signal.SIGSTOP)
 
-        gone = hosts.gone_at(ip, patience=4)
+        gone = hosts.gone_at(ip, timeout=4)
     report(
         f"{ip}: frozen guard: last word {_last(seen, until)},"
         f" address gone {(gone - until) * 1000:.0f} ms after T"
@@ -209,7 +209,7 @@ def test_a_killed_guard_leaves_the_clocks_of_the_kernel_running(
 
         guard.signal(signal.SIGKILL)
 
-        gone = hosts.gone_at(VIP, patience=4)
+        gone = hosts.gone_at(VIP, timeout=4)
     report(f"killed guard: last word {_last(seen, until)}, gone {gone - until:.3f} s")
     assert seen[-1].at < until + 0.02
     assert gone <= until + 1.3
@@ -254,9 +254,9 @@ def test_a_new_guard_that_hears_no_lease_lets_go_at_the_old_deadline(
         guard.signal(signal.SIGKILL)
         guard.start()
 
-        killed = ended(process, patience=4)
+        killed = ended(process, timeout=4)
 
-    gone = hosts.gone_at(VIP, patience=1)
+    gone = hosts.gone_at(VIP, timeout=1)
     report(f"after a restart: killed {killed - until:.3f} s, gone {gone - until:.3f} s")
     assert until <= killed < until + 0.5
     assert gone < until + 0.5
@@ -286,7 +286,7 @@ def test_processes_of_an_exclusive_resource_die_with_the_lease(
     with marked_process("db") as doomed, marked_process("web") as spared:
         until = daemon.lease(0.5, db="process", web="fence")
 
-        killed = ended(doomed, patience=3)
+        killed = ended(doomed, timeout=3)
         daemon.hear_event("released")
 
         left = marked("db")
@@ -310,7 +310,7 @@ def test_processes_in_a_cgroup_die_even_without_the_marker(
             (group / "cgroup.procs").write_text(str(doomed.pid))
             until = daemon.lease(0.4, 1, **{"db:1": "process"})
 
-            killed = ended(doomed, patience=3)
+            killed = ended(doomed, timeout=3)
 
             assert daemon.hear_event("released")["at"] < until + 0.5
     report(f"cgroup: killed {(killed - until) * 1000:.1f} ms after T")

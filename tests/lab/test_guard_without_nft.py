@@ -50,7 +50,7 @@ def test_without_nftables_a_frozen_guard_loses_the_address_within_its_bound(
         time.sleep(max(0.0, until - 1.05 - boottime()))
         other = ["address", "add", "10.77.0.50/24", "dev", NIC]
         subprocess.run(["ip", "-n", hosts.server, *other], check=True)
-    gone = hosts.gone_at(VIP, patience=4)
+    gone = hosts.gone_at(VIP, timeout=4)
 
     report(f"no nft, disturbed={disturbed}: gone {(gone - until) * 1000:+.0f} ms")
     assert enforcement["enforcement"] == "kernel-lifetime"
@@ -67,6 +67,6 @@ def test_without_nftables_a_living_guard_keeps_the_address_until_the_deadline(
     daemon.hear_event("attached")
     agent.hold(VIP)
 
-    gone = hosts.gone_at(VIP, patience=4)
+    gone = hosts.gone_at(VIP, timeout=4)
 
     assert until <= gone < until + 0.2

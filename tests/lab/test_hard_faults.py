@@ -5,8 +5,8 @@ from collections.abc import Iterator
 
 import pytest
 
+from scripts.lab.storm.faults import BY_NAME, Fault
 from tests.lab.scene import LIMIT, Scene, configure, scene_of
-from tests.lab.storm.blows import BY_NAME, Blow
 
 pytestmark = pytest.mark.lab
 
@@ -26,12 +26,12 @@ def healthy(scene: Scene) -> None:
     scene.cluster.wait("a healthy cluster before the test", scene.is_whole, LIMIT)
 
 
-def _play(scene: Scene, blows: list[Blow], *, moves: bool) -> float:
+def _play(scene: Scene, blows: list[Fault], *, moves: bool) -> float:
     """Strike the address's node, and heal it; return when that began."""
     node, began = scene.holder(), time.monotonic()
     scene.cluster.wait("heard", lambda: bool(scene.arp.turns.since(began)), LIMIT)
     for blow in blows:
-        blow.strike(scene, node)
+        blow.inject(scene, node)
     if moves:
         turns = scene.arp.turns
         scene.cluster.wait("moved", lambda: len(turns.since(began)) > 1, LIMIT)

@@ -6,9 +6,9 @@ from signal import SIGCONT, SIGKILL, SIGSTOP
 
 import pytest
 
-from tests.lab.cluster import Cluster
-from tests.lab.storm.blows import GUARD
-from tests.lab.topology import NETWORK, lab
+from scripts.lab.cluster import Cluster
+from scripts.lab.storm.faults import GUARD
+from scripts.lab.topology import NETWORK, lab
 
 pytestmark = [
     pytest.mark.lab,
@@ -103,17 +103,17 @@ def test_addresses_are_leased_and_leave_the_host_intact():
 
         def await_all_nodes():
             cluster.wait(
-                "all nodes", lambda: cluster.is_whole(cluster.status()), PATIENCE
+                "all nodes", lambda: cluster.is_converged(cluster.status()), PATIENCE
             )
 
-        file = built.folder / "addresses.yaml"
+        file = built.directory / "addresses.yaml"
         file.write_text(CONFIGURATION.replace(f"{N}.51", first.address))
         refused = cluster.ctl(first, "config", "apply", str(file), "--yes", check=False)
         assert refused.returncode
         assert "C157" in refused.stdout + refused.stderr
 
         # Found addresses are leased where they are, and stay up throughout.
-        removals = built.folder / "removals"
+        removals = built.directory / "removals"
         monitor = first.spawn(["ip", "-o", "monitor", "address"], removals)
         file.write_text(CONFIGURATION)
         cluster.apply(file)

@@ -5,11 +5,11 @@ import time
 
 import pytest
 
-from tests.lab.cluster import Cluster
-from tests.lab.holders import Holders
-from tests.lab.host import Host
+from scripts.lab.address_observer import AddressObserver
+from scripts.lab.cluster import Cluster
+from scripts.lab.host import Host
+from scripts.lab.topology import VIP, lab
 from tests.lab.test_witness import ONE_VIP, as_file
-from tests.lab.topology import VIP, lab
 
 pytestmark = pytest.mark.lab
 
@@ -19,8 +19,8 @@ CUT_FOR = 4.0
 
 def _links(cluster: Cluster, node: Host) -> dict[str, str]:
     """Return the state of each link of a node, by address."""
-    said = cluster.ctl(node, "node", "link", "list", "-o", "json").stdout
-    return {each["address"]: each["state"] for each in json.loads(said)["items"]}
+    output = cluster.ctl(node, "node", "link", "list", "-o", "json").stdout
+    return {each["address"]: each["state"] for each in json.loads(output)["items"]}
 
 
 def _form(cluster: Cluster) -> None:
@@ -48,7 +48,7 @@ def _are_all_up(cluster: Cluster) -> bool:
 def _cut(cluster: Cluster, holder: Host, *, second: bool) -> None:
     """Cut one link of the address's node for a while: nothing must come of it."""
     assert holder.pid is not None
-    seen = Holders(VIP)
+    seen = AddressObserver(VIP)
     seen.watch(holder.name, holder.pid)
     cluster.wait("seen", lambda: bool(seen.now), 5.0)
     since = time.clock_gettime(time.CLOCK_REALTIME)
@@ -79,7 +79,7 @@ def test_a_dead_link_costs_nothing() -> None:
     with lab(has_two_links=True) as built:
         cluster = Cluster(built)
         _form(cluster)
-        config = str(as_file(built.folder, ONE_VIP))
+        config = str(as_file(built.directory, ONE_VIP))
         cluster.ctl(built.nodes[0], "config", "apply", config, "--yes", "--no-wait")
         cluster.wait("vip", lambda: bool(cluster.holder(cluster.status())), 30.0)
         holder = cluster.holder(cluster.status())

@@ -13,10 +13,10 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.lab.cluster import BIN, ROOT, Cluster
+from scripts.lab.cluster import BIN, ROOT, Cluster
+from scripts.lab.host import Host
+from scripts.lab.topology import VIP, lab
 from tests.lab.galera import missing, sql
-from tests.lab.host import Host
-from tests.lab.topology import VIP, lab
 
 WSGI = Path("/usr/bin/keystone-wsgi-public")
 PROGRAMS = ("haproxy", "curl", "rabbitmq-server", "uwsgi_python3", "keystone-manage")
@@ -128,7 +128,7 @@ def cloud() -> Iterator[Cluster]:
         lines = [f"{each.address} {each.name}" for each in built.nodes]
         hosts = "\n".join(("127.0.0.1 localhost", *lines, ""))
         for node in built.nodes:
-            _furnish(node, hosts, built.folder / "keys")
+            _furnish(node, hosts, built.directory / "keys")
             command = [str(BIN / "clusterd"), "--agents", str(made.agents)]
             node.spawn([*command, "--metrics", ":9747"], made.log_of(node))
         made.wait(
@@ -137,10 +137,10 @@ def cloud() -> Iterator[Cluster]:
         made.form()
         for node in built.nodes[3:]:
             made.ctl(built.nodes[0], "quorum", "vote", node.name, "off", "--yes")
-        file = built.folder / "cloud.yaml"
+        file = built.directory / "cloud.yaml"
         file.write_text(_configuration())
         made.ctl(built.nodes[0], "config", "apply", str(file), "--yes", "--no-wait")
-        made.wait("all runs", lambda: made.is_whole(made.status()), PATIENCE)
+        made.wait("all runs", lambda: made.is_converged(made.status()), PATIENCE)
         yield made
 
 

@@ -47,16 +47,16 @@ def install(host: SystemdHost) -> None:
     units = {e.name: e.read_text().replace("/usr/bin", str(PROGRAMS)) for e in files}
     web = "[Service]\nExecStart=/bin/sh -c 'sleep 1002 & wait'\n"
     host.add({**units, "web.service": web})
-    code, said = host.run("systemctl", "start", "clusterd", "clusterd-drain")
-    assert code == 0, said
+    code, output = host.run("systemctl", "start", "clusterd", "clusterd-drain")
+    assert code == 0, output
     ctl(host, "cluster init --cluster demo --address 127.0.0.1:7400")
 
 
 def ctl(host: SystemdHost, words: str) -> str:
     """Call `clusterctl` there for something that has to succeed."""
-    code, said = host.run(f"{PROGRAMS}/clusterctl", *shlex.split(words))
-    assert code == 0, said
-    return said
+    code, output = host.run(f"{PROGRAMS}/clusterctl", *shlex.split(words))
+    assert code == 0, output
+    return output
 
 
 def configure(host: SystemdHost) -> None:
@@ -147,10 +147,10 @@ def test_containers_outlive_the_farewell_of_their_machine(host: SystemdHost) -> 
         host.add({order: (UNITS / order).read_text()})
         words = ("systemd-run", "--scope", f"--unit={scope}", "systemctl", "show")
 
-        code, said = host.run(*words, "--property=Before", scope)
+        code, output = host.run(*words, "--property=Before", scope)
 
-        assert code == 0, said
-        assert "clusterd-drain.service" in said
+        assert code == 0, output
+        assert "clusterd-drain.service" in output
 
 
 REBOOTED = """\

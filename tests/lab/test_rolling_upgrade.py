@@ -16,14 +16,14 @@ import clusterd
 from clusterd.api.client import ApiError
 from clusterd.raft.entry import EntryKind
 from clusterd.wire import raft
+from scripts.lab.address_observer import AddressObserver
+from scripts.lab.cluster import DAEMON
+from scripts.lab.topology import VIP, lab
+from scripts.lab.traffic import Traffic
 from tests.compat.format_1 import entry_violations, snapshot_violations
 from tests.compat.release import ROOT, released_tree
 from tests.lab import beacon
-from tests.lab.cluster import DAEMON
-from tests.lab.holders import Holders
 from tests.lab.installation import MixedCluster
-from tests.lab.topology import VIP, lab
-from tests.lab.traffic import Traffic
 
 pytestmark = pytest.mark.lab
 
@@ -168,11 +168,11 @@ def _guard_and_runner(node):
     return {int(each.stdout) for each in found if each.stdout}
 
 
-def _format_1_violations(node, folder):
+def _format_1_violations(node, directory):
     """Validate the log on a node's disk against the schema of the release."""
     for file in (node.disk / "lib").glob("log.db*"):  # The daemon locks the original.
-        shutil.copy(file, folder)
-    with contextlib.closing(sqlite3.connect(folder / "log.db")) as log:
+        shutil.copy(file, directory)
+    with contextlib.closing(sqlite3.connect(directory / "log.db")) as log:
         entries = log.execute("SELECT data FROM entries").fetchall()
         snapshots = log.execute("SELECT data FROM snapshot").fetchall()
     assert entries
@@ -198,7 +198,7 @@ def operator():
     with lab() as built, contextlib.ExitStack() as cleanup:
         cluster = MixedCluster(built, tree)
         cleanup.callback(_print_logs, cluster)
-        holders, beacons = Holders(VIP), beacon.BeaconWitness(built.client)
+        holders, beacons = AddressObserver(VIP), beacon.BeaconWitness(built.client)
         cleanup.callback(holders.stop)
         cleanup.callback(beacons.stop)
         for node in built.nodes:
@@ -211,7 +211,7 @@ def operator():
         traffic = Traffic(built.client, VIP, PORT, REQUEST_TIMEOUT)
         cleanup.callback(traffic.stop)
         yield Operator(cluster, traffic)
-        assert holders.double_seconds(0.0) == 0
+        assert holders.overlap_seconds(0.0) == 0
         assert beacons.turns.since(0.0)
         assert not beacons.turns.returned(0.0), beacons.turns.since(0.0)
 

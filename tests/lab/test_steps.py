@@ -7,12 +7,12 @@ from contextlib import ExitStack, contextmanager
 
 import pytest
 
+from scripts.lab.cluster import ROOT
+from scripts.lab.topology import NETWORK, VIP, lab
+from scripts.lab.waiting import wait_until
 from tests.bench.pacemaker import PROGRAMS, is_installed
-from tests.lab.cluster import ROOT
 from tests.lab.systemd_host import SystemdHost, is_possible, systemd_host
-from tests.lab.topology import NETWORK, VIP, lab
 from tests.lab.tutorial import blocks, words
-from tests.waiting import wait_until
 
 PAGE = ROOT / "docs/explanation/steps-beside-pacemaker.md"
 TUTORIAL = ROOT / "docs/tutorial/three-machines.md"
@@ -46,8 +46,8 @@ def test_pacemakers_steps_lead_to_the_same() -> None:
     with _machines() as hosts:
         for line in _column(1):
             host, command = words(line)
-            code, said = hosts[host].run("bash", "-c", command, timeout=PATIENCE)
-            assert code == 0, f"{line}: {said}"
+            code, output = hosts[host].run("bash", "-c", command, timeout=PATIENCE)
+            assert code == 0, f"{line}: {output}"
 
         wait_until(
             "a page",
@@ -81,8 +81,8 @@ def _machines() -> Iterator[dict[str, SystemdHost]]:
                 "rm -f /etc/corosync/corosync.conf",
                 "systemctl start pcsd",
             ):
-                code, said = host.run("sh", "-c", command)
-                assert code == 0, f"{command}: {said}"
+                code, output = host.run("sh", "-c", command)
+                assert code == 0, f"{command}: {output}"
             text = "\n".join([*page.lines, ""])
             host.run("sh", "-c", 'printf %s "$1" >/etc/haproxy/haproxy.cfg', "-", text)
         yield hosts

@@ -80,9 +80,9 @@ def act(host, *words, expect=0):
     """Run the unit program as for an exclusive resource; return its output."""
     program = (sys.executable, "-m", "clusterd.runner.unit")
     leased = ("env", "CLUSTERD_GUARD=/run/guard", "CLUSTERD_TIMEOUT=40")
-    code, said = host.run(*leased, *program, *words)
-    assert code == expect, said
-    return said
+    code, output = host.run(*leased, *program, *words)
+    assert code == expect, output
+    return output
 
 
 def end_lease(host, *units):
@@ -126,9 +126,9 @@ def test_start_fails_if_no_drop_in_can_sort_last(host):
     longest = f"stubborn.service.d/{'~' * 250}.conf"
     host.add({"stubborn.service": DAEMON, longest: OVERRIDE})
 
-    said = act(host, "stubborn", "start", expect=1)
+    output = act(host, "stubborn", "start", expect=1)
 
-    assert "cannot put stubborn.service under cluster control" in said
+    assert "cannot put stubborn.service under cluster control" in output
     assert host.state("stubborn") == "inactive"
 
 

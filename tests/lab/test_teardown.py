@@ -4,9 +4,9 @@ from signal import SIGCONT, SIGKILL, SIGSTOP
 
 import pytest
 
-from tests.lab.cluster import DAEMON, Cluster
-from tests.lab.storm.blows import GUARD, RUNNER
-from tests.lab.topology import lab
+from scripts.lab.cluster import DAEMON, Cluster
+from scripts.lab.storm.faults import GUARD, RUNNER
+from scripts.lab.topology import lab
 
 pytestmark = pytest.mark.lab
 
@@ -62,7 +62,7 @@ def running():
         agent.chmod(0o755)
         cluster.start_all()
         cluster.form(timing="fast")
-        file = built.folder / "teardown.yaml"
+        file = built.directory / "teardown.yaml"
         file.write_text(CONFIGURATION.format(journal=journal_of(cluster), ip=IP))
         cluster.apply(file)
         yield cluster

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.cluster import ROOT, Cluster
-from tests.lab.topology import VIP, Lab, lab
+from scripts.lab.cluster import ROOT, Cluster
+from scripts.lab.topology import VIP, Lab, lab
 from tests.lab.tutorial import Block, blocks, differs, type_in, words
 
 pytestmark = pytest.mark.lab
@@ -39,8 +39,8 @@ class Reader:
         places = {"/etc/haproxy": "etc", ".": "srv"}
         path = Path(block.title)
         for node in self.lab.nodes:
-            folder = node.disk / places[str(path.parent)]
-            (folder / path.name).write_text("\n".join(block.lines) + "\n")
+            directory = node.disk / places[str(path.parent)]
+            (directory / path.name).write_text("\n".join(block.lines) + "\n")
 
     def _type(self, block: Block) -> None:
         first, *page = block.lines
@@ -49,12 +49,12 @@ class Reader:
         for number, token in enumerate(self.tokens, start=1):
             command = command.replace(f"TOKEN-{number}", token)
         typed = f"{self.cluster.programs}/{command}"
-        said = type_in(self.lab.node(name), typed, tuple(page), PATIENCE)
+        output = type_in(self.lab.node(name), typed, tuple(page), PATIENCE)
         if "cluster token" in command:
-            self.tokens = [each for each in said if len(each) > 40]
-            assert len(self.tokens) == len(page), said
+            self.tokens = [each for each in output if len(each) > 40]
+            assert len(self.tokens) == len(page), output
         else:
-            assert differs(tuple(page), said) == [], "\n".join(said)
+            assert differs(tuple(page), output) == [], "\n".join(output)
 
     def _pull_the_plug(self) -> None:
         assert self.page() == "served by n1"

@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.cluster import BIN, Cluster
-from tests.lab.holders import Holders
-from tests.lab.host import Host
-from tests.lab.topology import VIP, lab
+from scripts.lab.address_observer import AddressObserver
+from scripts.lab.cluster import BIN, Cluster
+from scripts.lab.host import Host
+from scripts.lab.topology import VIP, lab
 
 pytestmark = pytest.mark.lab
 
@@ -33,9 +33,9 @@ def _is_there(cluster: Cluster) -> bool:
     return states == {"n1": "online", "n2": "online", "n3": "witness"}
 
 
-def as_file(folder: Path, text: str) -> Path:
+def as_file(directory: Path, text: str) -> Path:
     """Write a configuration where `clusterctl` finds it."""
-    file = folder / "cluster.yaml"
+    file = directory / "cluster.yaml"
     file.write_text(text)
     return file
 
@@ -52,13 +52,13 @@ def test_the_survivor_of_two_goes_on_with_a_witness() -> None:
         cluster.ctl(second, "cluster", "join", cluster.token())
         _witness(cluster, third)
         cluster.wait("two nodes and a witness", lambda: _is_there(cluster), 30.0)
-        config = str(as_file(built.folder, ONE_VIP))
+        config = str(as_file(built.directory, ONE_VIP))
         cluster.ctl(first, "config", "apply", config, "--yes", "--no-wait")
         cluster.wait("vip", lambda: cluster.holder(cluster.status()) is not None, 30)
         holder = cluster.holder(cluster.status())
         assert holder is not None
         survivor = second if holder is first else first
-        seen = Holders(VIP)
+        seen = AddressObserver(VIP)
         assert survivor.pid is not None
         seen.watch(survivor.name, survivor.pid)
         try:

@@ -18,7 +18,7 @@ from dataclasses import dataclass
 from fcntl import ioctl
 from pathlib import Path
 
-from tests.lab.host import Host, LabFault
+from scripts.lab.host import Host, LabError
 
 _BLOCK = re.compile(r"^```(\w+) ?(.*?)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 _CONTROL = re.compile(r"\x1b\[[0-9;?]*[a-zA-Z]|\r")
@@ -50,7 +50,7 @@ def type_in(host: Host, command: str, page: tuple[str, ...], limit: float) -> li
     main, terminal = pty.openpty()
     ioctl(terminal, termios.TIOCSWINSZ, struct.pack("HHHH", 40, 80, 0, 0))
     child = subprocess.Popen(
-        [*host.entrance(), "sh", "-c", f"cd /srv; exec {command}"],
+        [*host.nsenter_command(), "sh", "-c", f"cd /srv; exec {command}"],
         env={**os.environ, "TERM": "dumb", "NO_COLOR": "1", "LC_ALL": "C.UTF-8"},
         stdin=terminal,
         stdout=terminal,
@@ -59,38 +59,38 @@ def type_in(host: Host, command: str, page: tuple[str, ...], limit: float) -> li
     )
     os.close(terminal)
     try:
-        said = _talk(main, page, time.monotonic() + limit)
+        output = _talk(main, page, time.monotonic() + limit)
     finally:
         os.close(main)
         child.kill()
         status = child.wait()
     if status > 0:
-        raise LabFault(f"{command}: exit {status}\n{said}")
-    return said.splitlines()
+        raise LabError(f"{command}: exit {status}\n{output}")
+    return output.splitlines()
 
 
 def _talk(main: int, page: tuple[str, ...], deadline: float) -> str:
-    said, answered = "", 0
+    output, answered = "", 0
     while time.monotonic() < deadline:
         if not select.select([main], [], [], 0.2)[0]:
-            begun = _CONTROL.sub("", said[answered:]).rpartition("\n")[2]
+            begun = _CONTROL.sub("", output[answered:]).rpartition("\n")[2]
             answer = next(
                 (e for e in page if begun and e.startswith(begun.strip())), ""
             )
             if answer and begun.rstrip().endswith(":"):
                 os.write(main, f"{answer[len(begun.strip()) :].strip()}\n".encode())
-                answered = len(said)
+                answered = len(output)
             continue
         try:
-            said += os.read(main, 65_536).decode(errors="replace")
+            output += os.read(main, 65_536).decode(errors="replace")
         except OSError:  # Linux says so when the other side has closed.
-            return _CONTROL.sub("", said)
-    raise LabFault(f"no end after: {said}")
+            return _CONTROL.sub("", output)
+    raise LabError(f"no end after: {output}")
 
 
-def differs(page: tuple[str, ...], said: list[str]) -> list[str]:
+def differs(page: tuple[str, ...], output: list[str]) -> list[str]:
     """Return the lines of the page that did not appear, times set aside."""
-    seen = "\n".join(map(_plain, said))
+    seen = "\n".join(map(_plain, output))
     return [each for each in page if _plain(each) not in seen]
 
 

@@ -94,11 +94,11 @@ class TwoHosts:
         ).stdout
         return f" {ip}/" in shown
 
-    def gone_at(self, ip: str, *, patience: float) -> float:
+    def gone_at(self, ip: str, *, timeout: float) -> float:
         """Wait until the server has lost `ip`; return when that was seen."""
-        give_up = boottime() + patience
+        give_up = boottime() + timeout
         while self.has(ip):
-            assert boottime() < give_up, f"{ip} is still there after {patience} s"
+            assert boottime() < give_up, f"{ip} is still there after {timeout} s"
             time.sleep(0.01)  # The kernel is asked from outside: nothing to wait on.
         return boottime()
 

@@ -22,8 +22,8 @@ import pytest
 
 from clusterd.model.names import NodeName
 from clusterd.state.documents import ResourceDocument, StatusDocument
+from scripts.lab.waiting import wait_until
 from tests.loopback import reserve_address
-from tests.waiting import wait_until
 
 ROOT = Path(__file__).resolve().parents[2]
 TIMEOUT = 30.0

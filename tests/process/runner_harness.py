@@ -22,7 +22,7 @@ from clusterd.host.runner_protocol import (
     decode,
     encode,
 )
-from tests.waiting import wait_until
+from scripts.lab.waiting import wait_until
 
 TIMEOUT = 20.0
 """Seconds before a missing answer fails a test: far beyond any real one."""

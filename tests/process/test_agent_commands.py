@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.waiting import wait_for_exit, wait_for_text
+from scripts.lab.waiting import wait_for_exit, wait_for_text
 
 pytestmark = pytest.mark.process
 

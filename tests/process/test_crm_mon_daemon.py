@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 
 from clusterd.host.tool_directory import write_tool_directory
+from scripts.lab.waiting import wait_until
 from tests.fakes.api_server import ApiServerThread
 from tests.fakes.backend import FakeBackend
-from tests.waiting import wait_until
 
 pytestmark = pytest.mark.process
 

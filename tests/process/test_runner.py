@@ -26,13 +26,13 @@ from clusterd.host.runner_protocol import (
     Unwatch,
     encode,
 )
+from scripts.lab.waiting import wait_for_exit, wait_for_text, wait_until
 from tests.process.runner_harness import (
     Daemon,
     RunnerProcess,
     run_request,
     running_runner,
 )
-from tests.waiting import wait_for_exit, wait_for_text, wait_until
 
 pytestmark = [pytest.mark.process, pytest.mark.smoke]
 

@@ -7,13 +7,13 @@ import pytest
 
 from clusterd.host.runner_protocol import Exited, Kill
 from clusterd.runner.workers import IDLE_TIMEOUT
+from scripts.lab.waiting import wait_until
 from tests.process.runner_harness import (
     TIMEOUT,
     RunnerProcess,
     run_request,
     running_runner,
 )
-from tests.waiting import wait_until
 
 pytestmark = pytest.mark.process
 

@@ -11,7 +11,7 @@ from clusterd.host.standalone_run import StandaloneResult, run_standalone
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import Operation
-from tests.waiting import wait_for_exit, wait_for_text
+from scripts.lab.waiting import wait_for_exit, wait_for_text
 
 pytestmark = pytest.mark.process
 

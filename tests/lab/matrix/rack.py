@@ -13,7 +13,7 @@ import threading
 import time
 from pathlib import Path
 
-from tests.lab.host import LabFault
+from scripts.lab.host import LabError
 
 NETWORK = "203.0.113"
 NETWORK6 = "2001:db8:"
@@ -35,7 +35,7 @@ def call(*command, timeout=60.0):
     )
     if done.returncode:
         line = " ".join(map(str, command))
-        raise LabFault(f"{line}: exit {done.returncode}: {done.stderr}{done.stdout}")
+        raise LabError(f"{line}: exit {done.returncode}: {done.stderr}{done.stdout}")
     return done.stdout
 
 
@@ -44,7 +44,7 @@ def wait_until(what, condition, timeout, period=0.1):
     deadline = time.monotonic() + timeout
     while not condition():
         if time.monotonic() > deadline:
-            raise LabFault(f"not within {timeout:g} s: {what}")
+            raise LabError(f"not within {timeout:g} s: {what}")
         time.sleep(period)
 
 
@@ -61,12 +61,12 @@ class Rack:
     its root and runs `shared/install`.
     """
 
-    def __init__(self, folder, *, hosts, read_only=()):
-        self.folder = folder
-        self.shared = folder / "shared"
+    def __init__(self, directory, *, hosts, read_only=()):
+        self.folder = directory
+        self.shared = directory / "shared"
         self.read_only = read_only
         self.devices = []
-        self.cgroup = cgroup2_root() / f"clusterd-matrix-{os.getpid()}-{folder.name}"
+        self.cgroup = cgroup2_root() / f"clusterd-matrix-{os.getpid()}-{directory.name}"
         self.hosts = [Host(self, number) for number in range(1, hosts + 1)]
         self._cleanup = contextlib.ExitStack()
 
@@ -89,7 +89,7 @@ class Rack:
                 )
             )
             if not self._switch.stdout.readline():
-                raise LabFault("cannot create the switch: root is required")
+                raise LabError("cannot create the switch: root is required")
             self.cgroup.mkdir()
             cleanup.callback(_remove_cgroup, self.cgroup)
             for host in self.hosts:
@@ -159,7 +159,7 @@ class Host:
         with self._lock:
             if self._unshare is None:
                 return
-            with contextlib.suppress(LabFault):  # A reboot takes the port with it.
+            with contextlib.suppress(LabError):  # A reboot takes the port with it.
                 self._link("set", self.name, "down")
             if self._unshare.poll() is None and self.pid is not None:
                 with contextlib.suppress(ProcessLookupError):
@@ -169,7 +169,7 @@ class Host:
             _remove_cgroup(self._cgroup)
             self._unshare.communicate()
             self._unshare = None
-            with contextlib.suppress(LabFault):
+            with contextlib.suppress(LabError):
                 self._link("del", self.name)
             self._read_watchdog()
             self._watchdog_deadline = None
@@ -211,7 +211,7 @@ class Host:
         self.power_off()
         os.close(self._watchdog)
         journal = self._rack.folder / "disks" / self.name / "upper/var/log/journal"
-        with contextlib.suppress(LabFault):
+        with contextlib.suppress(LabError):
             dump = ("journalctl", "-o", "short-unix", "-D", journal)
             text = call(*self._rack.on_switch, *dump)
             (self._rack.folder / f"{self.name}.log").write_text(text)
@@ -239,7 +239,7 @@ class Host:
         output = []
         while (line := self._unshare.stdout.readline()) != "ready\n":
             if not line:
-                raise LabFault(f"{self.name} does not boot: {''.join(output)}")
+                raise LabError(f"{self.name} does not boot: {''.join(output)}")
             output.append(line)
         outer = self._unshare.pid
         self.pid = int(Path(f"/proc/{outer}/task/{outer}/children").read_text())

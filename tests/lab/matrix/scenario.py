@@ -13,7 +13,7 @@ from pathlib import Path
 
 import clusterd
 from clusterd.api.client import ApiError, LocalClient
-from tests.lab.host import LabFault
+from scripts.lab.host import LabError
 from tests.lab.matrix import observer
 from tests.lab.matrix.kinds import CLEAN_DATABASE, COMMON_FILES, UNITS
 from tests.lab.matrix.rack import Rack, wait_until
@@ -215,7 +215,7 @@ class Scenario:
             ]
             return not missing
 
-        with contextlib.suppress(LabFault):
+        with contextlib.suppress(LabError):
             wait_until(problem, are_all_seen, PATIENCE, period=0.5)
         for kind, name in missing:
             self.outcome.problems[kind.name].append(f"{name} {problem}")
@@ -246,10 +246,10 @@ class Scenario:
             },
         }
         (self.rack.shared / "matrix.yaml").write_text(json.dumps(configuration))
-        said = self.founder.run(
+        output = self.founder.run(
             "clusterctl", "config", "apply", "/lab/matrix.yaml", "--yes", "--no-wait"
         )
-        (self.rack.folder / "apply.txt").write_text(said)
+        (self.rack.folder / "apply.txt").write_text(output)
         self._await_settled("before the fault")
 
     def _inject(self, fault):
@@ -280,7 +280,7 @@ class Scenario:
             case "guard-killed":
                 self._kill_guard()
             case "reboot":
-                with contextlib.suppress(LabFault):  # The reboot may end the command.
+                with contextlib.suppress(LabError):  # The reboot may end the command.
                     victim.run("systemctl", "reboot")
                 wait_until("the reboot", lambda: victim.resets, 2 * PATIENCE)
         return lambda: None
@@ -299,8 +299,8 @@ class Scenario:
             self.outcome.problems[CLEAN_DATABASE].append("no clean shutdown")
 
     def _status(self):
-        door = self.founder.path("/run/clusterd/api.sock")
-        return LocalClient(str(door)).request("status")
+        socket_path = self.founder.path("/run/clusterd/api.sock")
+        return LocalClient(str(socket_path)).request("status")
 
     def _resources(self):
         top = self._status()["resources"]
@@ -330,7 +330,7 @@ class Scenario:
     def _await_settled(self, when):
         try:
             wait_until(when, lambda: not self._unsettled(), PATIENCE, period=0.5)
-        except LabFault:
+        except LabError:
             self.outcome.cluster_problems.append(f"{when}: {self._unsettled()}")
 
     def _save_status(self, when):
@@ -359,12 +359,14 @@ class Scenario:
 
 
 @contextlib.contextmanager
-def booted(folder, kinds, *, watchdog=False):
+def booted(directory, kinds, *, watchdog=False):
     """Yield a scenario whose hosts and observer run; `folder` keeps the logs."""
     # The hosts see the sources read-only and would compile them for every process.
     compileall.compile_dir(Path(clusterd.__file__).parent, quiet=1)
     visible = (TREE, sys.prefix, sys.base_prefix)
-    with Rack(folder, hosts=3, read_only=[p for p in visible if p != "/usr"]) as rack:
+    with Rack(
+        directory, hosts=3, read_only=[p for p in visible if p != "/usr"]
+    ) as rack:
         scenario = Scenario(rack, kinds, watchdog=watchdog)
         scenario.install()
         command = [sys.executable, "-I", "-S", observer.__file__, rack.shared]
@@ -376,14 +378,14 @@ def booted(folder, kinds, *, watchdog=False):
         assert watching.returncode == 0, "a probe of the observer failed"
 
 
-def run(folder, kinds, *, fault, found_running, watchdog):
+def run(directory, kinds, *, fault, found_running, watchdog):
     """Run one fault against `kinds`; return the outcome, and save it in `folder`."""
-    with booted(folder, kinds, watchdog=watchdog) as scenario:
+    with booted(directory, kinds, watchdog=watchdog) as scenario:
         scenario.form_cluster()
         if found_running:
             scenario.start_by_hand(scenario.victim)
         scenario.apply()
         scenario.strike(fault)
         outcome = scenario.judge()
-    (folder / "outcome.json").write_text(json.dumps(vars(outcome), indent=1))
+    (directory / "outcome.json").write_text(json.dumps(vars(outcome), indent=1))
     return outcome

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.lab.host import LabFault
+from scripts.lab.host import LabError
 from tests.lab.matrix.kinds import KINDS
 from tests.lab.matrix.rack import call, wait_until
 from tests.lab.matrix.scenario import booted
@@ -61,7 +61,7 @@ def test_reboot_keeps_the_disk_and_leaves_this_machine_alone(scenario):
     first_boot, mounts = host.run(*boot_id), Path("/proc/mounts").read_text()
     host.run("touch", "/etc/lab-kept", "/run/lab-lost")
 
-    with contextlib.suppress(LabFault):  # The reboot may end the command.
+    with contextlib.suppress(LabError):  # The reboot may end the command.
         host.run("systemctl", "reboot")
     wait_until("the reboot", lambda: host.resets == ["reboot"], 60)
     host.await_boot()

@@ -1,14 +1,14 @@
 """The judge of the storm: it must neither convict the innocent nor be blind."""
 
 from clusterd.state.documents import HistoryDocument
-from tests.lab.storm.blows import BY_NAME
-from tests.lab.storm.verdict import Round, outages, wrongly_fenced, wrongly_lost
-from tests.lab.storm.weather import Strike
+from scripts.lab.storm.faults import BY_NAME
+from scripts.lab.storm.results import Round, outages, wrongly_fenced, wrongly_lost
+from scripts.lab.storm.schedule import Injection
 
 
-def a_strike(name: str, node: str) -> Strike:
+def a_strike(name: str, node: str) -> Injection:
     """Return a strike of a second."""
-    return Strike(blow=BY_NAME[name], node=node, begin=0.0, end=1.0)
+    return Injection(fault=BY_NAME[name], node=node, begin=0.0, end=1.0)
 
 
 def a_loss(node: str) -> HistoryDocument:
@@ -51,9 +51,9 @@ def test_the_last_healthy_node_must_not_be_fenced() -> None:
 def test_a_kind_of_blow_is_measured_where_it_struck_alone() -> None:
     """What two did together says nothing of one."""
 
-    def played(outage: float, *strikes: Strike) -> Round:
+    def played(outage: float, *strikes: Injection) -> Round:
         return Round(
-            number=1, strikes=strikes, outage_s=outage, healed_s=0.0, breaches=()
+            number=1, injections=strikes, outage_s=outage, healed_s=0.0, violations=()
         )
 
     cut, mute = a_strike("power-cut", "n1"), a_strike("mute", "n2")

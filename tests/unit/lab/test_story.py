@@ -1,7 +1,7 @@
 """What the demo tells of the cluster's history."""
 
 from clusterd.state.documents import HistoryDocument
-from tests.lab.demo.story import told
+from scripts.lab.demo.timeline import key_events
 
 
 def _entry(kind: str, text: str, at: float, resource: str = "") -> HistoryDocument:
@@ -30,7 +30,7 @@ def test_the_story_follows_the_address_and_what_failed() -> None:
         _entry("started", "vip started on n1", 100.5, "vip"),
     ]
 
-    steps = told(history, 100.0, "vip")
+    steps = key_events(history, 100.0, "vip")
 
     assert [step.text for step in steps] == [
         "monitor of haproxy:0 failed on n1",
@@ -42,6 +42,6 @@ def test_the_story_follows_the_address_and_what_failed() -> None:
 
 def test_instants_count_from_the_fault() -> None:
     """Readers compare them with the outage, which counts from there too."""
-    steps = told([_entry("node-lost", "n2 is lost", 100.6)], 100.0, "vip")
+    steps = key_events([_entry("node-lost", "n2 is lost", 100.6)], 100.0, "vip")
 
     assert [round(step.after, 3) for step in steps] == [0.6]

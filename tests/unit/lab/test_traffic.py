@@ -1,11 +1,11 @@
 """What counts as an outage: the figures of the demo stand on this."""
 
-from tests.lab.traffic import Outage, Seen, outage
+from scripts.lab.traffic import Outage, RequestResult, outage
 
 
-def _seen(*verdicts: bool) -> list[Seen]:
+def _seen(*verdicts: bool) -> list[RequestResult]:
     return [
-        Seen(start=number * 0.01, end=number * 0.01 + 0.2, is_ok=is_ok)
+        RequestResult(start=number * 0.01, end=number * 0.01 + 0.2, is_ok=is_ok)
         for number, is_ok in enumerate(verdicts)
     ]
 

@@ -6,9 +6,9 @@ from pathlib import Path
 from clusterd.api.client import LocalClient
 from clusterd.state.command import Configure
 from clusterd.tools.alerts import EventFollower, alert_environment
+from scripts.lab.waiting import wait_until
 from tests.fakes.api_server import ApiServerThread
 from tests.fakes.backend import FakeBackend
-from tests.waiting import wait_until
 
 KINDS = frozenset({"configured"})
 EVENT = {

@@ -50,7 +50,7 @@ while :; do sleep 1000 & wait $! || true; done
 """
 
 
-class LabFault(Exception):
+class LabError(Exception):
     """The lab itself could not do what it was asked to."""
 
 
@@ -112,7 +112,7 @@ class Host:
         deadline = time.monotonic() + BOOT_SECONDS
         while not booted.exists():
             if self._outer.poll() is not None or time.monotonic() > deadline:
-                raise LabFault(f"{self.name} does not boot: may we use namespaces?")
+                raise LabError(f"{self.name} does not boot: may we use namespaces?")
             time.sleep(0.005)  # Nothing announces that a mount namespace is ready.
         self.pid = _first_child(self._outer.pid)
         self._wire()
@@ -175,7 +175,7 @@ class Host:
     ) -> subprocess.CompletedProcess[str]:
         """Run a command inside and return what it said."""
         done = subprocess.run(
-            [*self.entrance(), *command],
+            [*self.nsenter_command(), *command],
             capture_output=True,
             text=True,
             timeout=timeout,
@@ -184,14 +184,14 @@ class Host:
         )
         if check and done.returncode:
             words = " ".join(command)
-            raise LabFault(f"{self.name}: {words}: {done.stderr or done.stdout}")
+            raise LabError(f"{self.name}: {words}: {done.stderr or done.stdout}")
         return done
 
     def spawn(self, command: Sequence[str], log: Path) -> subprocess.Popen[bytes]:
         """Start a program inside that goes on; its output is appended to `log`."""
         with log.open("ab") as out:
             child = subprocess.Popen(
-                [*self.entrance(), *command],
+                [*self.nsenter_command(), *command],
                 stdin=subprocess.DEVNULL,
                 stdout=out,
                 stderr=out,
@@ -200,10 +200,10 @@ class Host:
         self._children.append(child)
         return child
 
-    def entrance(self) -> list[str]:
+    def nsenter_command(self) -> list[str]:
         """Return the words that take a command into the host."""
         if self.pid is None:
-            raise LabFault(f"{self.name} has no power")
+            raise LabError(f"{self.name} has no power")
         namespaces = ("--mount", "--net", "--uts", "--ipc", "--pid")
         return ["nsenter", "--target", str(self.pid), *namespaces, "--wd=/"]
 
@@ -219,11 +219,11 @@ class Host:
         """
         pids = self.pids(pattern)
         if not pids:
-            raise LabFault(f"no process like `{pattern}` on {self.name}")
+            raise LabError(f"no process like `{pattern}` on {self.name}")
         words = ["kill", f"-{number.name}", *map(str, pids)]
         self.run(words, check=False)
 
-    def forget_disk(self) -> None:
+    def erase_disk(self) -> None:
         """Lose everything it ever stored."""
         shutil.rmtree(self.disk, ignore_errors=True)
 
@@ -244,7 +244,7 @@ def _needed_in_srv() -> set[str]:
 def _first_child(pid: int) -> int:
     children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
     if not children:
-        raise LabFault("a host's process 1 has gone")
+        raise LabError("a host's process 1 has gone")
     return int(children[0])
 
 
@@ -255,4 +255,4 @@ def _inside_net(pid: int, *words: str) -> None:
 def _call(*words: str) -> None:
     done = subprocess.run(words, capture_output=True, text=True, check=False)
     if done.returncode:
-        raise LabFault(f"{' '.join(words)}: {done.stderr.strip()}")
+        raise LabError(f"{' '.join(words)}: {done.stderr.strip()}")

@@ -8,18 +8,18 @@ from types import FrameType
 
 import yaml
 
-from tests.lab.cluster import ROOT, Cluster
-from tests.lab.demo.screen import Screen
-from tests.lab.holders import Holders
-from tests.lab.host import Host, LabFault
-from tests.lab.power import PowerSwitch
-from tests.lab.topology import VIP, Lab, lab
-from tests.lab.traffic import Traffic
+from scripts.lab.address_observer import AddressObserver
+from scripts.lab.cluster import ROOT, Cluster
+from scripts.lab.host import Host, LabError
+from scripts.lab.power_switch import PowerSwitch
+from scripts.lab.progress import Screen
+from scripts.lab.topology import VIP, Lab, lab
+from scripts.lab.traffic import Traffic
 
 CONTROL_PLANE = ROOT / "examples/control-plane.yaml"
 CUSTOM_AGENT = {"agent": "example:Greeter", "params": {"text": "good morning"}}
-ENDING = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
-LIMIT = 60.0
+STOP_SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
+RECOVERY_TIMEOUT = 60.0
 """Seconds the cluster has to recover from a fault, and again after its healing."""
 
 
@@ -33,7 +33,7 @@ def wall_now() -> float:
     return time.clock_gettime(time.CLOCK_REALTIME)
 
 
-class Stage:
+class Testbed:
     """Everything a fault is played on."""
 
     def __init__(self, built: Lab, cluster: Cluster, screen: Screen) -> None:
@@ -43,8 +43,8 @@ class Stage:
         self.screen = screen
         assert built.client is not None, "a lab that is up has a client"
         self.traffic = Traffic(built.client, VIP, 80)
-        self.holders = Holders(VIP)
-        self.struck_at = boot_now()
+        self.holders = AddressObserver(VIP)
+        self.injected_at = boot_now()
         for node in built.nodes:
             self.watch(node)
 
@@ -62,14 +62,14 @@ class Stage:
         """Return the node that has the VIP. Raises LabFault if none has it."""
         node = self.cluster.holder(self.cluster.status())
         if node is None:
-            raise LabFault("the VIP is nowhere")
+            raise LabError("the VIP is nowhere")
         return node
 
     def coordinator(self) -> Host:
         """Return the node that coordinates. Raises LabFault if none does."""
         status = self.cluster.status()
         if status is None or status["coordinator"] is None:
-            raise LabFault("nobody coordinates")
+            raise LabError("nobody coordinates")
         return self.lab.node(status["coordinator"])
 
     def move_vip(self, to: Host) -> None:
@@ -78,38 +78,42 @@ class Stage:
         self.cluster.ctl(to, "move", "vip", to.name, "--yes", "--no-wait")
         self.cluster.wait(
             f"the VIP on {to.name}",
-            lambda: self.is_whole() and self.vip_node() is to,
-            LIMIT,
+            lambda: self.is_converged() and self.vip_node() is to,
+            RECOVERY_TIMEOUT,
         )
 
-    def is_whole(self) -> bool:
+    def is_converged(self) -> bool:
         """Tell whether everything runs everywhere, and clients are served."""
-        return self.cluster.is_whole(self.cluster.status()) and self._is_served()
+        return self.cluster.is_converged(self.cluster.status()) and self._is_served()
 
-    def is_well(self) -> bool:
+    def is_healthy(self) -> bool:
         """Tell whether, besides, the cluster has nothing to complain about."""
-        return self.cluster.is_well(self.cluster.status()) and self._is_served()
+        return self.cluster.is_healthy(self.cluster.status()) and self._is_served()
 
     def _is_served(self) -> bool:
-        return len(self.holders.now) == 1 and self.traffic.is_served(self.struck_at)
+        return len(self.holders.now) == 1 and self.traffic.is_served(self.injected_at)
 
 
 @contextlib.contextmanager
-def stage(screen: Screen, *, keep: bool, timing: str = "") -> Iterator[Stage]:
+def example_testbed(
+    screen: Screen, *, keep: bool, timing: str = ""
+) -> Iterator[Testbed]:
     """Raise everything, with the configurations of the examples."""
-    with formed(screen, keep=keep, timing=timing) as cluster:
+    with bootstrapped_cluster(screen, keep=keep, timing=timing) as cluster:
         screen.doing(f"clusterctl config apply {CONTROL_PLANE.relative_to(ROOT)}")
         cluster.apply(CONTROL_PLANE)
         screen.doing("clusterctl config apply: the same with a custom agent added")
         _apply_custom_agent(cluster)
-        with watched(cluster, screen) as ready:
+        with observed(cluster, screen) as ready:
             yield ready
 
 
 @contextlib.contextmanager
-def formed(screen: Screen, *, keep: bool, timing: str = "") -> Iterator[Cluster]:
+def bootstrapped_cluster(
+    screen: Screen, *, keep: bool, timing: str = ""
+) -> Iterator[Cluster]:
     """Raise a cluster; drop it at the end, on a failure and on a signal."""
-    with _signals_end_us(), lab(keep=keep) as built, _undisturbed_end():
+    with _signals_interrupt(), lab(keep=keep) as built, _uninterrupted_cleanup():
         cluster = Cluster(built)
         cluster.prepare_services()
         for node in built.nodes:
@@ -121,19 +125,19 @@ def formed(screen: Screen, *, keep: bool, timing: str = "") -> Iterator[Cluster]
 
 
 @contextlib.contextmanager
-def watched(cluster: Cluster, screen: Screen) -> Iterator[Stage]:
+def observed(cluster: Cluster, screen: Screen) -> Iterator[Testbed]:
     """Let a client and the observer look at what the cluster serves."""
-    ready = Stage(cluster.lab, cluster, screen)
+    ready = Testbed(cluster.lab, cluster, screen)
     try:
         screen.doing(f"the client asks http://{VIP}/ every 10 ms")
-        cluster.wait("the client is served", ready.is_well, LIMIT)
+        cluster.wait("the client is served", ready.is_healthy, RECOVERY_TIMEOUT)
         yield ready
     finally:
         ready.stop()
 
 
 @contextlib.contextmanager
-def switched(built: Stage, *, is_known: bool) -> Iterator[PowerSwitch]:
+def power_switch(built: Testbed, *, is_known: bool) -> Iterator[PowerSwitch]:
     """Give the nodes a power switch; `is_known`: the cluster turns them off by it."""
     switch = PowerSwitch(built.cluster)
     switch.on_cut = built.holders.unwatch
@@ -156,15 +160,15 @@ def _apply_custom_agent(cluster: Cluster) -> None:
 
 
 def _apply(cluster: Cluster, document: object, name: str) -> None:
-    file = cluster.lab.folder / name
+    file = cluster.lab.directory / name
     file.write_text(yaml.safe_dump(document, sort_keys=False))
     cluster.apply(file)
 
 
 @contextlib.contextmanager
-def _signals_end_us() -> Iterator[None]:
+def _signals_interrupt() -> Iterator[None]:
     """Let SIGTERM and SIGHUP unwind as Ctrl-C does; let nothing stop the unwinding."""
-    old = {each: signal.signal(each, _interrupt) for each in ENDING}
+    old = {each: signal.signal(each, _interrupt) for each in STOP_SIGNALS}
     try:
         yield
     finally:
@@ -173,7 +177,7 @@ def _signals_end_us() -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def _undisturbed_end() -> Iterator[None]:
+def _uninterrupted_cleanup() -> Iterator[None]:
     """Let no signal stop the dropping of the lab, which comes next."""
     try:
         yield
@@ -182,7 +186,7 @@ def _undisturbed_end() -> Iterator[None]:
 
 
 def _ignore_signals() -> None:
-    for each in ENDING:
+    for each in STOP_SIGNALS:
         # Not SIG_IGN: Python complains of a signal that came just before it.
         signal.signal(each, lambda *_: None)
 

@@ -3,12 +3,12 @@
 import time
 from dataclasses import dataclass
 
-from tests.lab.demo.faults import API, HAPROXY, Fault
-from tests.lab.demo.stage import LIMIT, Stage, boot_now, wall_now
-from tests.lab.demo.story import Step, told
-from tests.lab.host import Host, LabFault
-from tests.lab.probe import LIMIT as REQUEST_LIMIT
-from tests.lab.traffic import outage
+from scripts.lab.demo.faults import API, HAPROXY, Fault
+from scripts.lab.demo.timeline import Event, key_events
+from scripts.lab.host import Host, LabError
+from scripts.lab.probe import REQUEST_TIMEOUT as REQUEST_LIMIT
+from scripts.lab.testbed import RECOVERY_TIMEOUT, Testbed, boot_now, wall_now
+from scripts.lab.traffic import outage
 
 SLACK = 0.1
 """Seconds the client may be late with telling how a request ended."""
@@ -31,73 +31,77 @@ class Trial:
     two_holders_s: float
     recovered_s: float
     healed_s: float
-    story: tuple[Step, ...]
-    trouble: str = ""
+    timeline: tuple[Event, ...]
+    error: str = ""
 
     @property
     def recovered(self) -> bool:
         """Tell whether everything came back in time."""
-        return not self.trouble
+        return not self.error
 
 
-def play(stage: Stage, fault: Fault) -> Trial:
+def run_trial(testbed: Testbed, fault: Fault) -> Trial:
     """Let it happen, wait for the cluster, heal, wait again, and measure."""
-    node = fault.choose(stage)
-    was_coordinator = stage.coordinator() is node
+    node = fault.choose(testbed)
+    was_coordinator = testbed.coordinator() is node
     pids = _processes(node)
-    stage.screen.doing(f"{fault.title}: {node.name}")
+    testbed.screen.doing(f"{fault.title}: {node.name}")
     wall = wall_now()
-    start = stage.struck_at = boot_now()
-    trouble = ""
+    start = testbed.injected_at = boot_now()
+    error = ""
     healing = healed = recovered = start
     try:
-        fault.strike(stage, node)
-        stage.screen.doing(f"{fault.title}: waiting for the cluster")
-        stage.cluster.wait(
-            "recovery", lambda: _is_recovered(stage, fault, node, pids), LIMIT
+        fault.inject(testbed, node)
+        testbed.screen.doing(f"{fault.title}: waiting for the cluster")
+        testbed.cluster.wait(
+            "recovery",
+            lambda: _is_recovered(testbed, fault, node, pids),
+            RECOVERY_TIMEOUT,
         )
         healing = recovered = boot_now()
-        stage.screen.doing(f"{fault.title}: healing {node.name}")
-        fault.heal(stage, node)
+        testbed.screen.doing(f"{fault.title}: healing {node.name}")
+        fault.heal(testbed, node)
         healing = boot_now()
         # It may still complain: a link that broke three times is named for a while.
-        stage.cluster.wait("everything as before", stage.is_whole, LIMIT)
+        testbed.cluster.wait(
+            "everything as before", testbed.is_converged, RECOVERY_TIMEOUT
+        )
         healed = boot_now()
-    except LabFault as lack:
-        trouble = str(lack)
+    except LabError as failure:
+        error = str(failure)
     # A request of the last moment is known to have failed only at its time limit.
     time.sleep(REQUEST_LIMIT + SLACK)
-    seen = outage(stage.traffic.since(start))
-    history = stage.cluster.history(wall)
+    seen = outage(testbed.traffic.since(start))
+    history = testbed.cluster.history(wall)
     return Trial(
         fault=fault,
         node=node.name,
         was_coordinator=was_coordinator,
         outage_s=seen.seconds,
         failed_requests=seen.failed,
-        two_holders_s=stage.holders.double_seconds(start),
+        two_holders_s=testbed.holders.overlap_seconds(start),
         recovered_s=recovered - start,
         healed_s=max(0.0, healed - healing),
-        story=told(history, wall, "vip"),
-        trouble=trouble,
+        timeline=key_events(history, wall, "vip"),
+        error=error,
     )
 
 
 def _is_recovered(
-    stage: Stage, fault: Fault, node: Host, before: frozenset[int]
+    testbed: Testbed, fault: Fault, node: Host, before: frozenset[int]
 ) -> bool:
     """Tell whether the cluster has done its part, the fault still being there."""
-    if not stage.traffic.is_served(stage.struck_at):
+    if not testbed.traffic.is_served(testbed.injected_at):
         return False
     if not fault.moves:
         after = _processes(node)
-        return len(after) >= len(before) and after != before and stage.is_whole()
-    holders = stage.holders.now
+        return len(after) >= len(before) and after != before and testbed.is_converged()
+    holders = testbed.holders.now
     if len(holders) != 1 or holders[0] == node.name:
         return False
-    told_by = stage.cluster.status(avoid=node if fault.mutes else None)
-    said = stage.cluster.holder(told_by)
-    return said is not None and said.name == holders[0]
+    told_by = testbed.cluster.status(avoid=node if fault.mutes else None)
+    output = testbed.cluster.holder(told_by)
+    return output is not None and output.name == holders[0]
 
 
 def _processes(node: Host) -> frozenset[int]:

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from clusterd.safety.timing import PROFILES
-from tests.lab.demo.faults import BY_NAME, FAULTS, Fault
+from scripts.lab.demo.faults import BY_NAME, FAULTS, Fault
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

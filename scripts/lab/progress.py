@@ -15,7 +15,7 @@ from rich.spinner import Spinner
 from rich.table import Table
 from rich.text import Text
 
-WIDTH_ELSEWHERE = 140
+PIPE_WIDTH = 140
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -32,7 +32,7 @@ class Screen:
     def __init__(self, head: tuple[str, ...], *, on_stderr: bool) -> None:
         """Begin with an empty table."""
         stream = sys.stderr if on_stderr else sys.stdout
-        width = None if stream.isatty() else WIDTH_ELSEWHERE
+        width = None if stream.isatty() else PIPE_WIDTH
         self._console = Console(file=stream, width=width, highlight=False)
         self._head = head
         self._rows: list[Row] = []
@@ -43,7 +43,7 @@ class Screen:
     def __enter__(self) -> "Screen":
         if self._console.is_terminal:
             self._live = Live(
-                self._picture(), console=self._console, refresh_per_second=4
+                self._render(), console=self._console, refresh_per_second=4
             )
             self._live.start()
         return self
@@ -56,7 +56,7 @@ class Screen:
     ) -> None:
         self._doing = ""
         if self._live is not None:
-            self._live.update(self._picture())
+            self._live.update(self._render())
             self._live.stop()
         elif self._rows:
             self._console.print(self._table())
@@ -67,7 +67,7 @@ class Screen:
             return
         self._doing = text
         if self._live is not None:
-            self._live.update(self._picture())
+            self._live.update(self._render())
         elif text:
             age = time.monotonic() - self._began
             self._console.print(Text(f"{age:6.1f} s  {text}"))
@@ -76,13 +76,13 @@ class Screen:
         """Add a line to the table."""
         self._rows.append(row)
         if self._live is not None:
-            self._live.update(self._picture())
+            self._live.update(self._render())
 
     def say(self, text: str) -> None:
         """Print something that stays."""
         self._console.print(Text(text))
 
-    def _picture(self) -> Group:
+    def _render(self) -> Group:
         parts: list[Table | Spinner] = []
         if self._rows:
             parts.append(self._table())

@@ -11,8 +11,8 @@ import threading
 from collections.abc import Callable
 from pathlib import Path
 
-from tests.lab.cluster import Cluster
-from tests.lab.host import Host
+from scripts.lab.cluster import Cluster
+from scripts.lab.host import Host
 
 AGENT = Path(__file__).with_name("fence_lab")
 _DONE, _FAILED, _OFF = 0, 1, 2
@@ -25,8 +25,8 @@ class PowerSwitch:
     def __init__(self, cluster: Cluster) -> None:
         """Install the agent on all nodes and wait for orders."""
         self._cluster = cluster
-        self.folder = cluster.lab.folder / "power"
-        self.folder.mkdir()
+        self.directory = cluster.lab.directory / "power"
+        self.directory.mkdir()
         own = cluster.agents / "fence"
         own.mkdir()
         (own / AGENT.name).symlink_to(AGENT)
@@ -37,7 +37,7 @@ class PowerSwitch:
         """Hears the name of a node whose power is about to be cut."""
         self.lock = threading.Lock()
         """While somebody holds it, nothing is switched."""
-        requests = self.folder / "requests"
+        requests = self.directory / "requests"
         os.mkfifo(requests)
         self._pipe = os.open(requests, os.O_RDWR)  # So that it never ends.
         self._thread = threading.Thread(target=self._serve, daemon=True)
@@ -46,7 +46,7 @@ class PowerSwitch:
     def device(self, feed: str) -> dict[str, object]:
         """Return the resource of a configuration that asks by this feed."""
         nodes = " ".join(each.name for each in self._cluster.lab.nodes)
-        params = {"switch": str(self.folder), "feed": feed, "pcmk_host_list": nodes}
+        params = {"switch": str(self.directory), "feed": feed, "pcmk_host_list": nodes}
         return {"agent": "fence:fence_lab", "params": params}
 
     def stop(self) -> None:

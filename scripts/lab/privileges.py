@@ -20,10 +20,10 @@ def ensure(program: str, words: list[str]) -> None:
     if MARK not in os.environ and _works(*_OWN_ROOT, *_LAB_NEEDS):
         command = [*_OWN_ROOT, sys.executable, "-m", program, *words]
         os.execvpe(command[0], command, {**os.environ, MARK: "1"})  # noqa: S606  # To become it is the purpose.
-    _give_up()
+    _exit_with_hint()
 
 
-def is_borrowed() -> bool:
+def in_user_namespace() -> bool:
     """Tell whether root is that of a user namespace."""
     return MARK in os.environ
 
@@ -33,7 +33,7 @@ def _works(*words: str) -> bool:
     return done.returncode == 0
 
 
-def _give_up() -> NoReturn:
+def _exit_with_hint() -> NoReturn:
     sys.exit(
         "the demo builds hosts out of namespaces, and this kernel does not let this "
         "user do so\n"

@@ -13,7 +13,7 @@ import time
 from dataclasses import dataclass, field
 
 PERIOD = 0.010
-LIMIT = 0.200
+REQUEST_TIMEOUT = 0.200
 _REQUEST = b"GET / HTTP/1.0\r\nHost: vip\r\n\r\n"
 
 
@@ -22,19 +22,21 @@ def _now() -> float:
 
 
 @dataclass(slots=True)
-class _Try:
+class _Request:
     channel: socket.socket
     started: float
     is_sent: bool = False
-    heard: bytearray = field(default_factory=bytearray)
+    received: bytearray = field(default_factory=bytearray)
 
 
 class _Probe:
-    def __init__(self, address: str, port: int, timeout: float = LIMIT) -> None:
+    def __init__(
+        self, address: str, port: int, timeout: float = REQUEST_TIMEOUT
+    ) -> None:
         self._timeout = timeout
         self._target = (address, port)
         self._selector = selectors.DefaultSelector()
-        self._open: list[_Try] = []
+        self._open: list[_Request] = []
 
     def run(self) -> None:
         due = _now()
@@ -42,17 +44,17 @@ class _Probe:
             now = _now()
             if now >= due:
                 if now - due > PERIOD:
-                    _say(f"late {due:.4f} {now - due:.4f}")
+                    _print_line(f"late {due:.4f} {now - due:.4f}")
                 due = max(due + PERIOD, now)
                 self._begin(now)
             for key, _ in self._selector.select(max(0.0, due - _now())):
-                self._go_on(key.data)
-            self._give_up(_now() - self._timeout)
+                self._advance(key.data)
+            self._expire(_now() - self._timeout)
 
     def _begin(self, now: float) -> None:
         channel = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
         channel.setblocking(False)
-        attempt = _Try(channel, now)
+        attempt = _Request(channel, now)
         code = channel.connect_ex(self._target)
         if code not in (0, errno.EINPROGRESS):
             self._end(attempt, errno.errorcode.get(code, str(code)))
@@ -60,7 +62,7 @@ class _Probe:
         self._open.append(attempt)
         self._selector.register(channel, selectors.EVENT_WRITE, attempt)
 
-    def _go_on(self, attempt: _Try) -> None:
+    def _advance(self, attempt: _Request) -> None:
         try:
             if not attempt.is_sent:
                 attempt.channel.send(_REQUEST)
@@ -71,25 +73,25 @@ class _Probe:
         except OSError as error:
             self._end(attempt, errno.errorcode.get(error.errno or 0, "error"))
             return
-        attempt.heard += data
-        if b"\r\n" in attempt.heard or not data:
-            status = bytes(attempt.heard.split(b"\r\n", 1)[0])
+        attempt.received += data
+        if b"\r\n" in attempt.received or not data:
+            status = bytes(attempt.received.split(b"\r\n", 1)[0])
             is_ok = status.startswith(b"HTTP/1.") and b" 200 " in status + b" "
             self._end(attempt, "ok" if is_ok else f"bad:{status[:20]!r}")
 
-    def _give_up(self, before: float) -> None:
+    def _expire(self, before: float) -> None:
         while self._open and self._open[0].started < before:
             self._end(self._open[0], "timeout")
 
-    def _end(self, attempt: _Try, verdict: str) -> None:
+    def _end(self, attempt: _Request, verdict: str) -> None:
         if attempt in self._open:
             self._open.remove(attempt)
             self._selector.unregister(attempt.channel)
         attempt.channel.close()
-        _say(f"{attempt.started:.4f} {_now():.4f} {verdict.replace(' ', '_')}")
+        _print_line(f"{attempt.started:.4f} {_now():.4f} {verdict.replace(' ', '_')}")
 
 
-def _say(line: str) -> None:
+def _print_line(line: str) -> None:
     sys.stdout.write(line + "\n")
     sys.stdout.flush()
 

@@ -10,7 +10,7 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from tests.lab.host import BOOT_SECONDS, Host, LabFault
+from scripts.lab.host import BOOT_SECONDS, Host, LabError
 
 NETWORK = "203.0.113"
 SECOND_NETWORK = "198.51.100"
@@ -21,16 +21,16 @@ VIP = f"{NETWORK}.10"
 class Lab:
     """The bridge, the nodes `n1`.., and the client `c`."""
 
-    def __init__(self, folder: Path, nodes: int, *, has_two_links: bool) -> None:
+    def __init__(self, directory: Path, nodes: int, *, has_two_links: bool) -> None:
         """Begin; `folder` holds the hosts' disks and logs."""
         self._has_two_links = has_two_links
-        self.folder = folder
+        self.directory = directory
         self._switch: subprocess.Popen[bytes] | None = None
         self._count = nodes
         self.nodes: list[Host] = []
         self.client: Host | None = None
 
-    def raise_all(self) -> None:
+    def start(self) -> None:
         """Build the switch and boot every host."""
         self._switch = subprocess.Popen(
             ["unshare", "--net", "--", "sh", "-c", "exec sleep 100000"],
@@ -63,7 +63,7 @@ class Lab:
         subprocess.run([*inside, "add", port, *peer], check=True)
         subprocess.run([*inside, "set", port, "master", "br0", "up"], check=True)
 
-    def drop(self) -> None:
+    def destroy(self) -> None:
         """End everything that was started."""
         hosts = [*self.nodes, *([self.client] if self.client else [])]
         for host in hosts:
@@ -73,13 +73,13 @@ class Lab:
             self._switch.wait()
             self._switch = None
 
-    def ending(self) -> str:
+    def cleanup_command(self) -> str:
         """Return the command that ends a lab that was kept."""
         hosts = [*self.nodes, *([self.client] if self.client else [])]
         pids = [host.outer_pid for host in hosts if host.outer_pid is not None]
         if self._switch is not None:
             pids.append(self._switch.pid)
-        return f"kill -9 {' '.join(map(str, pids))}; rm -r {self.folder}"
+        return f"kill -9 {' '.join(map(str, pids))}; rm -r {self.directory}"
 
     def node(self, name: str) -> Host:
         """Return the node of that name."""
@@ -94,7 +94,7 @@ class Lab:
         return Host(
             name=name,
             address=f"{NETWORK}.{100 + number}",
-            disk=self.folder / name,
+            disk=self.directory / name,
             switch_pid=self._switch.pid,
             number=number,
             second_address=(
@@ -116,7 +116,7 @@ class Lab:
                 if theirs.readlink() != own:
                     return
             time.sleep(0.002)  # Nothing announces a namespace.
-        raise LabFault("no network namespace: root or a user namespace is needed")
+        raise LabError("no network namespace: root or a user namespace is needed")
 
 
 @contextlib.contextmanager
@@ -124,14 +124,14 @@ def lab(
     nodes: int = 3, *, keep: bool = False, has_two_links: bool = False
 ) -> Iterator[Lab]:
     """Yield a lab that is up; drop it whatever happens, unless it is to be kept."""
-    folder = Path(tempfile.mkdtemp(prefix="clusterd-lab-"))
-    built = Lab(folder, nodes, has_two_links=has_two_links)
+    directory = Path(tempfile.mkdtemp(prefix="clusterd-lab-"))
+    built = Lab(directory, nodes, has_two_links=has_two_links)
     kept = False
     try:
-        built.raise_all()
+        built.start()
         yield built
         kept = keep
     finally:
         if not kept:
-            built.drop()
-            shutil.rmtree(folder, ignore_errors=True)
+            built.destroy()
+            shutil.rmtree(directory, ignore_errors=True)

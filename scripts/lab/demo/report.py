@@ -3,8 +3,8 @@
 import json
 from collections.abc import Sequence
 
-from tests.lab.demo.screen import Row
-from tests.lab.demo.trial import Trial
+from scripts.lab.demo.trial import Trial
+from scripts.lab.progress import Row
 
 HEAD = ("fault", "outage", "failed requests", "two holders", "what the cluster did")
 LATE = 0.05
@@ -14,9 +14,9 @@ LATE = 0.05
 def row_of(trial: Trial) -> Row:
     """Return the line of the table for a trial."""
     where = f"{trial.node}, the coordinator" if trial.was_coordinator else trial.node
-    lines = [f"+{step.after:.2f} s  {step.text}" for step in trial.story]
-    if trial.trouble:
-        lines.append(f"NOT RECOVERED: {trial.trouble}")
+    lines = [f"+{step.after:.2f} s  {step.text}" for step in trial.timeline]
+    if trial.error:
+        lines.append(f"NOT RECOVERED: {trial.error}")
     return Row(
         cells=(
             f"{trial.fault.title}\n{where}",
@@ -49,10 +49,10 @@ def document(
             "was_coordinator": trial.was_coordinator,
             "recovered_s": round(trial.recovered_s, 3),
             "healed_s": round(trial.healed_s, 3),
-            "trouble": trial.trouble,
+            "trouble": trial.error,
             "story": [
                 {"after_s": round(step.after, 3), "text": step.text}
-                for step in trial.story
+                for step in trial.timeline
             ],
         }
         for trial in trials

@@ -6,12 +6,12 @@ import threading
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.lab.host import Host
-from tests.lab.probe import LIMIT
+from scripts.lab.host import Host
+from scripts.lab.probe import REQUEST_TIMEOUT
 
 
 @dataclass(frozen=True, slots=True)
-class Seen:
+class RequestResult:
     """One request: start and end in boot-time seconds, and whether it succeeded."""
 
     start: float
@@ -35,15 +35,15 @@ class Traffic:
     """Runs the probe inside the client and collects its lines."""
 
     def __init__(
-        self, client: Host, address: str, port: int, timeout: float = LIMIT
+        self, client: Host, address: str, port: int, timeout: float = REQUEST_TIMEOUT
     ) -> None:
         """Start probing at once."""
         self._client = client
-        self._seen: list[Seen] = []
+        self._seen: list[RequestResult] = []
         self._lock = threading.Lock()
         self.worst_lateness = 0.0
         program = str(Path(__file__).with_name("probe.py"))
-        command = [*client.entrance(), sys.executable, program]
+        command = [*client.nsenter_command(), sys.executable, program]
         self._process = subprocess.Popen(
             [*command, address, str(port), str(timeout)],
             stdout=subprocess.PIPE,
@@ -62,7 +62,7 @@ class Traffic:
         assert self._process.stdout is not None
         self._process.stdout.close()
 
-    def since(self, start: float) -> list[Seen]:
+    def since(self, start: float) -> list[RequestResult]:
         """Return the requests that began at or after `start`, in order of starting."""
         with self._lock:
             found = [each for each in self._seen if each.start >= start]
@@ -80,12 +80,12 @@ class Traffic:
             if words[0] == "late":
                 self.worst_lateness = max(self.worst_lateness, float(words[2]))
                 continue
-            seen = Seen(float(words[0]), float(words[1]), words[2] == "ok")
+            seen = RequestResult(float(words[0]), float(words[1]), words[2] == "ok")
             with self._lock:
                 self._seen.append(seen)
 
 
-def outage(requests: list[Seen]) -> Outage:
+def outage(requests: list[RequestResult]) -> Outage:
     """Return the longest outage in these requests (ordered by start)."""
     worst = 0.0
     began: float | None = None

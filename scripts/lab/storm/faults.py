@@ -5,10 +5,10 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol
 
-from tests.lab.cluster import DAEMON, Cluster
-from tests.lab.demo.faults import API, HAPROXY
-from tests.lab.holders import Holders
-from tests.lab.host import Host
+from scripts.lab.address_observer import AddressObserver
+from scripts.lab.cluster import DAEMON, Cluster
+from scripts.lab.demo.faults import API, HAPROXY
+from scripts.lab.host import Host
 
 GUARD, RUNNER = "clusterd.guard", "clusterd.runner"
 HOGS = 8
@@ -23,35 +23,35 @@ table inet storm {{
 _HOG = "import os, time; t = time.monotonic() + 900\nwhile time.monotonic() < t: pass"
 
 
-class Place(Protocol):
-    """Where blows strike: `tests.lab.demo.stage.Stage` is one."""
+class Target(Protocol):
+    """Where blows strike: `scripts.lab.testbed.Testbed` is one."""
 
     cluster: Cluster
-    holders: Holders
+    holders: AddressObserver
 
     def watch(self, node: Host) -> None:
         """Observe a node that has just got power."""
 
 
-Act = Callable[[Place, Host], None]
+Act = Callable[[Target, Host], None]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Blow:
+class Fault:
     """One thing that goes wrong with a node. `silences`: others may call it lost."""
 
     name: str
-    strike: Act
+    inject: Act
     heal: Act
     silences: bool = True
 
 
-def _nothing(_: Place, __: Host) -> None:
+def _nothing(_: Target, __: Host) -> None:
     """Heal what the cluster heals by itself."""
 
 
 def _signalled(number: signal.Signals, pattern: str) -> Act:
-    def act(_: Place, node: Host) -> None:
+    def act(_: Target, node: Host) -> None:
         pids = node.pids(pattern)
         if pids:  # Something else may have ended it a moment ago.
             node.run(["kill", f"-{number.name}", *map(str, pids)], check=False)
@@ -59,112 +59,112 @@ def _signalled(number: signal.Signals, pattern: str) -> Act:
     return act
 
 
-def _cut_power(place: Place, node: Host) -> None:
-    place.holders.unwatch(node.name)
+def _cut_power(target: Target, node: Host) -> None:
+    target.holders.unwatch(node.name)
     node.power_cut()
 
 
-def _give_power(place: Place, node: Host) -> None:
+def _power_on(target: Target, node: Host) -> None:
     node.boot()
-    place.watch(node)
-    place.cluster.start(node)
+    target.watch(node)
+    target.cluster.start(node)
 
 
-def _fill_disk(_: Place, node: Host) -> None:
+def _fill_disk(_: Target, node: Host) -> None:
     """Let the daemon write not one byte more."""
     for pid in node.pids(DAEMON):
         node.run(["prlimit", "--fsize=0", f"--pid={pid}"], check=False)
 
 
-def _start_daemon(place: Place, node: Host) -> None:
-    place.cluster.start(node)
+def _start_daemon(target: Target, node: Host) -> None:
+    target.cluster.start(node)
 
 
-def _start_anew(place: Place, node: Host) -> None:
-    _signalled(signal.SIGKILL, DAEMON)(place, node)  # Nothing may have been written.
-    place.cluster.start(node)
+def _restart_daemon(target: Target, node: Host) -> None:
+    _signalled(signal.SIGKILL, DAEMON)(target, node)  # Nothing may have been written.
+    target.cluster.start(node)
 
 
 def _lossy(hook: str, which: str) -> Act:
-    def act(place: Place, node: Host) -> None:
-        rules = place.cluster.lab.folder / f"{node.name}.nft"
+    def act(target: Target, node: Host) -> None:
+        rules = target.cluster.lab.directory / f"{node.name}.nft"
         rules.write_text(_LOSSES.format(hook=hook, which=which))
         node.run(["nft", "-f", str(rules)])
 
     return act
 
 
-def _end_losses(_: Place, node: Host) -> None:
+def _end_losses(_: Target, node: Host) -> None:
     node.run(["nft", "delete", "table", "inet", "storm"], check=False)
 
 
-def _hog(place: Place, node: Host) -> None:
+def _hog(target: Target, node: Host) -> None:
     for _ in range(HOGS):
-        node.spawn(["python3", "-c", _HOG], place.cluster.log_of(node))
+        node.spawn(["python3", "-c", _HOG], target.cluster.log_of(node))
 
 
-BLOWS = (
-    Blow(name="power-cut", strike=_cut_power, heal=_give_power),
-    Blow(
+FAULTS = (
+    Fault(name="power-cut", inject=_cut_power, heal=_power_on),
+    Fault(
         name="cable-pulled",
-        strike=lambda _, node: node.pull_cable(),
+        inject=lambda _, node: node.pull_cable(),
         heal=lambda _, node: node.plug_cable(),
     ),
-    Blow(
+    Fault(
         name="black-hole",
-        strike=lambda _, node: node.black_hole(),
+        inject=lambda _, node: node.black_hole(),
         heal=lambda _, node: node.end_black_hole(),
     ),
-    Blow(name="deaf", strike=_lossy("input", ""), heal=_end_losses),
-    Blow(name="mute", strike=_lossy("output", ""), heal=_end_losses),
-    Blow(
+    Fault(name="deaf", inject=_lossy("input", ""), heal=_end_losses),
+    Fault(name="mute", inject=_lossy("output", ""), heal=_end_losses),
+    Fault(
         name="packets-lost",
-        strike=_lossy("input", "numgen random mod 100 < 20"),
+        inject=_lossy("input", "numgen random mod 100 < 20"),
         heal=_end_losses,
     ),
-    Blow(
+    Fault(
         name="daemon-stopped",
-        strike=_signalled(signal.SIGSTOP, DAEMON),
+        inject=_signalled(signal.SIGSTOP, DAEMON),
         heal=_signalled(signal.SIGCONT, DAEMON),
     ),
-    Blow(
+    Fault(
         name="daemon-killed",
-        strike=_signalled(signal.SIGKILL, DAEMON),
+        inject=_signalled(signal.SIGKILL, DAEMON),
         heal=_start_daemon,
     ),
-    Blow(name="disk-full", strike=_fill_disk, heal=_start_anew),
-    Blow(
+    Fault(name="disk-full", inject=_fill_disk, heal=_restart_daemon),
+    Fault(
         name="guard-stopped",
-        strike=_signalled(signal.SIGSTOP, GUARD),
+        inject=_signalled(signal.SIGSTOP, GUARD),
         heal=_signalled(signal.SIGCONT, GUARD),
     ),
-    Blow(name="guard-killed", strike=_signalled(signal.SIGKILL, GUARD), heal=_nothing),
-    Blow(
+    Fault(name="guard-killed", inject=_signalled(signal.SIGKILL, GUARD), heal=_nothing),
+    Fault(
         name="runner-stopped",
-        strike=_signalled(signal.SIGSTOP, RUNNER),
+        inject=_signalled(signal.SIGSTOP, RUNNER),
         heal=_signalled(signal.SIGCONT, RUNNER),
     ),
-    Blow(
-        name="runner-killed", strike=_signalled(signal.SIGKILL, RUNNER), heal=_nothing
+    Fault(
+        name="runner-killed", inject=_signalled(signal.SIGKILL, RUNNER), heal=_nothing
     ),
-    Blow(
+    Fault(
         name="haproxy-killed",
-        strike=_signalled(signal.SIGKILL, HAPROXY),
+        inject=_signalled(signal.SIGKILL, HAPROXY),
         heal=_nothing,
         silences=False,
     ),
-    Blow(
+    Fault(
         name="api-killed",
-        strike=_signalled(signal.SIGKILL, API),
+        inject=_signalled(signal.SIGKILL, API),
         heal=_nothing,
         silences=False,
     ),
-    Blow(
+    Fault(
         name="cpu-starved",
-        strike=_hog,
+        inject=_hog,
         heal=_signalled(signal.SIGKILL, "time.monotonic"),
         silences=False,
     ),
 )
 
-BY_NAME = {each.name: each for each in BLOWS}
+BY_NAME = {each.name: each for each in FAULTS}

@@ -23,7 +23,7 @@ def _now() -> float:
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
-class Holders:
+class AddressObserver:
     """Watches one IPv4 address on several hosts."""
 
     def __init__(self, address: str) -> None:
@@ -32,7 +32,7 @@ class Holders:
         self._sockets: dict[str, socket.socket] = {}
         self._lock = threading.Lock()
         self._now: tuple[str, ...] = ()
-        self._doubles: list[tuple[float, float]] = []
+        self._overlaps: list[tuple[float, float]] = []
         self._ended = threading.Event()
         self._thread = threading.Thread(target=self._watch, daemon=True)
         self._thread.start()
@@ -57,10 +57,10 @@ class Holders:
         """Who holds the address at this moment."""
         return self._now
 
-    def double_seconds(self, since: float) -> float:
+    def overlap_seconds(self, since: float) -> float:
         """For how long, since then, more than one host held the address."""
         return sum(
-            end - max(start, since) for start, end in self._doubles if end > since
+            end - max(start, since) for start, end in self._overlaps if end > since
         )
 
     def stop(self) -> None:
@@ -79,7 +79,7 @@ class Holders:
             self._now = tuple(holders)
             if len(holders) > 1:
                 # A look can only tell that it was so since the look before.
-                self._doubles.append((before, now))
+                self._overlaps.append((before, now))
             before = now
 
     def _holds(self, channel: socket.socket) -> bool:

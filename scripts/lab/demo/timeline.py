@@ -12,16 +12,16 @@ _DECISIVE = frozenset(
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Step:
+class Event:
     """One thing the cluster did, `after` seconds from the fault."""
 
     after: float
     text: str
 
 
-def told(
+def key_events(
     history: Iterable[HistoryDocument], since_wall: float, address: str
-) -> tuple[Step, ...]:
+) -> tuple[Event, ...]:
     """Return the decisive entries, oldest first: about nodes, failures, `address`.
 
     The rest (other resources that moved along, probes) is in the history itself.
@@ -33,7 +33,7 @@ def told(
             followed.add(each["resource"])
         if _is_decisive(each, followed):
             after = each["at_wall"] - since_wall
-            steps.append(Step(after=after, text=each["text"]))
+            steps.append(Event(after=after, text=each["text"]))
     return tuple(steps[:SHOWN])
 
 

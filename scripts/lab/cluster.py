@@ -18,9 +18,9 @@ from typing import cast
 from clusterd.api.client import ApiError, LocalClient
 from clusterd.api.protocol import Fault, Json
 from clusterd.state.documents import HistoryDocument, StatusDocument
-from tests.lab.host import Host, LabFault
-from tests.lab.topology import Lab
-from tests.waiting import wait_until
+from scripts.lab.host import Host, LabError
+from scripts.lab.topology import Lab
+from scripts.lab.waiting import wait_until
 
 ROOT = Path(__file__).resolve().parents[2]
 BIN = Path(sys.prefix) / "bin"
@@ -29,7 +29,7 @@ DAEMON = "bin/clusterd( |$)"
 """The daemon's command line; guard, runner and planner have others."""
 PERIOD = 0.3
 """Seconds between two looks at the status."""
-DOOR = "run/clusterd/api.sock"
+API_SOCKET = "run/clusterd/api.sock"
 
 
 class Cluster:
@@ -41,7 +41,7 @@ class Cluster:
         self._log_level = log_level
         self.prefix: Sequence[str] = ()
         """Words before the command line of each daemon that is started from now on."""
-        self._agents = lab.folder / "agents"
+        self._agents = lab.directory / "agents"
         self._agents.mkdir()
         (self._agents / "example").symlink_to(ROOT / "examples/agents")
         if not INSTALLED_AGENTS.is_dir():  # An editable installation.
@@ -83,25 +83,25 @@ class Cluster:
             self._await(node, process)
 
     def _await(self, node: Host, process: subprocess.Popen[bytes]) -> None:
-        door = self._door(node)
+        socket_path = self._socket_path(node)
         log = self.log_of(node)
 
         def answers() -> bool:
-            if door.is_socket() and self._answers(node):
+            if socket_path.is_socket() and self._responds(node):
                 return True
             if process.poll() is not None:
                 lines = log.read_text().splitlines()[-5:]
-                raise LabFault(
+                raise LabError(
                     "\n".join([f"clusterd does not start on {node.name}:", *lines])
                 )
             return False
 
         what = f"an answer from clusterd on {node.name}"
-        wait_until(what, answers, interval=0.05, logs=[log], error=LabFault)
+        wait_until(what, answers, interval=0.05, logs=[log], error=LabError)
 
     def log_of(self, node: Host) -> Path:
         """Return where the daemon of a node writes."""
-        return self.lab.folder / f"{node.name}.log"
+        return self.lab.directory / f"{node.name}.log"
 
     def form(self, *, timing: str = "") -> None:
         """Found a cluster on the first node and let the others in, one by one.
@@ -118,15 +118,15 @@ class Cluster:
 
     def token(self) -> str:
         """Make a token that lets one node in."""
-        said = self.ctl(self.lab.nodes[0], "cluster", "token", "-o", "json")
-        return str(json.loads(said.stdout)["token"])
+        output = self.ctl(self.lab.nodes[0], "cluster", "token", "-o", "json")
+        return str(json.loads(output.stdout)["token"])
 
     def apply(self, file: Path) -> None:
         """Apply a configuration and wait until the cluster has settled."""
         self.ctl(
             self.lab.alive()[-1], "config", "apply", str(file), "--yes", "--no-wait"
         )
-        self.wait("everything runs", lambda: self.is_well(self.status()), 60.0)
+        self.wait("everything runs", lambda: self.is_healthy(self.status()), 60.0)
 
     def ctl(
         self, node: Host, *words: str, check: bool = True, timeout: float = 30.0
@@ -135,31 +135,31 @@ class Cluster:
         command = [str(BIN / "clusterctl"), *words]
         done = node.run(command, check=False, timeout=timeout)
         if check and done.returncode:
-            said = (done.stderr or done.stdout).strip()
+            output = (done.stderr or done.stdout).strip()
             line = shlex.join(["clusterctl", *words])
-            raise LabFault(f"{node.name}: {line}: exit {done.returncode}: {said}")
+            raise LabError(f"{node.name}: {line}: exit {done.returncode}: {output}")
         return done
 
-    def ask(
+    def request(
         self,
-        verb: str,
+        method: str,
         args: Mapping[str, Json] | None = None,
         *,
         avoid: Host | None = None,
     ) -> Json:
         """Return what the first living node that answers says. Raises AnswerFault."""
         refusal = ApiError(Fault(code="E-UNREACHABLE", text="no node has power"))
-        for node in self._askable(avoid):
+        for node in self._live_nodes(avoid):
             try:
-                return self._client(node).request(verb, args)
-            except ApiError as fault:
-                refusal = fault
+                return self._client(node).request(method, args)
+            except ApiError as error:
+                refusal = error
         raise refusal
 
     def status(self, *, avoid: Host | None = None) -> StatusDocument | None:
         """Return what a living node says; None if none answers."""
         try:
-            return cast("StatusDocument", self.ask("status", avoid=avoid))
+            return cast("StatusDocument", self.request("status", avoid=avoid))
         except ApiError:
             return None
 
@@ -173,7 +173,7 @@ class Cluster:
         """Return what happened since then, oldest first."""
         wanted: dict[str, Json] = {"since_wall": since_wall, "limit": 500}
         try:
-            answer = self.ask("history", wanted, avoid=avoid)
+            answer = self.request("history", wanted, avoid=avoid)
         except ApiError:
             return []
         return cast("dict[str, list[HistoryDocument]]", answer)["entries"]
@@ -201,7 +201,7 @@ class Cluster:
             and status["coordinator"] is not None
         )
 
-    def is_whole(self, status: StatusDocument | None) -> bool:
+    def is_converged(self, status: StatusDocument | None) -> bool:
         """Tell whether all nodes are online, everything runs, nothing is under way."""
         return (
             status is not None
@@ -211,11 +211,15 @@ class Cluster:
             and all(each["running"] == each["expected"] for each in status["resources"])
         )
 
-    def is_well(self, status: StatusDocument | None) -> bool:
+    def is_healthy(self, status: StatusDocument | None) -> bool:
         """Tell whether, besides, the cluster has nothing to complain about."""
-        return status is not None and self.is_whole(status) and status["health"] == "OK"
+        return (
+            status is not None
+            and self.is_converged(status)
+            and status["health"] == "OK"
+        )
 
-    def complaints(self) -> list[str]:
+    def describe_state(self) -> list[str]:
         """Return what the cluster itself says is not as it should be."""
         status = self.status()
         if status is None:
@@ -228,22 +232,22 @@ class Cluster:
             *(each["text"] for each in status["problems"]),
         ]
 
-    def wait(self, what: str, is_so: Callable[[], bool], limit: float) -> None:
+    def wait(self, what: str, condition: Callable[[], bool], timeout: float) -> None:
         """Poll `is_so`. After `limit` seconds, raise LabFault with the daemon logs."""
         wait_until(
             what,
-            is_so,
-            timeout=limit,
+            condition,
+            timeout=timeout,
             interval=PERIOD,
-            describe=lambda: "; ".join(self.complaints()),
+            describe=lambda: "; ".join(self.describe_state()),
             logs=[self.log_of(node) for node in self.lab.nodes],
-            error=LabFault,
+            error=LabError,
         )
 
-    def _askable(self, avoid: Host | None) -> list[Host]:
+    def _live_nodes(self, avoid: Host | None) -> list[Host]:
         return [each for each in reversed(self.lab.alive()) if each is not avoid]
 
-    def _answers(self, node: Host) -> bool:
+    def _responds(self, node: Host) -> bool:
         try:
             self._client(node).request("version")
         except ApiError:
@@ -251,7 +255,7 @@ class Cluster:
         return True
 
     def _client(self, node: Host) -> LocalClient:
-        return LocalClient(str(self._door(node)))
+        return LocalClient(str(self._socket_path(node)))
 
-    def _door(self, node: Host) -> Path:
-        return Path(f"/proc/{node.pid}/root") / DOOR
+    def _socket_path(self, node: Host) -> Path:
+        return Path(f"/proc/{node.pid}/root") / API_SOCKET

@@ -7,7 +7,7 @@ from typing import cast
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Json
 from clusterd.state.documents import AttributeDocument
-from tests.lab.cluster import Cluster
+from scripts.lab.cluster import Cluster
 
 PREFIX = "write-"
 PERIOD = 0.2
@@ -15,7 +15,7 @@ UNAUDITED_MAX = 300
 """Writes after which it waits for an audit: each one makes the state larger."""
 
 
-class Ledger:
+class WriteChecker:
     """Sets attributes of the cluster, through whatever node answers.
 
     Each has a name of its own: else the next write would hide that one was lost.
@@ -41,7 +41,7 @@ class Ledger:
         del self._unaudited[: len(names)]
         # Who answers a write has applied all before it.
         self._set("audit", str(self.acknowledged))
-        found = self._cluster.ask("attributes", {"kind": "cluster"})
+        found = self._cluster.request("attributes", {"kind": "cluster"})
         listed = cast("dict[str, list[AttributeDocument]]", found)["attributes"]
         there = {each["name"] for each in listed}
         for name in names:
@@ -50,7 +50,7 @@ class Ledger:
 
     def _set(self, name: str, value: str | None) -> None:
         wanted: dict[str, Json] = {"name": name, "kind": "cluster", "value": value}
-        self._cluster.ask("attribute-set", wanted)
+        self._cluster.request("attribute-set", wanted)
 
     def _write(self) -> None:
         numbers = itertools.count(1)

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from statistics import median
 
 from clusterd.state.documents import HistoryDocument
-from tests.lab.storm.weather import Strike
+from scripts.lab.storm.schedule import Injection
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -13,41 +13,43 @@ class Round:
     """One round. Seconds; `breaches` are sentences, none if all was kept."""
 
     number: int
-    strikes: tuple[Strike, ...]
+    injections: tuple[Injection, ...]
     outage_s: float
     healed_s: float
-    breaches: tuple[str, ...]
+    violations: tuple[str, ...]
 
 
 def wrongly_lost(
-    history: Sequence[HistoryDocument], strikes: Sequence[Strike], nodes: int
+    history: Sequence[HistoryDocument], injections: Sequence[Injection], nodes: int
 ) -> list[str]:
     """Return the nodes that were declared lost although nothing silenced them.
 
     Without a majority that hears each other nobody has a lease, and everybody is
     admitted anew: then nobody can be blamed.
     """
-    silenced = {each.node for each in strikes if each.blow.silences}
+    silenced = {each.node for each in injections if each.fault.silences}
     if 2 * (nodes - len(silenced)) <= nodes:
         return []
     lost = {each["node"] for each in history if each["kind"] == "node-lost"}
     return sorted(lost - silenced)
 
 
-def wrongly_fenced(fenced: Sequence[str], strikes: Sequence[Strike]) -> list[str]:
+def wrongly_fenced(fenced: Sequence[str], injections: Sequence[Injection]) -> list[str]:
     """Return the nodes that were switched off although nothing silenced them.
 
     Also where no majority was left: who lost its lease says so, and is spared.
     """
-    return sorted(set(fenced) - {each.node for each in strikes if each.blow.silences})
+    return sorted(
+        set(fenced) - {each.node for each in injections if each.fault.silences}
+    )
 
 
 def outages(rounds: Sequence[Round]) -> list[tuple[str, int, float, float]]:
     """Return (blow, rounds, median, worst) where it struck alone; then over all."""
     alone: dict[str, list[float]] = {}
     for each in rounds:
-        if len(each.strikes) == 1:
-            alone.setdefault(each.strikes[0].blow.name, []).append(each.outage_s)
+        if len(each.injections) == 1:
+            alone.setdefault(each.injections[0].fault.name, []).append(each.outage_s)
     rows = [
         (name, len(found), median(found), max(found))
         for name, found in sorted(alone.items())

@@ -45,16 +45,16 @@ def parse_access_file(text: str) -> Access:
     """Return what the file says. Raises AccessFault."""
     head, begin, rest = text.partition(_BEGIN)
     lines = [each.partition(":") for each in head.splitlines() if each[:1] != "#"]
-    said = {key.strip(): value.strip() for key, _, value in lines}
-    missing = [key for key in ("cluster", "user", "doors") if not said.get(key)]
+    header = {key.strip(): value.strip() for key, _, value in lines}
+    missing = [key for key in ("cluster", "user", "doors") if not header.get(key)]
     if missing:
         raise AccessFileError(f"it does not say `{missing[0]}:`")
     pem = begin + rest
     if "PRIVATE KEY" not in pem or pem.count(_CERTIFICATE) < 2:
         raise AccessFileError("certificate, key or authority is missing")
-    endpoints = tuple(_parse_endpoint(each) for each in said["doors"].split())
+    endpoints = tuple(_parse_endpoint(each) for each in header["doors"].split())
     return Access(
-        cluster=said["cluster"], user=said["user"], endpoints=endpoints, pem=pem
+        cluster=header["cluster"], user=header["user"], endpoints=endpoints, pem=pem
     )
 
 

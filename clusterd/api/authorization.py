@@ -42,9 +42,9 @@ def require_role(caller: Caller, verb: str, needed: Role) -> None:
     )
 
 
-def audit_note(caller: Caller, request: Request, answer: Done | Fault) -> Note:
+def audit_note(caller: Caller, request: Request, response: Done | Fault) -> Note:
     """Return the line that says who asked for a change, and what came of it."""
-    said = [
+    arguments = [
         f"{key}={request.args[key]}"
         for key in _AUDITED_ARGUMENTS
         if request.args.get(key)
@@ -54,9 +54,9 @@ def audit_note(caller: Caller, request: Request, answer: Done | Fault) -> Note:
         name="audit",
         # Agents set attributes in each of their monitors.
         level=Level.DEBUG if request.args.get("agent") else Level.NOTICE,
-        text=" ".join([f"{author} asked: {request.verb}", *said]),
+        text=" ".join([f"{author} asked: {request.verb}", *arguments]),
         fields={
             "origin": caller.origin,
-            "outcome": answer.code if isinstance(answer, Fault) else "done",
+            "outcome": response.code if isinstance(response, Fault) else "done",
         },
     )

@@ -47,60 +47,60 @@ async def run_change(context: RequestContext, build: ChangeBuilder) -> Json:
         is_dry = context.arguments.flag("dry_run")
         return _response(Change(summary=summary), before.index, plan=[], is_dry=is_dry)
     state = context.state()
-    wanted = build(context.request, state, context.backend.now_wall())
-    return await commit_change(context, state, wanted)
+    change = build(context.request, state, context.backend.now_wall())
+    return await commit_change(context, state, change)
 
 
 async def commit_change(
-    context: RequestContext, state: Replicated, wanted: Change
+    context: RequestContext, state: Replicated, change: Change
 ) -> Json:
     """Imagine, plan and commit what is wanted; or only show it."""
     is_dry = context.arguments.flag("dry_run")
-    if not wanted.commands:
-        return _response(wanted, state.index, plan=[], is_dry=is_dry)
-    imagined = simulate_commands(state, wanted.commands)
-    plan = await _preview(context, wanted, imagined, must=is_dry)
+    if not change.commands:
+        return _response(change, state.index, plan=[], is_dry=is_dry)
+    simulated = simulate_commands(state, change.commands)
+    plan = await _preview(context, change, simulated, must=is_dry)
     index = state.index
     if not is_dry:
-        for made, command in enumerate(wanted.commands):
-            left = len(wanted.commands) - made
+        for done, command in enumerate(change.commands):
+            left = len(change.commands) - done
             index = (await context.commit(command, left)).index
-    answer = _response(wanted, index, plan=plan, is_dry=is_dry)
+    response = _response(change, index, plan=plan, is_dry=is_dry)
     if is_dry and context.arguments.flag("with_state"):
-        answer["state"] = cast("Json", to_data(imagined, Replicated))
-    return answer
+        response["state"] = cast("Json", to_data(simulated, Replicated))
+    return response
 
 
 def _response(
-    wanted: Change, index: int, *, plan: list[str] | None, is_dry: bool
+    change: Change, index: int, *, plan: list[str] | None, is_dry: bool
 ) -> dict[str, Json]:
     return {
         "index": index,
-        "changed": bool(wanted.commands) and not is_dry,
+        "changed": bool(change.commands) and not is_dry,
         "dry_run": is_dry,
-        "would_change": bool(wanted.commands),
-        "summary": list(wanted.summary),
+        "would_change": bool(change.commands),
+        "summary": list(change.summary),
         "plan": None if plan is None else [str(each) for each in plan],
     }
 
 
 async def _preview(
-    context: RequestContext, wanted: Change, imagined: Replicated, *, must: bool
+    context: RequestContext, change: Change, simulated: Replicated, *, must: bool
 ) -> list[str] | None:
-    first = wanted.commands[0]
+    first = change.commands[0]
     if isinstance(first, StartMove):
-        return await _preview_move(context, first, imagined)
+        return await _preview_move(context, first, simulated)
     if not must and not context.arguments.flag("preview"):
         return None
-    return plan_lines(await context.plan(imagined))
+    return plan_lines(await context.plan(simulated))
 
 
 async def _preview_move(
-    context: RequestContext, begun: StartMove, imagined: Replicated
+    context: RequestContext, command: StartMove, simulated: Replicated
 ) -> list[str]:
     """Plan twice: how it gets there, and whether it would stay."""
-    there: Transition = await context.plan(imagined)
-    node = move_destination(begun.move, there, imagined)
-    later = await context.plan(state_after_move(begun.move, node, imagined))
-    require_stable_move(begun.move, node, later, imagined)
-    return plan_lines(there)
+    transition: Transition = await context.plan(simulated)
+    node = move_destination(command.move, transition, simulated)
+    later = await context.plan(state_after_move(command.move, node, simulated))
+    require_stable_move(command.move, node, later, simulated)
+    return plan_lines(transition)

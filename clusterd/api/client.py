@@ -43,8 +43,8 @@ class ApiError(Exception):
 class Client(ABC):
     """Asks one daemon; one connection per request. `place` is what users call it."""
 
-    def __init__(self, place: str, author: str, grace: float) -> None:
-        self.place = place
+    def __init__(self, target: str, author: str, grace: float) -> None:
+        self.place = target
         self.author = author
         self.grace = grace
 
@@ -127,11 +127,11 @@ class LocalClient(Client):
         return unreachable_error(self.place, describe_os_error(error))
 
 
-def unreachable_error(place: str, why: str, hint: str = LOCAL_DAEMON_HINT) -> Fault:
+def unreachable_error(target: str, cause: str, hint: str = LOCAL_DAEMON_HINT) -> Fault:
     """Return the fault of a daemon that nobody can reach."""
     return Fault(
         code="E-UNREACHABLE",
-        text=f"no daemon on {place} ({why})",
+        text=f"no daemon on {target} ({cause})",
         hint=hint,
         exit=Exit.UNREACHABLE,
     )
@@ -146,10 +146,10 @@ class Stream:
     """The answer to one request: events to iterate over, then `result`."""
 
     def __init__(
-        self, connection: socket.socket, place: str, timeout: float | None
+        self, connection: socket.socket, target: str, timeout: float | None
     ) -> None:
         self._connection = connection
-        self._place = place
+        self._place = target
         self._timeout = timeout
         self._buffer = bytearray()
         self.result: Json = None
@@ -177,15 +177,15 @@ class Stream:
     def __iter__(self) -> Iterator[Json]:
         """Yield the events as they come. Raises AnswerFault."""
         while True:
-            answer = self._read_response()
-            match answer:
+            response = self._read_response()
+            match response:
                 case Event(data=data):
                     yield data
                 case Done(data=data):
                     self.result = data
                     return
                 case Fault():
-                    raise ApiError(answer)
+                    raise ApiError(response)
 
     def _read_response(self) -> Response:
         try:

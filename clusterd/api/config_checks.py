@@ -40,14 +40,14 @@ def check_fencing(
     configuration = loaded.configuration
     if configuration is None:
         return loaded
-    faults = tuple(
+    errors = tuple(
         locate_diagnostic(each, text, file)
         for each in _fencing_errors(configuration, traits, nodes)
     )
-    if not faults:
+    if not errors:
         return loaded
     return replace(
-        loaded, configuration=None, diagnostics=(*loaded.diagnostics, *faults)
+        loaded, configuration=None, diagnostics=(*loaded.diagnostics, *errors)
     )
 
 
@@ -58,11 +58,11 @@ def _fencing_errors(
 ) -> Iterator[str]:
     if not any(each.agent.is_fence for each in configuration.primitives()):
         return
-    wanted = fencing_of(configuration, traits, nodes=nodes)
-    yield from wanted.faults
+    setup = fencing_of(configuration, traits, nodes=nodes)
+    yield from setup.faults
     properties = configuration.properties
     yield from refusals(
-        wanted.configure,
+        setup.configure,
         properties.default_fence_action,
     )
 
@@ -149,17 +149,17 @@ def _unsupported_features(configuration: Configuration) -> Iterator[str]:
             yield f"`{top.name}`: of `max-per-node` copies one runs on a node for now"
 
 
-def locate_diagnostic(fault: str, text: str, file: str) -> Diagnostic:
+def locate_diagnostic(message: str, text: str, file: str) -> Diagnostic:
     """Point at the last quoted word, each sought behind the one before."""
     place, width = 0, 1
-    for word in _QUOTED.findall(fault):
+    for word in _QUOTED.findall(message):
         whole = re.compile(rf"(?<![\w.-]){re.escape(word)}(?![\w.-])")
         if found := whole.search(text, place):
             place, width = found.start(), len(word)
     start = text.rfind("\n", 0, place) + 1
     return Diagnostic(
         code=Code.FENCING,
-        message=fault,
+        message=message,
         file=file,
         span=Span(text.count("\n", 0, place) + 1, place - start + 1, width),
         excerpt=text[start:].partition("\n")[0],

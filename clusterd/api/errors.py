@@ -41,8 +41,12 @@ def not_safe(text: str, hint: str = "") -> RequestRefusedError:
 
 def unknown_method(verb: str, known: Collection[str]) -> RequestRefusedError:
     """Return the refusal of a verb this daemon does not have."""
-    near = closest_match(verb, known)
-    hint = f"did you mean {near}?" if near else "the daemon may be older than you"
+    suggestion = closest_match(verb, known)
+    hint = (
+        f"did you mean {suggestion}?"
+        if suggestion
+        else "the daemon may be older than you"
+    )
     return RequestRefusedError(
         Fault(code="E-VERB", text=f'no verb "{verb}"', hint=hint, exit=Exit.USAGE)
     )
@@ -70,11 +74,11 @@ def _unknown(
     code: str, noun: str, name: str, known: Iterable[str]
 ) -> RequestRefusedError:
     names = list(known)
-    near = closest_match(name, names)
+    suggestion = closest_match(name, names)
     text = f'no {noun} "{name}".'
-    if near:
-        text = f"{text} Did you mean {near}?"
-    hint = "" if near or not names else f"there are: {', '.join(names[:12])}"
+    if suggestion:
+        text = f"{text} Did you mean {suggestion}?"
+    hint = "" if suggestion or not names else f"there are: {', '.join(names[:12])}"
     return RequestRefusedError(
         Fault(code=code, text=text, hint=hint, exit=Exit.NOT_FOUND)
     )
@@ -115,11 +119,11 @@ def no_quorum(live: LocalView, *, is_unknown: bool = False) -> RequestRefusedErr
                 is_unknown=is_unknown,
             )
         )
-    seen = live.reachable_voters()
-    unseen = sorted(set(live.voters) - set(seen))
-    away = (
-        f" {', '.join(unseen)} unreachable{_silence_duration(live, unseen)}."
-        if unseen
+    reachable = live.reachable_voters()
+    unreachable = sorted(set(live.voters) - set(reachable))
+    detail = (
+        f" {', '.join(unreachable)} unreachable{_silence_duration(live, unreachable)}."
+        if unreachable
         else ""
     )
     outcome = "may still be done" if is_unknown else "not changed"
@@ -127,8 +131,8 @@ def no_quorum(live: LocalView, *, is_unknown: bool = False) -> RequestRefusedErr
     return RequestRefusedError(
         Fault(
             code="E-NO-QUORUM",
-            text=f"{outcome}. This node sees {len(seen)} of {len(live.voters)} votes"
-            f" ({', '.join(seen)}).{away}",
+            text=f"{outcome}. This node sees {len(reachable)} of {len(live.voters)} votes"
+            f" ({', '.join(reachable)}).{detail}",
             hint=f"reading works{age}. To see the nodes: clusterctl node list",
             exit=Exit.NOT_SAFE,
             is_unknown=is_unknown,
@@ -136,9 +140,11 @@ def no_quorum(live: LocalView, *, is_unknown: bool = False) -> RequestRefusedErr
     )
 
 
-def _silence_duration(live: LocalView, unseen: list[NodeName]) -> str:
-    ages = [live.heartbeat_ages[each] for each in unseen if each in live.heartbeat_ages]
-    return f" for {min(ages):.0f} s" if len(ages) == len(unseen) else ""
+def _silence_duration(live: LocalView, unreachable: list[NodeName]) -> str:
+    ages = [
+        live.heartbeat_ages[each] for each in unreachable if each in live.heartbeat_ages
+    ]
+    return f" for {min(ages):.0f} s" if len(ages) == len(unreachable) else ""
 
 
 def not_confirmed(seconds: float) -> RequestRefusedError:

@@ -58,11 +58,11 @@ def _has_eligible_node(
 
 def require_quorum_after_leave(live: LocalView) -> None:
     """Raise RequestRefused when the voters left behind would be no majority."""
-    rest = [each for each in live.voters if each != live.node]
-    reachable = [each for each in rest if live.reaches(each)]
-    if rest and len(reachable) > len(rest) // 2:
+    remaining = [each for each in live.voters if each != live.node]
+    reachable = [each for each in remaining if live.reaches(each)]
+    if remaining and len(reachable) > len(remaining) // 2:
         return
-    left = f"{len(reachable)} of {len(rest)} votes" if rest else "no cluster"
+    left = f"{len(reachable)} of {len(remaining)} votes" if remaining else "no cluster"
     raise RequestRefusedError(
         Fault(
             code="E-LAST-VOTER",

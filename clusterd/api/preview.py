@@ -103,7 +103,7 @@ def require_stable_move(
     placement = _placement(move.resource, later, state)
     if placement is None or placement.node in (None, node):
         return
-    told = [
+    scores = [
         format_score(each)
         for each in placement.scores
         if each.node in (placement.node, node)
@@ -112,7 +112,7 @@ def require_stable_move(
         Fault(
             code="E-NOT-STAY",
             text=f"{move.resource} would return to {placement.node} at once."
-            + "".join(f"\n  {each}" for each in told),
+            + "".join(f"\n  {each}" for each in scores),
             hint=_stay_hint(move, node, placement),
         )
     )
@@ -120,13 +120,13 @@ def require_stable_move(
 
 def _stay_hint(move: Move, node: NodeName, placement: Placement) -> str:
     """Return the commands that would let it stay: for a while, or for good."""
-    ways = [f"clusterctl resource pin {move.resource} {node} --for 2h"]
-    drawn = next((e for e in placement.scores if e.node == placement.node), None)
-    if drawn is not None and drawn.parts:
-        strongest = max(drawn.parts, key=lambda part: part.score)
+    commands = [f"clusterctl resource pin {move.resource} {node} --for 2h"]
+    preferred = next((e for e in placement.scores if e.node == placement.node), None)
+    if preferred is not None and preferred.parts:
+        strongest = max(preferred.parts, key=lambda part: part.score)
         if strongest.what == "location":
-            ways.append(f"clusterctl constraint delete {strongest.source}")
-    return ", or: ".join(ways)
+            commands.append(f"clusterctl constraint delete {strongest.source}")
+    return ", or: ".join(commands)
 
 
 def _placement(

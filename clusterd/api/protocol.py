@@ -130,15 +130,15 @@ def decode_request(line: bytes) -> Request:
     return Request(verb=verb, args=args, author=author, timeout=float(timeout))
 
 
-def encode_response(answer: Response) -> bytes:
+def encode_response(response: Response) -> bytes:
     """Return the answer as one line."""
-    match answer:
+    match response:
         case Event(data=data):
             return _encode_line({"event": data})
         case Done(data=data):
             return _encode_line({"done": data})
         case Fault():
-            return _encode_line({"error": cast("Json", error_document(answer))})
+            return _encode_line({"error": cast("Json", error_document(response))})
 
 
 def error_document(fault: Fault) -> FaultDocument:

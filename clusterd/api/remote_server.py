@@ -63,8 +63,8 @@ class RemoteServer(ApiServer):
         session = writer.get_extra_info("ssl_object")
         if session is None:
             raise ConnectionResetError
-        shown = session.getpeercert(binary_form=True)
-        user = self._backend.state().user(hashlib.sha256(shown).hexdigest())
+        certificate = session.getpeercert(binary_form=True)
+        user = self._backend.state().user(hashlib.sha256(certificate).hexdigest())
         origin, *_ = writer.get_extra_info("peername")
         if user is None:
             raise forbidden(

@@ -22,13 +22,13 @@ def effective_settings(name: str, state: ClusterState) -> dict[str, Table]:
 
     The innermost value counts. What counts only while a rule holds is not there.
     """
-    lines = (_ancestry(each, name) for each in resources(state))
-    line = next((each for each in lines if each), ())
-    own = line[0] if line else None
+    candidates = (_ancestry(each, name) for each in resources(state))
+    ancestry = next((each for each in candidates if each), ())
+    own = ancestry[0] if ancestry else None
     return {
-        "params": _merge_blocks(chain.from_iterable(each.params for each in line)),
+        "params": _merge_blocks(chain.from_iterable(each.params for each in ancestry)),
         "meta": _merge_blocks(
-            chain(chain.from_iterable(each.meta for each in line), defaults(state))
+            chain(chain.from_iterable(each.meta for each in ancestry), defaults(state))
         ),
         "utilization": _merge_blocks(
             own.utilization if isinstance(own, CibPrimitive) else ()

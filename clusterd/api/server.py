@@ -100,8 +100,8 @@ class ApiServer(ABC):
         assert task is not None, "a connection is served by a task"
         self._open.add(task)
         try:
-            answer = await self._handle_connection(reader, writer)
-            await _send(writer, answer)
+            response = await self._handle_connection(reader, writer)
+            await _send(writer, response)
             await _linger(reader, writer)
         except (OSError, asyncio.CancelledError):
             pass  # The client is gone, or the daemon goes.
@@ -121,14 +121,14 @@ class ApiServer(ABC):
             caller = self._caller(writer)  # Its rights may have changed meanwhile.
         except RequestRefusedError as refusal:
             return refusal.fault
-        except ProtocolError as fault:
-            return Fault(code="E-PROTOCOL", text=str(fault), exit=Exit.USAGE)
+        except ProtocolError as error:
+            return Fault(code="E-PROTOCOL", text=str(error), exit=Exit.USAGE)
         if caller.name:
             request = replace(request, author=caller.name)
-        answer = await self._handle_request(caller, request, reader, writer)
+        response = await self._handle_request(caller, request, reader, writer)
         if self._log is not None and _required_role(request) is not Role.READ:
-            self._log(audit_note(caller, request, answer))
-        return answer
+            self._log(audit_note(caller, request, response))
+        return response
 
     async def _handle_request(
         self,
@@ -322,8 +322,8 @@ async def _linger(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) ->
         return
 
 
-async def _send(writer: asyncio.StreamWriter, answer: Response) -> None:
-    writer.write(encode_response(answer))
+async def _send(writer: asyncio.StreamWriter, response: Response) -> None:
+    writer.write(encode_response(response))
     await writer.drain()
 
 

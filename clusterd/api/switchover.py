@@ -45,11 +45,11 @@ def promotion_target(
 ) -> NodeName | None:
     """Return the node on which a plan promotes a copy, or None."""
     names = parts_of(resource, state)
-    told = (each.operation for each in transition.actions if each.operation)
+    operations = (each.operation for each in transition.actions if each.operation)
     return next(
         (
             each.node
-            for each in told
+            for each in operations
             if each.operation == "promote" and history_name(each.instance) in names
         ),
         None,
@@ -67,24 +67,24 @@ def state_after_switchover(move: Move, node: NodeName, state: Replicated) -> Rep
     assert isinstance(clone, Clone), "only they have roles"
     assert move.source is not None, "it is promoted somewhere"
     ends = [
-        [(place, name) for name in _instance_primitives(place, clone, state)]
-        for place in (move.source, node)
+        [(host, name) for name in _instance_primitives(host, clone, state)]
+        for host in (move.source, node)
     ]
     for end, operation in zip(ends, ("demote", "promote"), strict=True):
-        for place, name in end:
-            if (known := status.of(place, name)) is not None:
-                history[history_key(place, name)] = _with_last_operation(
+        for host, name in end:
+            if (known := status.of(host, name)) is not None:
+                history[history_key(host, name)] = _with_last_operation(
                     known, operation
                 )
-    rated: dict[tuple[NodeName, str], tuple[NodeName, str]] = {}
-    of_whichever = [(place, clone.child.name) for place in (move.source, node)]
-    for (one, own), (other, theirs) in (of_whichever, *zip(*ends, strict=False)):
-        rated[one, f"master-{own}"] = other, f"master-{theirs}"
-        rated[other, f"master-{theirs}"] = one, f"master-{own}"
+    swaps: dict[tuple[NodeName, str], tuple[NodeName, str]] = {}
+    shared = [(host, clone.child.name) for host in (move.source, node)]
+    for (one, own), (other, theirs) in (shared, *zip(*ends, strict=False)):
+        swaps[one, f"master-{own}"] = other, f"master-{theirs}"
+        swaps[other, f"master-{theirs}"] = one, f"master-{own}"
 
     def exchanged(each: NodeAttribute) -> NodeAttribute:
-        place, name = rated.get((each.node, each.name), (each.node, each.name))
-        return replace(each, node=place, name=name)
+        host, name = swaps.get((each.node, each.name), (each.node, each.name))
+        return replace(each, node=host, name=name)
 
     attributes = tuple(map(exchanged, status.attributes))
     moves = tuple(each for each in status.moves if each.resource != move.resource)

@@ -47,29 +47,29 @@ class AsyncCluster:
         cls, access: Path, *, timeout: float = DEFAULT_TIMEOUT
     ) -> "AsyncCluster":
         """Return the cluster of an access file (`clusterctl user create`)."""
-        made = cls()
-        made.cluster = Cluster.elsewhere(access, timeout=timeout)
-        return made
+        cluster = cls()
+        cluster.cluster = Cluster.elsewhere(access, timeout=timeout)
+        return cluster
 
     async def events(
         self, *, since_index: int | None = None
     ) -> AsyncIterator[HistoryDocument]:
         """Yield what happens, as it happens, without end; as `Cluster.events`."""
-        told: asyncio.Queue[Json | ApiError] = asyncio.Queue()
+        queue: asyncio.Queue[Json | ApiError] = asyncio.Queue()
         loop = asyncio.get_running_loop()
         stream = await asyncio.to_thread(self.cluster.follow, since_index)
 
         def read() -> None:
             try:
                 for event in stream:
-                    loop.call_soon_threadsafe(told.put_nowait, event)
-            except ApiError as fault:
-                loop.call_soon_threadsafe(told.put_nowait, fault)
+                    loop.call_soon_threadsafe(queue.put_nowait, event)
+            except ApiError as error:
+                loop.call_soon_threadsafe(queue.put_nowait, error)
 
         reading = asyncio.create_task(asyncio.to_thread(read))
         try:
             while True:
-                event = await told.get()
+                event = await queue.get()
                 if isinstance(event, ApiError):
                     raise event
                 yield cast("HistoryDocument", event)

@@ -45,9 +45,9 @@ class Cluster:
         author: str | None = None,
         timeout: float = DEFAULT_TIMEOUT,
     ) -> None:
-        place = socket or os.environ.get("CLUSTERD_SOCKET") or SOCKET_PATH
+        socket_path = socket or os.environ.get("CLUSTERD_SOCKET") or SOCKET_PATH
         name = getpass.getuser() if author is None else author
-        self._client: Client = LocalClient(place, name)
+        self._client: Client = LocalClient(socket_path, name)
         self._timeout = timeout
 
     @classmethod
@@ -58,9 +58,9 @@ class Cluster:
         )
         from clusterd.api.remote_client import RemoteClient  # noqa: PLC0415
 
-        made = cls(timeout=timeout)
-        made._client = RemoteClient(parse_access_file(access.read_text()), access)
-        return made
+        cluster = cls(timeout=timeout)
+        cluster._client = RemoteClient(parse_access_file(access.read_text()), access)
+        return cluster
 
     def ask(
         self, verb: str, args: Mapping[str, Json] | None = None, timeout: float = 0.0
@@ -85,13 +85,15 @@ class Cluster:
         limit: int = 500,
     ) -> list[HistoryDocument]:
         """Return what happened, the oldest first."""
-        asked: dict[str, Json] = {
+        arguments: dict[str, Json] = {
             "resource": resource,
             "node": node,
             "since_wall": since_wall,
             "limit": limit,
         }
-        answer = cast("dict[str, list[HistoryDocument]]", self.ask("history", asked))
+        answer = cast(
+            "dict[str, list[HistoryDocument]]", self.ask("history", arguments)
+        )
         return answer["entries"]
 
     def incidents(self) -> list[IncidentDocument]:
@@ -103,16 +105,16 @@ class Cluster:
 
         `since_index`: begin after that entry; None: with what comes next.
         """
-        with self.follow(since_index) as told:
-            for event in told:
+        with self.follow(since_index) as stream:
+            for event in stream:
                 yield cast("HistoryDocument", event)
 
     def follow(self, since_index: int | None = None) -> Stream:
         """Return the events as a stream, which another thread may close."""
         if since_index is None:
             since_index = self.status()["index"]
-        asked: dict[str, Json] = {"follow": True, "since_index": since_index}
-        return self._client.stream("events", asked, self._timeout, endless=True)
+        arguments: dict[str, Json] = {"follow": True, "since_index": since_index}
+        return self._client.stream("events", arguments, self._timeout, endless=True)
 
     def wait(
         self,
@@ -123,8 +125,8 @@ class Cluster:
         timeout: float = WAIT_TIMEOUT,
     ) -> Reached:
         """Return when nothing is under way, or a resource or node is in `state`."""
-        asked = {"resource": resource, "node": node, "state": state}
-        given: dict[str, Json] = {k: v for k, v in asked.items() if v is not None}
+        arguments = {"resource": resource, "node": node, "state": state}
+        given: dict[str, Json] = {k: v for k, v in arguments.items() if v is not None}
         return cast("Reached", self.ask("wait", given, timeout))
 
     def move(
@@ -140,8 +142,8 @@ class Cluster:
 
         `request_id`: a name of yours; asked again with it, nothing is done twice.
         """
-        asked = {"resource": resource, "node": node, "request_id": request_id}
-        return self._change("move", asked, message=message, dry_run=dry_run)
+        arguments = {"resource": resource, "node": node, "request_id": request_id}
+        return self._change("move", arguments, message=message, dry_run=dry_run)
 
     def restart(
         self,
@@ -153,8 +155,8 @@ class Cluster:
         request_id: str | None = None,
     ) -> ChangeAnswer:
         """Stop and start a resource where it runs; `request_id` as for `move`."""
-        asked = {"resource": resource, "node": node, "request_id": request_id}
-        return self._change("restart", asked, message=message, dry_run=dry_run)
+        arguments = {"resource": resource, "node": node, "request_id": request_id}
+        return self._change("restart", arguments, message=message, dry_run=dry_run)
 
     def standby(
         self,
@@ -165,12 +167,12 @@ class Cluster:
         dry_run: bool = False,
     ) -> ChangeAnswer:
         """Empty nodes and keep them empty; `lasting`: for so many seconds."""
-        asked: dict[str, Json] = {
+        arguments: dict[str, Json] = {
             "nodes": list(nodes),
             "override": list(override),
             "until_wall": _until(lasting),
         }
-        return self._change("standby", asked, message=message, dry_run=dry_run)
+        return self._change("standby", arguments, message=message, dry_run=dry_run)
 
     def online(self, *nodes: str, dry_run: bool = False) -> ChangeAnswer:
         """End standby and maintenance of nodes."""
@@ -186,13 +188,13 @@ class Cluster:
         lasting: float | None = None,
     ) -> ChangeAnswer:
         """Take the cluster's hands off a node, a resource or everything; or on."""
-        asked: dict[str, Json] = {
+        arguments: dict[str, Json] = {
             "on": on,
             "node": node,
             "resource": resource,
             "until_wall": _until(lasting),
         }
-        return self._change("maintenance", asked, message=message)
+        return self._change("maintenance", arguments, message=message)
 
     def ban(
         self,
@@ -203,8 +205,8 @@ class Cluster:
         lasting: float | None = None,
     ) -> ChangeAnswer:
         """Keep a resource off a node until `unban`, or for so many seconds."""
-        asked = {"resource": resource, "node": node, "until_wall": _until(lasting)}
-        return self._change("ban", asked, message=message)
+        arguments = {"resource": resource, "node": node, "until_wall": _until(lasting)}
+        return self._change("ban", arguments, message=message)
 
     def unban(self, resource: str, node: str | None = None) -> ChangeAnswer:
         """Let a resource run again where it was banned from; None: everywhere."""
@@ -219,8 +221,8 @@ class Cluster:
         lasting: float | None = None,
     ) -> ChangeAnswer:
         """Keep a resource on a node until `unpin`, or for so many seconds."""
-        asked = {"resource": resource, "node": node, "until_wall": _until(lasting)}
-        return self._change("pin", asked, message=message)
+        arguments = {"resource": resource, "node": node, "until_wall": _until(lasting)}
+        return self._change("pin", arguments, message=message)
 
     def unpin(self, resource: str, node: str | None = None) -> ChangeAnswer:
         """Let a resource run wherever is best again."""
@@ -234,8 +236,8 @@ class Cluster:
 
     def configuration(self, version: int | None = None) -> ConfigurationAnswer:
         """Return a version of the configuration with its text; None: the newest."""
-        asked: dict[str, Json] = {} if version is None else {"version": version}
-        return cast("ConfigurationAnswer", self.ask("config-show", asked))
+        arguments: dict[str, Json] = {} if version is None else {"version": version}
+        return cast("ConfigurationAnswer", self.ask("config-show", arguments))
 
     def compare(self, text: str) -> ComparisonDocument:
         """Return what applying this configuration would change."""
@@ -254,13 +256,13 @@ class Cluster:
         `if_version`: only if that one is still in force. What is wrong with the text
         is no fault of the request: `ok` is False and `diagnostics` say why.
         """
-        asked: dict[str, Json] = {
+        arguments: dict[str, Json] = {
             "text": text,
             "message": message,
             "if_version": if_version,
             "dry_run": dry_run,
         }
-        return cast("ApplyAnswer", self.ask("config-apply", asked))
+        return cast("ApplyAnswer", self.ask("config-apply", arguments))
 
     def _change(
         self,
@@ -270,8 +272,8 @@ class Cluster:
         message: str = "",
         dry_run: bool = False,
     ) -> ChangeAnswer:
-        asked = {**args, "message": message, "dry_run": dry_run}
-        return cast("ChangeAnswer", self.ask(verb, asked))
+        arguments = {**args, "message": message, "dry_run": dry_run}
+        return cast("ChangeAnswer", self.ask(verb, arguments))
 
 
 def _until(lasting: float | None) -> float | None:

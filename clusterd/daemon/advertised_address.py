@@ -12,19 +12,21 @@ class AddressError(Exception):
     """No usable address; the text says what to give."""
 
 
-def advertised_address(asked: str, towards: str | None) -> str:
+def advertised_address(requested: str, peer_address: str | None) -> str:
     """Return `host:port`: as asked, else the one used to reach `towards`.
 
     Several, with commas, are several links.
 
     `towards` (`host:port` of a member) None: the address of the default route.
     """
-    if asked:
+    if requested:
         try:
-            return complete_address(asked)
-        except NetworkError as fault:
-            raise AddressError(fault.text) from None
-    target = towards.rpartition(":")[0].strip("[]") if towards else "192.0.2.1"
+            return complete_address(requested)
+        except NetworkError as error:
+            raise AddressError(error.text) from None
+    target = (
+        peer_address.rpartition(":")[0].strip("[]") if peer_address else "192.0.2.1"
+    )
     family = socket.AF_INET6 if ":" in target else socket.AF_INET
     try:
         with socket.socket(family, socket.SOCK_DGRAM) as probe:

@@ -39,17 +39,17 @@ class AgentCalls:
             waiting.set_result(exited)
         return True
 
-    async def run(self, order: RunAgent) -> AgentExited:
+    async def run(self, request: RunAgent) -> AgentExited:
         """Run an agent and return how it ended; its own `run` is not looked at.
 
         Who is cancelled while it waits has the agent killed.
         """
         run = f"{PREFIX}{self._nonce}/{next(self._numbers)}"
-        answer: asyncio.Future[AgentExited] = asyncio.get_running_loop().create_future()
-        self._waiting[run] = answer
-        self._perform(replace(order, run=run))
+        future: asyncio.Future[AgentExited] = asyncio.get_running_loop().create_future()
+        self._waiting[run] = future
+        self._perform(replace(request, run=run))
         try:
-            return await answer
+            return await future
         except asyncio.CancelledError:
             self._perform(KillAgent(run=run))
             raise

@@ -57,9 +57,11 @@ class MetadataCache:
     async def read(self, names: Iterable[AgentName]) -> MetadataResult:
         """Ask these agents, all within `LIMIT`; what cannot be read is explained."""
         until = asyncio.get_running_loop().time() + METADATA_TIMEOUT
-        asked = tuple(names)
-        found = await asyncio.feed_batched(*(self._read(name, until) for name in asked))
-        pairs = tuple(zip(map(str, asked), found, strict=True))
+        requested = tuple(names)
+        found = await asyncio.feed_batched(
+            *(self._read(name, until) for name in requested)
+        )
+        pairs = tuple(zip(map(str, requested), found, strict=True))
         return MetadataResult(
             agents={n: each for n, each in pairs if isinstance(each, AgentMetadata)},
             unusable={n: each for n, each in pairs if isinstance(each, str)},
@@ -85,20 +87,20 @@ class MetadataCache:
                 exited = await self._run(name)
         except TimeoutError:
             return f"{file} did not answer `meta-data` within {METADATA_TIMEOUT:g} s"
-        trouble = _error_text(exited, file)
-        if trouble:
-            return trouble
+        problem = _error_text(exited, file)
+        if problem:
+            return problem
         try:
             metadata = parse_metadata(exited.stdout, name)
-        except MetadataError as fault:
-            return f"what {file} answers to `meta-data` makes no sense: {fault.message}"
+        except MetadataError as error:
+            return f"what {file} answers to `meta-data` makes no sense: {error.message}"
         if name.is_fence:
             metadata = fence.adapt_metadata(metadata)
         self._cache[name] = (changed_at, metadata)
         return metadata
 
     async def _run(self, name: AgentName) -> AgentExited:
-        order = RunAgent(
+        request = RunAgent(
             run="",
             agent=str(name),
             action="meta-data",
@@ -108,15 +110,15 @@ class MetadataCache:
             stdin=fence.METADATA_REQUEST if name.is_fence else "",
             timeout=METADATA_TIMEOUT,
         )
-        return await self._agent_calls.run(order)
+        return await self._agent_calls.run(request)
 
 
 def _service_metadata(name: AgentName, file: Path) -> AgentMetadata | str:
     """Return what the file of a service says; nothing has to be run for it."""
     try:
         return metadata_from_file(name, file)
-    except AgentUnreadableError as fault:
-        return str(fault)
+    except AgentUnreadableError as error:
+        return str(error)
 
 
 def _error_text(exited: AgentExited, file: Path) -> str:

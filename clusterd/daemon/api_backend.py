@@ -199,8 +199,8 @@ class DaemonBackend:
         """Return what load balancers say, or tell them a server's state."""
         if self._engine is None:
             return ()
-        wanted = Wanted(resources=resources, server=server, state=state)
-        return await query_balancers(self._engine, wanted)
+        query = Wanted(resources=resources, server=server, state=state)
+        return await query_balancers(self._engine, query)
 
     def resolved_hosts(self) -> Mapping[str, frozenset[str]]:
         """Return the IP addresses of the host names in members' addresses."""
@@ -215,13 +215,13 @@ class DaemonBackend:
         assert self._engine is not None, "the service asks only inside a cluster"
         return await self._engine.fencing.call(call)
 
-    async def cluster_init(self, founding: BootstrapOptions) -> ClusterMembership:
+    async def cluster_init(self, options: BootstrapOptions) -> ClusterMembership:
         """Found a cluster with this node as its first member."""
-        return await self._lifecycle.bootstrap(founding)
+        return await self._lifecycle.bootstrap(options)
 
-    async def cluster_join(self, joining: JoinOptions) -> ClusterMembership:
+    async def cluster_join(self, options: JoinOptions) -> ClusterMembership:
         """Join the cluster that issued the token."""
-        return await self._lifecycle.join(joining)
+        return await self._lifecycle.join(options)
 
     async def cluster_recover(self, author: str) -> Reply:
         """Go on without all other members, which are gone for good."""

@@ -40,46 +40,46 @@ _BALANCERS = Codec[tuple[Balancer, ...]](tuple[Balancer, ...])
 _SERVERS = Codec[tuple[Server, ...]](tuple[Server, ...])
 
 
-async def query_balancers(engine: Engine, wanted: Wanted) -> tuple[Balancer, ...]:
+async def query_balancers(engine: Engine, query: Wanted) -> tuple[Balancer, ...]:
     """Return what the balancers of all nodes say, by node."""
     nodes = [m.name for m in engine.state().members if m.state is MemberState.ONLINE]
     found = await asyncio.feed_batched(
-        *(_query_node(engine, each, wanted) for each in nodes)
+        *(_query_node(engine, each, query) for each in nodes)
     )
     return tuple(each for balancers in found for each in balancers)
 
 
-async def serve(engine: Engine, question: bytes) -> bytes:
+async def serve(engine: Engine, request: bytes) -> bytes:
     """Answer another member."""
-    wanted = _REQUEST.decode(question.removeprefix(PREFIX))
-    return _BALANCERS.encode(await _query_local(engine, wanted))
+    query = _REQUEST.decode(request.removeprefix(PREFIX))
+    return _BALANCERS.encode(await _query_local(engine, query))
 
 
 async def _query_node(
-    engine: Engine, node: NodeName, wanted: Wanted
+    engine: Engine, node: NodeName, query: Wanted
 ) -> tuple[Balancer, ...]:
     if node == engine.identity.name:
-        return await _query_local(engine, wanted)
-    known = list(_running_balancers(engine, node, wanted.resources))
+        return await _query_local(engine, query)
+    known = list(_running_balancers(engine, node, query.resources))
     if not known:
         return ()
-    question = PREFIX + _REQUEST.encode(wanted)
+    request = PREFIX + _REQUEST.encode(query)
     try:
-        said = await engine.network.request(node, question, AGENT_TIMEOUT + GRACE)
-        return _BALANCERS.decode(said)
-    except PeerUnreachableError as fault:
-        trouble = fault.cause
+        response = await engine.network.request(node, request, AGENT_TIMEOUT + GRACE)
+        return _BALANCERS.decode(response)
+    except PeerUnreachableError as error:
+        problem = error.cause
     except DecodingError:
-        trouble = "its version cannot tell"
+        problem = "its version cannot tell"
     names = [history_name(each.instance) for each in known]
-    return tuple(Balancer(node=node, resource=n, trouble=trouble) for n in names)
+    return tuple(Balancer(node=node, resource=n, trouble=problem) for n in names)
 
 
-async def _query_local(engine: Engine, wanted: Wanted) -> tuple[Balancer, ...]:
+async def _query_local(engine: Engine, query: Wanted) -> tuple[Balancer, ...]:
     node = engine.identity.name
-    running = _running_balancers(engine, node, wanted.resources)
+    running = _running_balancers(engine, node, query.resources)
     return tuple(
-        await asyncio.feed_batched(*(_call_agent(engine, e, wanted) for e in running))
+        await asyncio.feed_batched(*(_call_agent(engine, e, query) for e in running))
     )
 
 
@@ -99,22 +99,22 @@ def _running_balancers(
             yield started
 
 
-async def _call_agent(engine: Engine, started: Operation, wanted: Wanted) -> Balancer:
-    told = {"server": wanted.server, "state": wanted.state}
+async def _call_agent(engine: Engine, started: Operation, query: Wanted) -> Balancer:
+    meta = {"server": query.server, "state": query.state}
     exited = await engine.call_agent(
         replace(
             started,
-            operation="set-server" if wanted.server else "servers",
+            operation="set-server" if query.server else "servers",
             timeout=AGENT_TIMEOUT,
             interval=0.0,
-            meta={**started.meta, **told},
+            meta={**started.meta, **meta},
         )
     )
-    trouble = _error_text(exited)
+    problem = _error_text(exited)
     balancer = Balancer(
-        node=started.node, resource=history_name(started.instance), trouble=trouble
+        node=started.node, resource=history_name(started.instance), trouble=problem
     )
-    if trouble or wanted.server:
+    if problem or query.server:
         return balancer
     return replace(balancer, servers=_SERVERS.decode(exited.stdout.encode()))
 

@@ -74,11 +74,11 @@ class CertificateManager:
 
     def subscribe(
         self,
-        *users: Callable[[tls.Credentials], None],
+        *listeners: Callable[[tls.Credentials], None],
         meet: Callable[[], Awaitable[None]],
     ) -> None:
         """Name who shall know each change; `meet` dials all others anew."""
-        self._listeners, self._reconnect = users, meet
+        self._listeners, self._reconnect = listeners, meet
 
     async def renew_periodically(self) -> None:
         """Renew the certificate whenever it is time, until cancelled."""
@@ -86,8 +86,8 @@ class CertificateManager:
             await asyncio.sleep(RENEWAL_CHECK_INTERVAL)
             try:
                 self.renew()
-            except (OSError, CertificateError) as fault:
-                text = f"the certificate is not renewed: {fault}"
+            except (OSError, CertificateError) as error:
+                text = f"the certificate is not renewed: {error}"
                 self._log(Note(name="not-renewed", level=Level.ERROR, text=text))
 
     def renew(self, before: timedelta = RENEW_BEFORE) -> None:
@@ -104,9 +104,9 @@ class CertificateManager:
         """The authority that signs now."""
         return load_ca(self._directory)
 
-    async def serve(self, sender: NodeName, question: bytes) -> bytes:
+    async def serve(self, sender: NodeName, request: bytes) -> bytes:
         """Do one stage that another member asks for; return DONE, or why not."""
-        exchange = decode(Exchange, question.removeprefix(PREFIX))
+        exchange = decode(Exchange, request.removeprefix(PREFIX))
         refusal = await self._run_stage(exchange)
         if not refusal:
             stage = exchange.stage.value
@@ -147,49 +147,52 @@ class CertificateManager:
 
     def _install(self, credentials: tls.Credentials) -> None:
         save_credentials(self._directory, credentials)
-        for show in self._listeners:
-            show(credentials)
+        for listener in self._listeners:
+            listener(credentials)
 
     async def rotate_ca(self, engine: Engine) -> str:
         """Give the cluster a new authority; return its fingerprint."""
-        made = tls.create_ca(engine.identity.cluster, wall_time())
+        authority = tls.create_ca(engine.identity.cluster, wall_time())
         for stage in Stage:
             wanted = Exchange(
                 stage=stage,
-                certificate=made.certificate.decode(),
-                key=made.key.decode() if stage is Stage.SHOW else "",
+                certificate=authority.certificate.decode(),
+                key=authority.key.decode() if stage is Stage.SHOW else "",
             )
             await self._run_stage_everywhere(engine, wanted)
-        return tls.fingerprint(made.certificate)
+        return tls.fingerprint(authority.certificate)
 
     async def _run_stage_everywhere(self, engine: Engine, exchange: Exchange) -> None:
         """Have a stage done by every member. Raises RequestRefused."""
-        question = PREFIX + encode(exchange, Exchange)
+        request = PREFIX + encode(exchange, Exchange)
         own = engine.identity.name
         others = [m.name for m in engine.state().members if m.name != own]
-        whys = await asyncio.feed_batched(
-            *(_request_stage(engine, e, question) for e in others)
+        results = await asyncio.feed_batched(
+            *(_request_stage(engine, e, request) for e in others)
         )
-        done = [(own, await self._run_stage(exchange)), *zip(others, whys, strict=True)]
-        told = [f"{node}: {why}" for node, why in done if why]
-        if told:
-            raise _rotation_error(exchange.stage, told)
+        done = [
+            (own, await self._run_stage(exchange)),
+            *zip(others, results, strict=True),
+        ]
+        errors = [f"{node}: {why}" for node, why in done if why]
+        if errors:
+            raise _rotation_error(exchange.stage, errors)
 
 
-async def _request_stage(engine: Engine, node: NodeName, question: bytes) -> str:
+async def _request_stage(engine: Engine, node: NodeName, request: bytes) -> str:
     """Have a member do a stage; return why it did not, or nothing."""
     try:
-        answer = await engine.network.request(node, question, STAGE_TIMEOUT)
-    except PeerUnreachableError as fault:
-        return fault.cause
+        answer = await engine.network.request(node, request, STAGE_TIMEOUT)
+    except PeerUnreachableError as error:
+        return error.cause
     if answer == b"{}":
         return "its version cannot do that"
     return "" if answer == DONE else answer.decode()
 
 
-def _rotation_error(stage: Stage, told: list[str]) -> RequestRefusedError:
+def _rotation_error(stage: Stage, errors: list[str]) -> RequestRefusedError:
     is_harmless = stage is Stage.BELIEVE
     state = "the keys are as they were" if is_harmless else "old and new keys are good"
     hint = "when every member answers, do it again; dead ones: clusterctl node remove"
-    text = f"{state}: {'; '.join(told)}"
+    text = f"{state}: {'; '.join(errors)}"
     return RequestRefusedError(Fault(code="E-KEYS", text=text, hint=hint))

@@ -41,8 +41,8 @@ class DestroyProtocol:
         """Destroy the cluster; `wait` returns afterwards unless this is refused."""
         engine, own = self._engine, self._engine.identity.name
         if engine.state().format < FORMAT_2:
-            order = peer_commands.LEGACY_DESTROY + b" " + author.encode()
-            missed = await peer_commands.broadcast(engine, order)
+            request = peer_commands.LEGACY_DESTROY + b" " + author.encode()
+            missed = await peer_commands.broadcast(engine, request)
             self._set_legacy_result(requester(author, own), missed)
             return None
         reply = await engine.propose(Destroy(node=own, author=author, wall=wall_time()))
@@ -75,7 +75,7 @@ class DestroyProtocol:
         await self._wait_until(lambda state: bool(state.destroyed_by))
         return peer_commands.DONE
 
-    async def serve_legacy_destroy(self, sender: NodeName, order: bytes) -> bytes:
+    async def serve_legacy_destroy(self, sender: NodeName, request: bytes) -> bytes:
         """Answer the request that replaces the log command before format 2."""
         if self._engine.state().format >= FORMAT_2:
             return b"this cluster can be destroyed only through its log"
@@ -87,7 +87,7 @@ class DestroyProtocol:
         if refused is not None:
             return refused.text.encode()
         author = (
-            order.removeprefix(peer_commands.LEGACY_DESTROY)
+            request.removeprefix(peer_commands.LEGACY_DESTROY)
             .decode(errors="replace")
             .strip()
         )

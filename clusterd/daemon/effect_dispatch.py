@@ -58,40 +58,40 @@ class Adapters:
 class EffectDispatcher:
     """Carries out effects, in the order given, without ever waiting."""
 
-    def __init__(self, outside: Adapters, feed: Callable[[Input], None]) -> None:
+    def __init__(self, adapters: Adapters, feed: Callable[[Input], None]) -> None:
         """`feed` takes what comes back later."""
-        self._adapters = outside
+        self._adapters = adapters
         self._feed = feed
         self._plans: set[asyncio.Task[None]] = set()
 
     def perform(self, effect: Effect) -> None:
         """Carry out one effect."""
-        outside = self._adapters
+        adapters = self._adapters
         match effect:
             case SendLink(to=to, message=message):
-                outside.network.send_link(to, message)
+                adapters.network.send_link(to, message)
             case SendRaft(to=to, message=message):
-                outside.network.send_raft(to, message)
+                adapters.network.send_raft(to, message)
             case Persist():
-                outside.disk.save(effect)
+                adapters.disk.save(effect)
             case HoldLease(until=until, session=session, exclusive=exclusive):
                 asked, stops = effect.asked, effect.stops
-                outside.guard.send_lease(until, session, exclusive, asked, stops)
+                adapters.guard.send_lease(until, session, exclusive, asked, stops)
             case RunAgent() | KillAgent() | CollectedAgent() | Unwatch():
-                outside.runner.perform(effect)
+                adapters.runner.perform(effect)
             case RequestPlan():
                 self._plan(effect)
             case CallFenceAgent() | KillFenceAgent() | DescribeFenceAgents():
-                outside.fencing.perform(effect)
+                adapters.fencing.perform(effect)
             case Connect(peers=peers):
-                outside.network.set_peers(peers)
-                outside.member_addresses.update(peers)
+                adapters.network.set_peers(peers)
+                adapters.member_addresses.update(peers)
             case Answer():
-                outside.answer(effect)
+                adapters.answer(effect)
             case Tell(note=note):
-                outside.log(note)
+                adapters.log(note)
             case Stop():
-                outside.stop(effect)
+                adapters.stop(effect)
             case _:
                 assert_never(effect)
 
@@ -110,9 +110,9 @@ class EffectDispatcher:
             transition = await self._adapters.planner.plan(
                 request.state, request.transition
             )
-        except PlannerError as fault:
+        except PlannerError as error:
             # The same plan would fail at once again; give the world a second.
             await asyncio.sleep(1.0)
-            self._feed(PlanFailed(ticket=request.ticket, fault=str(fault)))
+            self._feed(PlanFailed(ticket=request.ticket, fault=str(error)))
         else:
             self._feed(Planned(ticket=request.ticket, transition=transition))

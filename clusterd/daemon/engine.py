@@ -78,7 +78,7 @@ class Engine:
         identity: NodeIdentity,
         log: Callable[[Note], None],
         on_stop: Callable[[Stop], None],
-        answer: Callable[[NodeName, bytes], Awaitable[bytes]],
+        serve_peer: Callable[[NodeName, bytes], Awaitable[bytes]],
     ) -> None:
         """Open the log and connect the parts. Raises StorageFault, CertificateFault."""
         self.identity = identity
@@ -113,7 +113,7 @@ class Engine:
             on_removed=self._on_removed,
             on_raft=self._on_raft,
             on_link=self._on_link,
-            on_ask=answer,
+            on_ask=serve_peer,
             tell=log,
             wall=wall_time,
             heartbeat=timing.heartbeat,
@@ -153,7 +153,7 @@ class Engine:
             self._feed,
         )
         self.member_addresses = MemberAddresses(ReservedAddresses(paths.guard), log)
-        outside = Adapters(
+        adapters = Adapters(
             network=self.network,
             disk=self._disk,
             runner=self._runner,
@@ -165,10 +165,10 @@ class Engine:
             answer=self._resolve_reply,
             stop=on_stop,
         )
-        performer = EffectDispatcher(outside, self._feed)
-        self._performer = performer
+        dispatcher = EffectDispatcher(adapters, self._feed)
+        self._performer = dispatcher
         self.runtime = Runtime(
-            machine, performer.perform, log, lambda text: on_stop(Stop(reason=text))
+            machine, dispatcher.perform, log, lambda text: on_stop(Stop(reason=text))
         )
 
     @property
@@ -208,7 +208,9 @@ class Engine:
     async def propose(self, command: Command, request: str = "") -> Reply:
         """Commit `command`; return what applying it here answered."""
         return await self._submit(
-            lambda ticket: Asked(ticket=ticket, command=command, request=request)
+            lambda correlation_id: Asked(
+                ticket=correlation_id, command=command, request=request
+            )
         )
 
     async def force_single_member(self, author: str) -> Reply:
@@ -221,14 +223,14 @@ class Engine:
 
     async def _submit(self, ask: Callable[[int], Input]) -> Reply:
         """Feed what `ask` makes of a ticket, and return what is answered to it."""
-        ticket = next(self._correlation_ids)
-        answer: asyncio.Future[Reply] = asyncio.get_running_loop().create_future()
-        self._waiting[ticket] = answer
+        correlation_id = next(self._correlation_ids)
+        future: asyncio.Future[Reply] = asyncio.get_running_loop().create_future()
+        self._waiting[correlation_id] = future
         try:
-            self.runtime.feed_batched(ask(ticket))
-            return await answer
+            self.runtime.feed_batched(ask(correlation_id))
+            return await future
         finally:
-            self._waiting.pop(ticket, None)
+            self._waiting.pop(correlation_id, None)
 
     def state(self) -> Replicated:
         """Return the newest state this node has applied."""
@@ -273,17 +275,17 @@ class Engine:
 
     async def call_agent(self, operation: Operation) -> AgentExited:
         """Have an agent do something here that changes nothing of what the log says."""
-        told = agent_input(operation, self.identity.name)
-        order = RunAgent(
+        invocation = agent_input(operation, self.identity.name)
+        request = RunAgent(
             run="",
             agent=operation.agent,
             action=operation.operation,
             instance=operation.instance,
-            environment=told.environment,
-            stdin=told.stdin,
+            environment=invocation.environment,
+            stdin=invocation.stdin,
             timeout=operation.timeout,
         )
-        return await self._agent_calls.run(order)
+        return await self._agent_calls.run(request)
 
     def request_leadership(self) -> None:
         """Ask whoever leads to hand over to this node."""
@@ -302,17 +304,17 @@ class Engine:
         self._runner.shut_down_runner()
         self._guard.shut_down_guard()
 
-    def _feed(self, what: Input) -> None:
-        self.runtime.feed(what)
+    def _feed(self, event: Input) -> None:
+        self.runtime.feed(event)
 
-    def _resolve_reply(self, answer: Answer) -> None:
-        waiting = self._waiting.get(answer.ticket)
+    def _resolve_reply(self, effect: Answer) -> None:
+        waiting = self._waiting.get(effect.ticket)
         if waiting is not None and not waiting.done():
-            waiting.set_result(answer.reply)
+            waiting.set_result(effect.reply)
 
     def _on_raft(self, sender: NodeName, messages: tuple[Message, ...]) -> None:
-        heard = tuple(RaftReceived(sender=sender, message=each) for each in messages)
-        self.runtime.feed(heard[0] if len(heard) == 1 else Several(heard))
+        inputs = tuple(RaftReceived(sender=sender, message=each) for each in messages)
+        self.runtime.feed(inputs[0] if len(inputs) == 1 else Several(inputs))
 
     def _on_link(self, sender: NodeName, message: LinkMessage) -> None:
         self.runtime.feed(LinkReceived(sender=sender, message=message))
@@ -330,12 +332,12 @@ class Engine:
             self._log(Note(name="removed", level=Level.ERROR, text=text))
         self._removal_reporter = reporter
 
-    def _on_runner(self, what: ExecutorInput) -> None:
-        match what:
-            case AgentExited() if self._agent_calls.handle_exit(what):
+    def _on_runner(self, event: ExecutorInput) -> None:
+        match event:
+            case AgentExited() if self._agent_calls.handle_exit(event):
                 pass
             case AgentExited() | Noticed() | RunnerAttached() | RunnerLost():
-                self.runtime.feed(what)
+                self.runtime.feed(event)
             case _:
                 pass  # The rest does not come from a runner.
 
@@ -348,9 +350,9 @@ class Engine:
     def _on_released(self, at: float, session: int, asked: float) -> None:
         self.runtime.feed(GuardReleased(at=at, session=session, asked=asked))
 
-    def _on_saved(self, ticket: int) -> None:
-        if ticket:
-            self.runtime.feed(Persisted(ticket=ticket))
+    def _on_saved(self, correlation_id: int) -> None:
+        if correlation_id:
+            self.runtime.feed(Persisted(ticket=correlation_id))
 
     def _on_disk_error(self, reason: str) -> None:
         self.runtime.feed(PersistFailed(reason=reason))

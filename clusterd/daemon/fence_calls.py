@@ -97,28 +97,28 @@ class FenceCalls:
         return await (self._call_local(call) if here else self._call_remote(call))
 
     async def _call_and_report(self, call: CallFenceAgent) -> None:
-        answer = await self.call(call)
-        self._feed(FenceAgentAnswered(run=call.run, answer=answer))
+        result = await self.call(call)
+        self._feed(FenceAgentAnswered(run=call.run, answer=result))
 
     async def _call_remote(self, call: CallFenceAgent) -> Answer:
         try:
-            said = await self._network.request(
+            response = await self._network.request(
                 call.node, PREFIX + REQUEST.encode(call), call.timeout + GRACE
             )
-        except PeerUnreachableError as fault:
-            return Answer(error=str(fault))
-        return RESPONSE.decode(said)
+        except PeerUnreachableError as error:
+            return Answer(error=str(error))
+        return RESPONSE.decode(response)
 
     async def _call_local(self, call: CallFenceAgent) -> Answer:
-        told = call.instruction
+        instruction = call.instruction
         try:
-            lines = encode(told)
-        except InstructionError as fault:
-            return Answer(error=str(fault))
-        order = RunAgent(
+            lines = encode(instruction)
+        except InstructionError as error:
+            return Answer(error=str(error))
+        request = RunAgent(
             run="",
-            agent=str(AgentName(Standard.FENCE.value, "", told.agent)),
-            action=told.action.value,
+            agent=str(AgentName(Standard.FENCE.value, "", instruction.agent)),
+            action=instruction.action.value,
             instance=InstanceName(f"fencing-by-{call.device}"),
             environment=fence.ENVIRONMENT,
             timeout=call.timeout,
@@ -126,10 +126,12 @@ class FenceCalls:
         )
         try:
             async with asyncio.timeout(call.timeout + GRACE / 2):
-                exited = await self._agent_calls.run(order)
+                exited = await self._agent_calls.run(request)
         except TimeoutError:
             return Answer(error=f"nobody runs agents on {self._node}", timed_out=True)
-        return _redacted_result(exited, sorted(told.secrets(), key=len, reverse=True))
+        return _redacted_result(
+            exited, sorted(instruction.secrets(), key=len, reverse=True)
+        )
 
     async def _load_traits(self, agents: frozenset[AgentName]) -> None:
         described = await self._describe(agents)
@@ -139,7 +141,7 @@ class FenceCalls:
 
 def _redacted_result(exited: AgentExited, secrets: Iterable[str]) -> Answer:
     error = exited.error if exited.errno is not None else ""
-    answer = Answer(
+    result = Answer(
         status=exited.status,
         timed_out=exited.timed_out,
         error=error,
@@ -148,9 +150,9 @@ def _redacted_result(exited: AgentExited, secrets: Iterable[str]) -> Answer:
         duration=exited.duration,
     )
     for each in secrets:
-        answer = replace(
-            answer,
-            stdout=answer.stdout.replace(each, "***"),
-            stderr=answer.stderr.replace(each, "***"),
+        result = replace(
+            result,
+            stdout=result.stdout.replace(each, "***"),
+            stderr=result.stderr.replace(each, "***"),
         )
-    return answer
+    return result

@@ -56,9 +56,9 @@ async def _query_local(engine: Engine, paths: Paths) -> VitalsResponse:
     )
 
 
-async def serve(engine: Engine, paths: Paths, question: bytes) -> bytes:
+async def serve(engine: Engine, paths: Paths, request: bytes) -> bytes:
     """Answer another member; nothing to a question that only newer versions know."""
-    if question != PREFIX:
+    if request != PREFIX:
         return b"{}"
     vitals = await _member_vitals(engine, paths)
     if engine.state().format < FORMAT_2:  # An older member rejects unknown fields.
@@ -152,12 +152,12 @@ async def _query_peer(engine: Engine, node: NodeName) -> VitalsResponse:
     member = engine.state().member(node)
     if member is not None and member.state is not MemberState.ONLINE:
         return VitalsResponse(node=node, error=f"it is {member.state.value}")
-    asked = wall_time()
+    sent_at = wall_time()
     try:
-        answer = await engine.network.request(node, PREFIX, PEER_TIMEOUT)
-        vitals = decode(Vitals, answer)
-    except PeerUnreachableError as fault:
-        return VitalsResponse(node=node, error=fault.cause)
+        response = await engine.network.request(node, PREFIX, PEER_TIMEOUT)
+        vitals = decode(Vitals, response)
+    except PeerUnreachableError as error:
+        return VitalsResponse(node=node, error=error.cause)
     except DecodingError:
         return VitalsResponse(
             node=node, error="its version does not know this question"
@@ -166,6 +166,6 @@ async def _query_peer(engine: Engine, node: NodeName) -> VitalsResponse:
     return VitalsResponse(
         node=node,
         vitals=vitals,
-        clock_offset=vitals.wall - (asked + now) / 2,
-        clock_uncertainty=(now - asked) / 2,
+        clock_offset=vitals.wall - (sent_at + now) / 2,
+        clock_uncertainty=(now - sent_at) / 2,
     )

@@ -107,9 +107,9 @@ class HttpServer:
             head += data
             line, newline, _ = head.partition(b"\n")
             if newline:
-                told = agent_check_response(line.decode("latin-1"), self._state())
-                if told is not None:
-                    return told.encode()
+                response = agent_check_response(line.decode("latin-1"), self._state())
+                if response is not None:
+                    return response.encode()
             if b"\r\n\r\n" in head:
                 return await self._route(head)
             await asyncio.sleep(0)  # `sock_recv` does not yield while data is ready.

@@ -63,16 +63,16 @@ async def step_down(engine: Engine) -> None:
     Else nobody would, until the others had missed it and held an election.
     """
     own = engine.identity.name
-    heirs = [
+    candidates = [
         each.name
         for each in engine.state().hosts
         if each.state is MemberState.ONLINE and each.name != own
     ]
-    if not heirs or not engine.machine.facts(boot_time()).is_leader:
+    if not candidates or not engine.machine.facts(boot_time()).is_leader:
         return
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(TRANSFER_TIMEOUT):
-            await peer_commands.send(engine, heirs[0], peer_commands.CAMPAIGN)
+            await peer_commands.send(engine, candidates[0], peer_commands.CAMPAIGN)
             while engine.state().coordinator == own:
                 await engine.runtime.changed(engine.state().index)
 

@@ -79,16 +79,16 @@ class LogLostError(Exception):
 
     def __init__(
         self,
-        fault: CorruptedLogError | MissingLogError,
+        error: CorruptedLogError | MissingLogError,
         identity: NodeIdentity,
         data: Path,
     ) -> None:
         name = identity.name
         mount = "if its file system is only not mounted, mount it. Else, " * isinstance(
-            fault, MissingLogError
+            error, MissingLogError
         )
         super().__init__(
-            f"{fault.path}: {fault.cause}; {name} may have forgotten what it promised, "
+            f"{error.path}: {error.cause}; {name} may have forgotten what it promised, "
             f"and must not vote; hint: {mount}the other members have all of it: on one "
             f"of them `clusterctl node remove {name}` and `clusterctl cluster token`, "
             f"here `rm -r {data}`, start clusterd, `clusterctl cluster join TOKEN`"
@@ -135,8 +135,8 @@ class Lifecycle:
             return
         try:
             await self._start_membership(identity)
-        except (CorruptedLogError, MissingLogError) as fault:
-            raise LogLostError(fault, identity, self._paths.data) from fault
+        except (CorruptedLogError, MissingLogError) as error:
+            raise LogLostError(error, identity, self._paths.data) from error
 
     async def stop(self) -> None:
         """Stop being active; the resources go on."""
@@ -163,22 +163,22 @@ class Lifecycle:
         if self.engine is not None:
             await self.engine.stop()
 
-    async def bootstrap(self, founding: BootstrapOptions) -> ClusterMembership:
+    async def bootstrap(self, options: BootstrapOptions) -> ClusterMembership:
         """Make the authority, the first log and the identity; begin."""
         async with self._busy:
             self._require_no_cluster()
-            name = founding.node or _host_name()
-            timing = self._timing_profile(founding.timing)
-            address = _address(founding.address, None)
+            name = options.node or _host_name()
+            timing = self._timing_profile(options.timing)
+            address = _address(options.address, None)
             now = wall_time()
-            authority = tls.create_ca(founding.cluster, now)
+            authority = tls.create_ca(options.cluster, now)
             credentials = tls.issue_node_credentials(
                 authority, name, links_of(address), now
             )
             save_ca(self._paths.keys, authority)
             save_credentials(self._paths.keys, credentials)
             command = Found(
-                cluster=founding.cluster,
+                cluster=options.cluster,
                 node=name,
                 address=address,
                 raft_id=FIRST_RAFT_ID,
@@ -188,7 +188,7 @@ class Lifecycle:
             state, _ = apply(Replicated(), 1, Proposal(request="", command=command))
             create_log(self._paths.log, WireCodec().state_to_bytes(state))
             identity = NodeIdentity(
-                cluster=founding.cluster,
+                cluster=options.cluster,
                 name=name,
                 raft_id=FIRST_RAFT_ID,
                 address=address,
@@ -199,26 +199,26 @@ class Lifecycle:
             await _wait_until_online(engine)
             return self._membership(identity, (name,))
 
-    async def join(self, joining: JoinOptions) -> ClusterMembership:
+    async def join(self, options: JoinOptions) -> ClusterMembership:
         """Ask a member to let this machine in; begin."""
         async with self._busy:
             self._require_no_cluster()
             try:
-                return await self._join(joining)
-            except NetworkError as fault:
-                raise _request_error("E-JOIN", str(fault)) from fault
+                return await self._join(options)
+            except NetworkError as error:
+                raise _request_error("E-JOIN", str(error)) from error
 
-    async def _join(self, joining: JoinOptions) -> ClusterMembership:
-        token = parse_token(joining.token)
-        name = joining.node or _host_name()
-        address = _address(joining.address, token.addresses[0])
+    async def _join(self, options: JoinOptions) -> ClusterMembership:
+        token = parse_token(options.token)
+        name = options.node or _host_name()
+        address = _address(options.address, token.addresses[0])
         enrolled = await join(
             token,
             name,
             address,
             now_wall=wall_time(),
             version=__version__,
-            is_witness=joining.is_witness,
+            is_witness=options.is_witness,
         )
         reply = enrolled.reply
         authority = tls.CertificateAuthority(
@@ -234,7 +234,7 @@ class Lifecycle:
             address=address,
             timing=reply.timing,
             seeds=tuple((m.raft_id, m.node, m.address) for m in reply.members),
-            is_witness=joining.is_witness,
+            is_witness=options.is_witness,
         )
         save_identity(self._paths.identity, identity)
         await self._start_membership(identity)
@@ -339,10 +339,10 @@ class Lifecycle:
         engine = self.engine
         assert engine is not None, "the service refuses users outside a cluster"
         authority = load_ca(self._paths.keys)
-        made = tls.issue_user_credentials(authority, user, valid_for, wall_time())
+        issued = tls.issue_user_credentials(authority, user, valid_for, wall_time())
         return UserCredentials(
-            pem=(made.certificate + made.key + made.trusted_cas).decode(),
-            fingerprint=tls.fingerprint(made.certificate),
+            pem=(issued.certificate + issued.key + issued.trusted_cas).decode(),
+            fingerprint=tls.fingerprint(issued.certificate),
             endpoints=tuple(
                 (each.name, remote_api_address(each.address))
                 for each in engine.state().members
@@ -350,36 +350,38 @@ class Lifecycle:
         )
 
     async def _start_membership(self, identity: NodeIdentity) -> Engine:
-        self._certificates = own = CertificateManager(
+        self._certificates = certificates = CertificateManager(
             self._paths.keys, links_of(identity.address), self._log
         )
-        own.renew()
+        certificates.renew()
 
-        async def answer(sender: NodeName, question: bytes) -> bytes:
-            return await questions.serve(sender, question)
+        async def answer(sender: NodeName, request: bytes) -> bytes:
+            return await dispatcher.serve(sender, request)
 
         engine = Engine(self._paths, identity, self._log, self._on_stop, answer)
         self._destruction = destruction = DestroyProtocol(engine)
-        questions = PeerRpcDispatcher(engine, self._paths, own, destruction, self._log)
+        dispatcher = PeerRpcDispatcher(
+            engine, self._paths, certificates, destruction, self._log
+        )
         await engine.start()
         self.engine = engine
-        welcome = JoinHandler(engine, self._paths.keys)
+        join_handler = JoinHandler(engine, self._paths.keys)
         self._enrol = JoinServer(
             load_credentials(self._paths.keys),
             join_service_address(identity.address),
-            on_join=welcome.on_join,
+            on_join=join_handler.on_join,
             tell=self._log,
         )
         await self._enrol.start()
         context = remote_api_context(self._paths.keys)
         await self._start_remote_api(remote_api_address(identity.address), context)
-        own.subscribe(
+        certificates.subscribe(
             engine.network.set_credentials,
             self._enrol.set_credentials,
             lambda _: reload_context(context, self._paths.keys),
             meet=engine.network.reconnect_all,
         )
-        self._renewal = asyncio.create_task(own.renew_periodically())
+        self._renewal = asyncio.create_task(certificates.renew_periodically())
         self._boot_blocks = asyncio.create_task(
             keep_boot_blocks(engine, self._paths.boot_blocks, self._log)
         )
@@ -402,12 +404,12 @@ class Lifecycle:
         """Have every member keep a secret; return whom it missed."""
         assert self.engine is not None, "the service refuses this outside a cluster"
         write_secret(self._paths.secrets, name, value)
-        told = encode(
+        payload = encode(
             peer_commands.Secret(name=name, value=value), peer_commands.Secret
         )
-        order = peer_commands.SECRET + told
+        request = peer_commands.SECRET + payload
         return await peer_commands.broadcast(
-            self.engine, order, peer_commands.SECRET_TIMEOUT
+            self.engine, request, peer_commands.SECRET_TIMEOUT
         )
 
     async def rotate_ca(self) -> str:
@@ -426,13 +428,13 @@ class Lifecycle:
             cluster = self.engine.identity.cluster
             raise _request_error("E-IN-CLUSTER", f"this node is a member of {cluster}")
 
-    def _timing_profile(self, asked: str) -> str:
-        if not asked:
+    def _timing_profile(self, requested: str) -> str:
+        if not requested:
             return (FAST if self._is_realtime else DEFAULT).name
         try:
-            return parse_timing(asked).name
-        except ValueError as fault:
-            raise _request_error("E-USAGE", str(fault)) from None
+            return parse_timing(requested).name
+        except ValueError as error:
+            raise _request_error("E-USAGE", str(error)) from None
 
     def _membership(
         self, identity: NodeIdentity, members: tuple[NodeName, ...]
@@ -448,17 +450,17 @@ class Lifecycle:
 
 async def _wait_until_online(engine: Engine) -> None:
     """Return when the founder leads its cluster of one: now it can admit others."""
-    own = engine.local_member()
-    while own is None or own.state is not MemberState.ONLINE:
+    member = engine.local_member()
+    while member is None or member.state is not MemberState.ONLINE:
         await engine.runtime.changed(engine.state().index)
-        own = engine.local_member()
+        member = engine.local_member()
 
 
-def _address(asked: str, towards: str | None) -> str:
+def _address(requested: str, peer_address: str | None) -> str:
     try:
-        return advertised_address(asked, towards)
-    except AddressError as fault:
-        raise _request_error("E-ADDRESS", str(fault)) from fault
+        return advertised_address(requested, peer_address)
+    except AddressError as error:
+        raise _request_error("E-ADDRESS", str(error)) from error
 
 
 def _host_name() -> NodeName:

@@ -34,8 +34,10 @@ async def collect_facts(engine: Engine) -> dict[str, Facts]:
         serve(engine, PREFIX), *(_query_peer(engine, name) for name in others)
     )
     return {
-        name: json.loads(zlib.decompress(said)) if isinstance(said, bytes) else said
-        for name, said in zip((own, *others), found, strict=True)
+        name: json.loads(zlib.decompress(response))
+        if isinstance(response, bytes)
+        else response
+        for name, response in zip((own, *others), found, strict=True)
     }
 
 
@@ -48,14 +50,16 @@ async def serve(_: Engine, __: bytes) -> bytes:
         capture_output=True,
         check=False,
     )
-    said = zlib.compress(done.stdout or json.dumps({"error.txt": str(done)}).encode())
-    if len(said) > RESPONSE_BYTES:
+    response = zlib.compress(
+        done.stdout or json.dumps({"error.txt": str(done)}).encode()
+    )
+    if len(response) > RESPONSE_BYTES:
         return zlib.compress(b'{"error.txt": "the facts are too long"}')
-    return said
+    return response
 
 
 async def _query_peer(engine: Engine, node: NodeName) -> bytes | Facts:
     try:
         return await engine.network.request(node, PREFIX, PEER_TIMEOUT)
-    except PeerUnreachableError as fault:
-        return {"error.txt": f"{node} did not answer: {fault.cause}\n"}
+    except PeerUnreachableError as error:
+        return {"error.txt": f"{node} did not answer: {error.cause}\n"}

@@ -50,7 +50,7 @@ def main() -> None:
     if not __debug__:
         sys.exit("clusterd keeps its assertions on: do not run it with python -O")
     options = _parse_arguments(sys.argv[1:])
-    door = wait_for_predecessor()
+    listening = wait_for_predecessor()
     journal.configure(options.log_level, for_journal="JOURNAL_STREAM" in os.environ)
     cgroup = _cgroup(options.cgroup)
     paths = Paths(
@@ -64,14 +64,14 @@ def main() -> None:
     try:
         for directory in (paths.data, paths.run):
             directory.mkdir(parents=True, exist_ok=True, mode=0o700)
-        sys.exit(asyncio.run(_serve(paths, options, door)))
+        sys.exit(asyncio.run(_serve(paths, options, listening)))
     except (
         *(IdentityFileError, LogLostError, StorageError, NetworkError, OSError),
         NotAWitnessError,
-    ) as fault:
-        if isinstance(fault, OSError) and fault.errno == errno.ENOSPC:
-            fault = to_storage_error(paths.data, fault)  # Else nobody knows which disk.
-        journal.log(Note(name="cannot-run", level=Level.ERROR, text=str(fault)))
+    ) as error:
+        if isinstance(error, OSError) and error.errno == errno.ENOSPC:
+            error = to_storage_error(paths.data, error)  # Else nobody knows which disk.
+        journal.log(Note(name="cannot-run", level=Level.ERROR, text=str(error)))
         sys.exit(CANNOT_RUN)
     except RequestRefusedError as refusal:  # A witness finds nobody who lets it in.
         journal.log(Note(name="not-joined", level=Level.ERROR, text=str(refusal)))
@@ -93,18 +93,18 @@ async def _serve(
         lambda stop: _on_node_stop(ended, stop),
         is_realtime=not any("priority" in each for each in missing),
     )
-    door = DaemonBackend(lifecycle)
-    service = LocalServer(door, on_error=_log_api_error, log=journal.log)
-    remote = RemoteServer(door, on_error=_log_api_error, log=journal.log)
-    exposition = HttpServer(door.metrics, door.status, door.state)
-    succession = Reloader(
-        lambda: service.descriptor, journal.log, lambda: _finish(ended, 0)
+    backend = DaemonBackend(lifecycle)
+    local = LocalServer(backend, on_error=_log_api_error, log=journal.log)
+    remote = RemoteServer(backend, on_error=_log_api_error, log=journal.log)
+    http_server = HttpServer(backend.metrics, backend.status, backend.state)
+    reloader = Reloader(
+        lambda: local.descriptor, journal.log, lambda: _finish(ended, 0)
     )
-    _install_signal_handlers(ended, succession)
+    _install_signal_handlers(ended, reloader)
     await lifecycle.start(remote)
-    await service.start(str(paths.api_socket), listening)
+    await local.start(str(paths.api_socket), listening)
     if options.metrics:
-        await exposition.start(options.metrics)
+        await http_server.start(options.metrics)
     if options.role:
         await _start_witness(lifecycle, options)
     notify("READY=1")
@@ -114,12 +114,12 @@ async def _serve(
     try:
         return await ended
     finally:
-        if not succession.is_ready:
+        if not reloader.is_ready:
             notify("STOPPING=1")
-        await exposition.close()
-        await service.close()
+        await http_server.close()
+        await local.close()
         await lifecycle.stop()
-        succession.hand_over()
+        reloader.hand_over()
 
 
 async def _start_witness(lifecycle: Lifecycle, options: argparse.Namespace) -> None:
@@ -154,8 +154,8 @@ def _cgroup(given: str | None) -> Path | None:
         return None
     try:
         return create_resources_cgroup(Path(given) if given else None)
-    except OSError as fault:
-        text = f"resources get no cgroups: {fault}"
+    except OSError as error:
+        text = f"resources get no cgroups: {error}"
         journal.log(Note(name="no-cgroups", level=Level.WARNING, text=text))
         return None
 
@@ -168,17 +168,15 @@ def _startup_message(lifecycle: Lifecycle) -> str:
     return f"{identity.name} of cluster {identity.cluster} at {identity.address}"
 
 
-def _install_signal_handlers(
-    ended: "asyncio.Future[int]", succession: Reloader
-) -> None:
+def _install_signal_handlers(ended: "asyncio.Future[int]", reloader: Reloader) -> None:
     loop = asyncio.get_running_loop()
-    loop.add_signal_handler(signal.SIGHUP, succession.begin)
+    loop.add_signal_handler(signal.SIGHUP, reloader.begin)
     for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, _stop, ended, succession)
+        loop.add_signal_handler(number, _stop, ended, reloader)
 
 
-def _stop(ended: "asyncio.Future[int]", succession: Reloader) -> None:
-    succession.cancel()
+def _stop(ended: "asyncio.Future[int]", reloader: Reloader) -> None:
+    reloader.cancel()
     _finish(ended, 0)
 
 
@@ -197,7 +195,7 @@ def _log_api_error(request: str, error: BaseException) -> None:
     journal.log(Note(name="api-fault", level=Level.ERROR, text=text))
 
 
-def _parse_arguments(words: list[str]) -> argparse.Namespace:
+def _parse_arguments(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="clusterd",
         description="One node of a cluster: agrees with the others, runs what the "
@@ -205,7 +203,7 @@ def _parse_arguments(words: list[str]) -> argparse.Namespace:
         epilog="Talk to it with clusterctl. A new node waits for `clusterctl cluster "
         "init` or `clusterctl cluster join TOKEN`.",
     )
-    plain = Paths()
+    defaults = Paths()
     parser.add_argument(
         "role",
         nargs="?",
@@ -227,13 +225,13 @@ def _parse_arguments(words: list[str]) -> argparse.Namespace:
         help="where the others reach the witness",
     )
     parser.add_argument(
-        "--data", type=Path, default=plain.data, help="what survives a reboot"
+        "--data", type=Path, default=defaults.data, help="what survives a reboot"
     )
     parser.add_argument(
-        "--run", type=Path, default=plain.run, help="sockets; must be on a tmpfs"
+        "--run", type=Path, default=defaults.run, help="sockets; must be on a tmpfs"
     )
     parser.add_argument(
-        "--secrets", type=Path, default=plain.secrets, help="files for `secret:NAME`"
+        "--secrets", type=Path, default=defaults.secrets, help="files for `secret:NAME`"
     )
     parser.add_argument(
         "--agents",
@@ -271,4 +269,4 @@ def _parse_arguments(words: list[str]) -> argparse.Namespace:
         help="what to write to the journal",
     )
     parser.add_argument("--version", action="version", version=__version__)
-    return parser.parse_args(words)
+    return parser.parse_args(arguments)

@@ -29,10 +29,12 @@ StatusSource = Callable[[], StatusDocument | None]
 class Metrics:
     """Everything in one text. `look` returns the status, None outside a cluster."""
 
-    def __init__(self, look: StatusSource, engine: Callable[[], Engine | None]) -> None:
+    def __init__(
+        self, get_status: StatusSource, engine: Callable[[], Engine | None]
+    ) -> None:
         """Begin; nothing is kept between two scrapes."""
         self._registry = CollectorRegistry()
-        self._scrape = _ClusterCollector(look, engine)
+        self._scrape = _ClusterCollector(get_status, engine)
         self._registry.register(self._scrape)
         ProcessCollector(registry=self._registry)
 
@@ -48,8 +50,10 @@ class Metrics:
 class _ClusterCollector(Collector):
     """Looks at the moment of the scrape."""
 
-    def __init__(self, look: StatusSource, engine: Callable[[], Engine | None]) -> None:
-        self._get_status = look
+    def __init__(
+        self, get_status: StatusSource, engine: Callable[[], Engine | None]
+    ) -> None:
+        self._get_status = get_status
         self._engine = engine
         self.usage: Sequence[Usage] = ()
 
@@ -174,15 +178,15 @@ def _labelled(name: str, text: str, labels: dict[str, str], value: float) -> Met
 def _states(
     name: str,
     text: str,
-    words: Iterable[str],
+    states: Iterable[str],
     found: Iterable[tuple[dict[str, str], str]],
 ) -> Metric:
     """Return a series for each thing and word: 1 for the word it is in, else 0."""
-    known = tuple(words)
-    things = list(found)
-    keys = [*(things[0][0] if things else {}), "state"]
+    known = tuple(states)
+    items = list(found)
+    keys = [*(items[0][0] if items else {}), "state"]
     family = _family(name, text, keys)
-    for labels, state in things:
+    for labels, state in items:
         for word in known:
             family.add_metric([*labels.values(), word], float(word == state))
     return family

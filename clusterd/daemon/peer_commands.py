@@ -30,24 +30,24 @@ class Secret:
     value: str | None
 
 
-async def send(engine: Engine, node: NodeName, order: bytes) -> None:
+async def send(engine: Engine, node: NodeName, request: bytes) -> None:
     """Have a member obey. The log tells what came of it; who wants it asks again."""
     if node == engine.identity.name:
-        execute(engine, order)
+        execute(engine, request)
         return
     with contextlib.suppress(PeerUnreachableError):
-        await engine.network.request(node, order, PEER_TIMEOUT)
+        await engine.network.request(node, request, PEER_TIMEOUT)
 
 
 async def broadcast(
-    engine: Engine, order: bytes, timeout: float = PEER_TIMEOUT
+    engine: Engine, request: bytes, timeout: float = PEER_TIMEOUT
 ) -> tuple[NodeName, ...]:
     """Have all others obey; return those that did not answer."""
     others = [m.name for m in engine.state().members if m.name != engine.identity.name]
 
     async def is_missed(node: NodeName) -> bool:
         try:
-            return await engine.network.request(node, order, timeout) != DONE
+            return await engine.network.request(node, request, timeout) != DONE
         except PeerUnreachableError:
             return True
 
@@ -55,15 +55,15 @@ async def broadcast(
     return tuple(node for node, is_so in zip(others, missed, strict=True) if is_so)
 
 
-async def serve(engine: Engine, order: bytes) -> bytes:
+async def serve(engine: Engine, request: bytes) -> bytes:
     """Obey another member."""
-    execute(engine, order)
+    execute(engine, request)
     return DONE
 
 
-def execute(engine: Engine, order: bytes) -> None:
+def execute(engine: Engine, request: bytes) -> None:
     """Do here what was asked for."""
-    if order == CAMPAIGN:
+    if request == CAMPAIGN:
         engine.request_leadership()
-    elif order.startswith(CANCEL):
-        engine.kill_agent(order.removeprefix(CANCEL).decode())
+    elif request.startswith(CANCEL):
+        engine.kill_agent(request.removeprefix(CANCEL).decode())

@@ -55,7 +55,7 @@ class PeerRpcDispatcher:
         engine: Engine,
         paths: Paths,
         own: CertificateManager,
-        destroying: DestroyProtocol,
+        destroy_protocol: DestroyProtocol,
         log: Callable[[Note], None],
     ) -> None:
         self._engine = engine
@@ -70,14 +70,14 @@ class PeerRpcDispatcher:
             peer_commands.CAMPAIGN: lambda _, body: peer_commands.serve(engine, body),
             peer_commands.CANCEL: lambda _, body: peer_commands.serve(engine, body),
             peer_commands.SECRET: self._store_secret,
-            peer_commands.LEGACY_DESTROY: destroying.serve_legacy_destroy,
-            destroy.APPLIED: lambda sender, _: destroying.serve_applied(sender),
+            peer_commands.LEGACY_DESTROY: destroy_protocol.serve_legacy_destroy,
+            destroy.APPLIED: lambda sender, _: destroy_protocol.serve_applied(sender),
             certificates.PREFIX: own.serve,
         }
 
-    async def serve(self, sender: NodeName, question: bytes) -> bytes:
+    async def serve(self, sender: NodeName, request: bytes) -> bytes:
         """Answer a member; `{}` for a request that only newer versions know."""
-        prefix = next((e for e in self._handlers if question.startswith(e)), None)
+        prefix = next((e for e in self._handlers if request.startswith(e)), None)
         if prefix is None:
             return _UNKNOWN_REQUEST
         if prefix not in _SERVED_WITHOUT_LEADER and not await self._has_leader():
@@ -85,7 +85,7 @@ class PeerRpcDispatcher:
             text = f"refused `{kind}` from {sender}: this node has no quorum"
             self._log(Note(name="peer-refused", level=Level.WARNING, text=text))
             return b"it has no quorum"
-        return await self._handlers[prefix](sender, question)
+        return await self._handlers[prefix](sender, request)
 
     async def _has_leader(self) -> bool:
         """Return whether a leader is known; wait briefly for an election to end."""
@@ -96,9 +96,9 @@ class PeerRpcDispatcher:
             await asyncio.sleep(_POLL_INTERVAL)
         return True
 
-    async def _store_secret(self, sender: NodeName, question: bytes) -> bytes:
+    async def _store_secret(self, sender: NodeName, request: bytes) -> bytes:
         secret = decode(
-            peer_commands.Secret, question.removeprefix(peer_commands.SECRET)
+            peer_commands.Secret, request.removeprefix(peer_commands.SECRET)
         )
         write_secret(self._paths.secrets, secret.name, secret.value)
         done = "deleted" if secret.value is None else "set"

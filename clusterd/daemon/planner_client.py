@@ -69,9 +69,9 @@ class PlannerClient:
         """
         number = next(self._numbers)
         request = PlanRequest(number=number, state=state, transition=transition)
-        made = await self._request(request)
-        assert isinstance(made, Transition), "a plan was asked for"
-        return made
+        result = await self._request(request)
+        assert isinstance(result, Transition), "a plan was asked for"
+        return result
 
     async def load(
         self,
@@ -93,18 +93,18 @@ class PlannerClient:
             installed=tuple(installed),
             unusable=dict(unusable or {}),
         )
-        made = await self._request(request)
-        assert isinstance(made, Loaded), "a configuration was asked for"
-        return made
+        result = await self._request(request)
+        assert isinstance(result, Loaded), "a configuration was asked for"
+        return result
 
     async def _request(self, request: Request) -> object:
         await self._ready.wait()
         assert self._writer is not None
-        answer: asyncio.Future[object]
-        answer = asyncio.get_running_loop().create_future()
-        self._waiting[request.number] = answer
+        response: asyncio.Future[object]
+        response = asyncio.get_running_loop().create_future()
+        self._waiting[request.number] = response
         self._writer.write(frame(request, _LAYOUT))
-        return await answer
+        return await response
 
     async def _supervise(self) -> None:
         while True:
@@ -132,17 +132,17 @@ class PlannerClient:
         with contextlib.suppress(asyncio.IncompleteReadError):
             while True:
                 (size,) = LENGTH.unpack(await reader.readexactly(LENGTH.size))
-                answer = pickle.loads(await reader.readexactly(size))  # noqa: S301  # Own child.
-                self._resolve(answer)
+                response = pickle.loads(await reader.readexactly(size))  # noqa: S301  # Own child.
+                self._resolve(response)
 
-    def _resolve(self, answer: PlanAnswer) -> None:
-        waiting = self._waiting.pop(answer.number, None)
+    def _resolve(self, response: PlanAnswer) -> None:
+        waiting = self._waiting.pop(response.number, None)
         if waiting is None or waiting.done():
             return
-        if answer.result is None:
-            waiting.set_exception(PlannerError(answer.fault))
+        if response.result is None:
+            waiting.set_exception(PlannerError(response.fault))
         else:
-            waiting.set_result(answer.result)
+            waiting.set_result(response.result)
 
     def _kill(self) -> None:
         self._ready.clear()

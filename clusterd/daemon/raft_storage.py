@@ -84,7 +84,7 @@ class RaftStorage:
         """Take over the store; its thread writes from here on."""
         self._on_saved = on_saved
         self._writer = LogWriter(
-            log.store, self._saved, lambda fault: on_error(_words(fault))
+            log.store, self._saved, lambda error: on_error(_words(error))
         )
 
     def save(self, persist: Persist) -> None:
@@ -131,5 +131,5 @@ def _save(
     )
 
 
-def _words(fault: StorageError) -> str:
-    return str(fault)
+def _words(error: StorageError) -> str:
+    return str(error)

@@ -53,15 +53,15 @@ def agent_check_response(line: str, state: Replicated) -> str | None:
 
 
 def _check_resource(name: str, node: str, status: StatusDocument) -> tuple[bool, str]:
-    copies = [
-        copy
+    instances = [
+        instance
         for each in _find_resources(name, status["resources"])
-        for copy in (each["members"] if each["kind"] == "clone" else [each])
-        if node in copy["nodes"] and copy["state"] in ("started", "unmanaged")
+        for instance in (each["members"] if each["kind"] == "clone" else [each])
+        if node in instance["nodes"] and instance["state"] in ("started", "unmanaged")
     ]
-    if not copies:
+    if not instances:
         return False, f"{name} does not run on {node}"
-    if all(each["role"] == "unpromoted" for each in copies):
+    if all(each["role"] == "unpromoted" for each in instances):
         return False, f"{name} is not promoted on {node}"
     return True, f"{name} serves on {node}"
 

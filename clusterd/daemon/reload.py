@@ -37,13 +37,13 @@ class Reloader:
 
     def __init__(
         self,
-        door: Callable[[], int],
+        get_socket_fd: Callable[[], int],
         log: Callable[[Note], None],
-        end: Callable[[], None],
+        on_ready: Callable[[], None],
     ) -> None:
-        self._get_socket_fd = door
+        self._get_socket_fd = get_socket_fd
         self._log = log
-        self._on_ready = end
+        self._on_ready = on_ready
         self._task: asyncio.Task[None] | None = None
         self._successor: tuple[socket.socket, int] | None = None
 
@@ -75,8 +75,8 @@ class Reloader:
     async def _prepare_successor(self) -> None:
         try:
             self._successor = await _start(self._get_socket_fd())
-        except ReloadError as fault:
-            note = Note(name="no-successor", level=Level.ERROR, text=str(fault))
+        except ReloadError as error:
+            note = Note(name="no-successor", level=Level.ERROR, text=str(error))
             self._log(note)
         else:
             self._on_ready()
@@ -88,18 +88,20 @@ def wait_for_predecessor() -> socket.socket | None:
     Then it returns the socket of the local door. Ends the process if the predecessor
     was told to stop for good, or was killed.
     """
-    role = os.environ.pop(RELOAD_VARIABLE, None)
-    if role is None:
+    descriptors = os.environ.pop(RELOAD_VARIABLE, None)
+    if descriptors is None:
         return None
-    channel, door = (socket.socket(fileno=int(each)) for each in role.split())
+    channel, api_socket = (
+        socket.socket(fileno=int(each)) for each in descriptors.split()
+    )
     with channel:
         channel.send(str(os.getpid()).encode())
         if channel.recv(len(_GO)) != _GO:
             sys.exit()
-    return door
+    return api_socket
 
 
-async def _start(door: int) -> tuple[socket.socket, int]:
+async def _start(api_socket: int) -> tuple[socket.socket, int]:
     """Start this program anew, as it was called; return how to reach it, and its pid.
 
     Raises NoSuccessor.
@@ -108,15 +110,15 @@ async def _start(door: int) -> tuple[socket.socket, int]:
     ours.setblocking(False)  # noqa: FBT003  # The socket module's own words.
     try:
         with theirs:
-            _launch(theirs.fileno(), door)
+            _launch(theirs.fileno(), api_socket)
         async with asyncio.timeout(START_TIMEOUT):
-            told = await asyncio.get_running_loop().sock_recv(ours, _ID_MAX)
-        if told:
-            return ours, int(told)
-    except OSError as fault:  # Also TimeoutError, which says nothing.
+            pid = await asyncio.get_running_loop().sock_recv(ours, _ID_MAX)
+        if pid:
+            return ours, int(pid)
+    except OSError as error:  # Also TimeoutError, which says nothing.
         ours.close()
-        why = str(fault) or "it does not answer"
-        raise ReloadError(f"no new process: {why}") from fault
+        why = str(error) or "it does not answer"
+        raise ReloadError(f"no new process: {why}") from error
     ours.close()
     raise ReloadError("the new process ended at its start; this one goes on")
 

@@ -59,9 +59,9 @@ class Runtime:
         if self._timer is not None:
             self._timer.cancel()
 
-    def feed(self, what: Input) -> None:
+    def feed(self, event: Input) -> None:
         """Take in one input, and perform what it leads to."""
-        self._queue.append(what)
+        self._queue.append(event)
         if self._busy or self._stopped:
             return
         self._busy = True
@@ -75,27 +75,27 @@ class Runtime:
         finally:
             self._busy = False
 
-    def feed_batched(self, what: Input) -> None:
+    def feed_batched(self, event: Input) -> None:
         """Take this in together with all that is gathered in this round of the loop.
 
         What many ask for at once is one save and one message.
         """
-        self._batch.append(what)
+        self._batch.append(event)
         if len(self._batch) == 1:
             asyncio.get_running_loop().call_soon(self._flush_batch)
 
     def _flush_batch(self) -> None:
-        gathered, self._batch = self._batch, []
-        self.feed(gathered[0] if len(gathered) == 1 else Several(tuple(gathered)))
+        batch, self._batch = self._batch, []
+        self.feed(batch[0] if len(batch) == 1 else Several(tuple(batch)))
 
     async def changed(self, since: int) -> None:
         """Return as soon as the applied index is greater than `since`."""
         while self.machine.state.index <= since:
             await self._changed.wait()
 
-    def _handle(self, what: Input) -> None:
+    def _handle(self, event: Input) -> None:
         before = self.machine.state.index
-        self._perform_all(self.machine.handle(what, boot_time(), wall_time()))
+        self._perform_all(self.machine.handle(event, boot_time(), wall_time()))
         if self.machine.state.index != before:
             self._changed.set()
             self._changed = asyncio.Event()

@@ -9,5 +9,5 @@ from pathlib import Path
 from clusterd.planner.server import serve
 
 if __name__ == "__main__":
-    folder = Path(sys.argv[2]) if len(sys.argv) > 2 else None
-    serve(int(sys.argv[1]), folder)
+    directory = Path(sys.argv[2]) if len(sys.argv) > 2 else None
+    serve(int(sys.argv[1]), directory)

@@ -66,15 +66,17 @@ def read_request(data: bytes) -> tuple[Request, Layout | None]:
     return _UpgradingUnpickler(data, layout).load(), layout
 
 
-def answer_frame(request: Request, answer: PlanAnswer, layout: Layout | None) -> bytes:
+def answer_frame(
+    request: Request, response: PlanAnswer, layout: Layout | None
+) -> bytes:
     """Return a frame that a daemon with this layout can load."""
     if layout is None:
-        return frame(answer)
+        return frame(response)
     # A plan without its new fields is what the daemon's own planner would have made.
     # A configuration without them would silently ignore part of the user's text.
     is_load = isinstance(request, LoadRequest)
     try:
-        data = _downgrade(answer, layout, lossless=is_load)
+        data = _downgrade(response, layout, lossless=is_load)
     except UnsupportedByDaemonError as error:
         data = _downgrade(_rejection(request, error), layout, lossless=False)
     return LENGTH.pack(len(data)) + data
@@ -135,9 +137,9 @@ def _with_defaults(cls: Any, names: tuple[str, ...]) -> type:
     return type(cls.__name__, (cls,), {"__slots__": (), "__setstate__": set_state})
 
 
-def _downgrade(answer: PlanAnswer, layout: Layout, *, lossless: bool) -> bytes:
+def _downgrade(response: PlanAnswer, layout: Layout, *, lossless: bool) -> bytes:
     output = io.BytesIO()
-    _DowngradingPickler(output, layout, lossless=lossless).dump(answer)
+    _DowngradingPickler(output, layout, lossless=lossless).dump(response)
     return output.getvalue()
 
 

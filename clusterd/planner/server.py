@@ -48,10 +48,10 @@ def serve(descriptor: int, directory: Path | None = None) -> None:
         while header := lines.read(LENGTH.size):
             (size,) = LENGTH.unpack(header)
             request, layout = read_request(lines.read(size))
-            answer, planned = _handle_request(request, planned)
-            channel.sendall(answer_frame(request, answer, layout))
-            if store is not None and isinstance(answer.result, Transition):
-                _save(store, request, answer.result)
+            response, planned = _handle_request(request, planned)
+            channel.sendall(answer_frame(request, response, layout))
+            if store is not None and isinstance(response.result, Transition):
+                _save(store, request, response.result)
             # A decision leaves much behind that refers to itself; nobody waits now.
             gc.collect()
 
@@ -65,10 +65,10 @@ def _handle_request(
             return PlanAnswer(number=request.number, result=_load(request)), before
         planned = plan_incrementally(request.state, before)
     except Exception:  # noqa: BLE001  # A bug in a rule must not end the planner.
-        fault = traceback.format_exc()
-        return PlanAnswer(number=request.number, result=None, fault=fault), None
-    answer = PlanAnswer(number=request.number, result=planned.transition)
-    return answer, planned
+        error = traceback.format_exc()
+        return PlanAnswer(number=request.number, result=None, fault=error), None
+    response = PlanAnswer(number=request.number, result=planned.transition)
+    return response, planned
 
 
 def _load(request: LoadRequest) -> Loaded:
@@ -81,16 +81,16 @@ def _load(request: LoadRequest) -> Loaded:
     )
 
 
-def _save(store: TransitionStore, request: Request, made: Transition) -> None:
+def _save(store: TransitionStore, request: Request, transition: Transition) -> None:
     """Save what led to a transition that does something. A full disk is no reason."""
     assert isinstance(request, PlanRequest), "only it is answered by a transition"
-    if not request.transition or not made.actions:
+    if not request.transition or not transition.actions:
         return
     summary = tuple(
-        f"{each.verb.value} {each.subject}" for each in made.summary[:SUMMARY_MAX]
+        f"{each.verb.value} {each.subject}" for each in transition.summary[:SUMMARY_MAX]
     )
     try:
-        store.save(request.transition, request.state, made, summary)
+        store.save(request.transition, request.state, transition, summary)
     except (OSError, ValueError) as error:
         name = request.transition
         sys.stderr.write(f"the input of transition {name} was not saved: {error}\n")

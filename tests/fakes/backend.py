@@ -294,10 +294,12 @@ class FakeBackend:
             if "haproxy" in resources and (member.name, "haproxy") in self.running
         )
 
-    def _balancer(self, node: NodeName, resource: ResourceName, told: str) -> Balancer:
+    def _balancer(
+        self, node: NodeName, resource: ResourceName, operation: str
+    ) -> Balancer:
         names = [f"api/{each.name}" for each in self.replicated.hosts]
-        if told:
-            trouble = "" if told in names else "No such server."
+        if operation:
+            trouble = "" if operation in names else "No such server."
             return Balancer(node=node, resource=resource, trouble=trouble)
         servers = [
             Server(
@@ -364,22 +366,22 @@ class FakeBackend:
             for number, (node, name) in enumerate(sorted(self.running))
         )
 
-    async def cluster_init(self, founding: BootstrapOptions) -> ClusterMembership:
+    async def cluster_init(self, options: BootstrapOptions) -> ClusterMembership:
         """See Door."""
         for command in _bootstrap_commands(
-            founding.node or self.node, name=founding.cluster
+            options.node or self.node, name=options.cluster
         ):
             self.commit(command)
-        return self._belonging()
+        return self._membership()
 
-    async def cluster_join(self, joining: JoinOptions) -> ClusterMembership:
+    async def cluster_join(self, options: JoinOptions) -> ClusterMembership:
         """See Door; knows one token only."""
-        if joining.token != "good-token":  # noqa: S105  # The fake's one.
+        if options.token != "good-token":  # noqa: S105  # The fake's one.
             fault = Fault(code="E-TOKEN", text="unknown token", exit=Exit.REFUSED)
             raise RequestRefusedError(fault)
-        for command in _bootstrap_commands("n9", joining.node or self.node):
+        for command in _bootstrap_commands("n9", options.node or self.node):
             self.commit(command)
-        return self._belonging()
+        return self._membership()
 
     async def cluster_recover(self, author: str) -> Reply:
         """See Door."""
@@ -442,7 +444,7 @@ class FakeBackend:
             endpoints=self.remote,
         )
 
-    def _belonging(self) -> ClusterMembership:
+    def _membership(self) -> ClusterMembership:
         members = tuple(each.name for each in self.replicated.members)
         return ClusterMembership(
             cluster=self.replicated.cluster,
@@ -475,43 +477,43 @@ class FakeBackend:
         member = self.replicated.member(planned.node)
         assert member is not None, planned
         self._numbers += 1
-        told = replace(
+        operation = replace(
             planned, operation_id=f"op{self._numbers}", session=member.session
         )
         if kind is ActionKind.CANCEL:
-            self.commit(Intend(cancels=(told,), wall=self.wall))
+            self.commit(Intend(cancels=(operation,), wall=self.wall))
             return True
-        reply = self.commit(Intend(operations=(told,), wall=self.wall))
+        reply = self.commit(Intend(operations=(operation,), wall=self.wall))
         if not (isinstance(reply, Accepted) and reply.detail):
             return False
-        result = self._result(told)
+        result = self._result(operation)
         self.commit(Record(results=(result,)))
         return not result.is_failure
 
-    def _result(self, told: Operation) -> OperationResult:
-        name = history_name(told.instance)
-        key = (told.node, name)
+    def _result(self, operation: Operation) -> OperationResult:
+        name = history_name(operation.instance)
+        key = (operation.node, name)
         code, reason = ExitCode.SUCCESS, ""
-        if (told.node, name, told.operation) in self.failing:
+        if (operation.node, name, operation.operation) in self.failing:
             code, reason = ExitCode.GENERIC_ERROR, "cannot bind :443"
-        elif told.operation == "monitor":
+        elif operation.operation == "monitor":
             code = ExitCode.SUCCESS if key in self.running else ExitCode.NOT_RUNNING
-        elif told.operation == "start":
+        elif operation.operation == "start":
             self.running.add(key)
-        elif told.operation == "stop":
+        elif operation.operation == "stop":
             self.running.discard(key)
         return OperationResult(
-            operation_id=told.operation_id,
-            node=told.node,
-            instance=told.instance,
-            operation=told.operation,
-            interval=told.interval,
+            operation_id=operation.operation_id,
+            node=operation.node,
+            instance=operation.instance,
+            operation=operation.operation,
+            interval=operation.interval,
             code=code,
-            expected=ExitCode(told.expected),
+            expected=ExitCode(operation.expected),
             reason=reason,
             finished_wall=self.wall,
             duration=0.2,
-            digest=told.digest,
+            digest=operation.digest,
         )
 
 

@@ -33,15 +33,15 @@ def _told(file: Path) -> list[str]:
 
 
 def _configure(machine: LocalDaemon, priority: int) -> None:
-    script, told = machine.folder / "script", machine.folder / "told"
-    text = CONFIGURATION.format(script=script, told=told, priority=priority)
+    script, output = machine.folder / "script", machine.folder / "told"
+    text = CONFIGURATION.format(script=script, told=output, priority=priority)
     assert machine.apply(text).returncode == 0
 
 
 def test_what_happens_is_told_once_also_over_a_restart() -> None:
     """The log remembers how far it has come, wherever it goes on."""
     with machines("n1") as (node,):
-        script, told = node.folder / "script", node.folder / "told"
+        script, output = node.folder / "script", node.folder / "told"
         script.write_text(SCRIPT)
         script.chmod(0o755)
         node.found()
@@ -51,11 +51,11 @@ def test_what_happens_is_told_once_also_over_a_restart() -> None:
         node.wait("it listens", lambda: '"alerts-alert"' in node.ctl(*names).stdout)
 
         _configure(node, 2)
-        node.wait("the change is told", lambda: len(_told(told)) == 1)
+        node.wait("the change is told", lambda: len(_told(output)) == 1)
         node.must("cluster", "stop", "--yes")
         node.wait("it rests", lambda: node.resource("alert")["state"] == "stopped")
         node.must("cluster", "start", "--yes")
-        node.wait("the rest is told", lambda: len(_told(told)) == 3)
+        node.wait("the rest is told", lambda: len(_told(output)) == 3)
 
-        texts = _told(told)
+        texts = _told(output)
         assert [each.split()[1] for each in texts] == ["v2", "v3", "v4"]

@@ -80,13 +80,13 @@ def test_a_corrupted_log_is_refused_with_place_and_cure(
     harm(node.data / "log.db")
     damaged = {p: p.read_bytes() for p in node.data.glob("log.db") if p.exists()}
 
-    status, said = node.refuses_to_start()
+    status, output = node.refuses_to_start()
 
-    assert status == CANNOT_RUN, said
-    assert "error cannot-run: " in said
-    assert f"{node.data / 'log.db'}: " in said
-    assert words in said
-    assert "Traceback" not in said
+    assert status == CANNOT_RUN, output
+    assert "error cannot-run: " in output
+    assert f"{node.data / 'log.db'}: " in output
+    assert words in output
+    assert "Traceback" not in output
     assert {p: p.read_bytes() for p in damaged} == damaged, "it is evidence"
 
 
@@ -94,11 +94,11 @@ def test_the_cure_of_a_corrupted_log_is_in_the_message(node: LocalDaemon) -> Non
     """Word for word what to type, and it works: afterwards it is a new machine."""
     _damage(node.data / "log.db")
 
-    _, said = node.refuses_to_start()
+    _, output = node.refuses_to_start()
 
-    assert f"clusterctl node remove {node.name}" in said
-    assert f"rm -r {node.data}" in said
-    assert "clusterctl cluster join" in said
+    assert f"clusterctl node remove {node.name}" in output
+    assert f"rm -r {node.data}" in output
+    assert "clusterctl cluster join" in output
     shutil.rmtree(node.data)
     node.start()
     assert "belongs to no cluster" in node.ctl("status").stderr
@@ -109,11 +109,11 @@ def test_a_broken_identity_is_refused(node: LocalDaemon) -> None:
     """Better no node than one that takes itself for another."""
     (node.data / "node.json").write_text('{"format": 1, "name":')
 
-    status, said = node.refuses_to_start()
+    status, output = node.refuses_to_start()
 
     assert status == CANNOT_RUN
-    assert f"{node.data / 'node.json'} cannot be read" in said
-    assert "join again" in said
+    assert f"{node.data / 'node.json'} cannot be read" in output
+    assert "join again" in output
 
 
 def test_the_log_of_another_node_is_refused(node: LocalDaemon) -> None:
@@ -121,10 +121,10 @@ def test_the_log_of_another_node_is_refused(node: LocalDaemon) -> None:
     identity = node.data / "node.json"
     identity.write_text(identity.read_text().replace('"n1"', '"n7"'))
 
-    status, said = node.refuses_to_start()
+    status, output = node.refuses_to_start()
 
-    assert status == CANNOT_RUN, said
-    assert "n7" in said
+    assert status == CANNOT_RUN, output
+    assert "n7" in output
 
 
 @pytest.mark.parametrize(
@@ -146,12 +146,12 @@ def test_an_authority_out_of_its_time_is_refused(
     save_ca(node.data / "tls", authority)
     save_credentials(node.data / "tls", own)
 
-    status, said = node.refuses_to_start()
+    status, output = node.refuses_to_start()
 
-    assert status == CANNOT_RUN, said
-    assert words in said
-    assert "hint: " in said
-    assert "clock" in said
+    assert status == CANNOT_RUN, output
+    assert words in output
+    assert "hint: " in output
+    assert "clock" in output
 
 
 def test_a_foreign_certificate_is_refused(node: LocalDaemon) -> None:
@@ -161,10 +161,10 @@ def test_a_foreign_certificate_is_refused(node: LocalDaemon) -> None:
     (node.data / "tls/node.crt").write_bytes(theirs.certificate)
     (node.data / "tls/node.key").write_bytes(theirs.key)
 
-    status, said = node.refuses_to_start()
+    status, output = node.refuses_to_start()
 
-    assert status == CANNOT_RUN, said
-    assert "authority" in said
+    assert status == CANNOT_RUN, output
+    assert "authority" in output
 
 
 def test_a_key_that_others_may_read_is_refused(node: LocalDaemon) -> None:
@@ -172,10 +172,10 @@ def test_a_key_that_others_may_read_is_refused(node: LocalDaemon) -> None:
     key = node.data / "tls/node.key"
     key.chmod(0o644)
 
-    status, said = node.refuses_to_start()
+    status, output = node.refuses_to_start()
 
     assert status == CANNOT_RUN
-    assert f"chmod 600 {key}" in said
+    assert f"chmod 600 {key}" in output
 
 
 def test_two_daemons_on_one_folder_are_refused_and_the_first_goes_on(
@@ -188,7 +188,7 @@ def test_two_daemons_on_one_folder_are_refused_and_the_first_goes_on(
     other_door = node.refuses_to_start(run="other")
 
     assert same_door[0] == other_door[0] == CANNOT_RUN
-    for _, said in (same_door, other_door):
-        assert "second clusterd" in said or "another daemon answers" in said
+    for _, output in (same_door, other_door):
+        assert "second clusterd" in output or "another daemon answers" in output
     node.wait("online", lambda: node.status()["nodes"][0]["state"] == "online")
     assert node.stop() == 0

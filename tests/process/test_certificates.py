@@ -44,19 +44,19 @@ def test_old_certificates_do_not_end_a_cluster_nor_does_a_new_authority() -> Non
         second.start()
         first.wait("the old one is back", lambda: _are_both_online(first))
 
-        door = LocalClient(str(first.folder / "run/api.sock"))
-        door.request("secret-set", {"name": "db", "value": "hunter2"})
+        client = LocalClient(str(first.folder / "run/api.sock"))
+        client.request("secret-set", {"name": "db", "value": "hunter2"})
         kept = [(each.folder / "secrets/db").read_text() for each in (first, second)]
         assert kept == ["hunter2", "hunter2"]
 
-        said = first.must("cluster", "key", "rotate", "--yes", "-o", "json")
+        output = first.must("cluster", "key", "rotate", "--yes", "-o", "json")
         second.stop()
         second.start()
         first.wait("both trust the new keys", lambda: _are_both_online(first))
 
-        believed = load_credentials(second.data / "tls").trusted_cas
-        assert believed == load_ca(first.data / "tls").certificate != before
-        assert len(json.loads(said.stdout)["fingerprint"]) == 64
+        trusted = load_credentials(second.data / "tls").trusted_cas
+        assert trusted == load_ca(first.data / "tls").certificate != before
+        assert len(json.loads(output.stdout)["fingerprint"]) == 64
 
         first.must("cluster", "destroy", "--yes")
         second.wait("both forget it", lambda: not any((second.data / "tls").iterdir()))

@@ -23,8 +23,8 @@ EXAMPLES = re.findall(r"^```python\n(.*?)^```$", PAGE.read_text(), re.M | re.S)
 @pytest.fixture
 def server(tmp_path: Path) -> Iterator[ApiServerThread]:
     """Serve a settled cluster of three nodes."""
-    door = FakeBackend.with_nodes("n1", "n2", "n3")
-    with ApiServerThread(door, str(tmp_path / "api.sock")).serving() as serving:
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    with ApiServerThread(backend, str(tmp_path / "api.sock")).serving() as serving:
         yield serving
     assert serving.faults == []
 
@@ -73,9 +73,9 @@ def test_events_end_when_nobody_listens_any_more(server: ApiServerThread) -> Non
     async def listen() -> list[str]:
         cluster = AsyncCluster(server.path)
         events = cluster.events(since_index=0)
-        told = [(await anext(events))["kind"] for _ in range(2)]
+        kinds = [(await anext(events))["kind"] for _ in range(2)]
         await asyncio.wait_for(events.aclose(), 10)  # type: ignore[attr-defined]
-        return told
+        return kinds
 
     assert asyncio.run(listen()) == ["founded", "coordinator"]
 

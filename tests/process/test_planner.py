@@ -54,12 +54,12 @@ LIMIT = 20.0
 
 
 def _with_planner(
-    work: Callable[[PlannerClient], Awaitable[T]], folder: Path | None = None
+    work: Callable[[PlannerClient], Awaitable[T]], directory: Path | None = None
 ) -> T:
     """Run `work` with a planner, and end the planner whatever happens."""
 
     async def run() -> T:
-        client = PlannerClient(folder)
+        client = PlannerClient(directory)
         async with asyncio.timeout(LIMIT):
             await client.start()
             try:
@@ -100,16 +100,16 @@ def test_a_configuration_is_read_there_as_it_is_here() -> None:
 
 def test_the_input_of_what_is_carried_out_is_saved(tmp_path: Path) -> None:
     """Under its id in history; previews are not, and decide the same again."""
-    folder = tmp_path / "transitions"
+    directory = tmp_path / "transitions"
 
     async def work(client: PlannerClient) -> Transition:
         made = await client.plan(STATE, "3-14")
         await client.plan(STATE)  # Answered when the first one is saved.
         return made
 
-    made = _with_planner(work, folder)
+    made = _with_planner(work, directory)
 
-    store = TransitionStore(folder)
+    store = TransitionStore(directory)
     saved = store.load("3-14")
     assert store.names() == ("3-14",)
     assert saved.state == STATE
@@ -138,10 +138,10 @@ def test_a_bug_in_a_rule_is_answered_and_ends_nothing() -> None:
         transition = await client.plan(STATE)
         return before, str(caught.value), _pid(client), transition.index
 
-    before, fault, after, index = _with_planner(work)
+    before, error, after, index = _with_planner(work)
 
-    assert "Traceback" in fault
-    assert "AttributeError" in fault
+    assert "Traceback" in error
+    assert "AttributeError" in error
     assert after == before
     assert index == STATE.index
 
@@ -160,9 +160,9 @@ def test_a_killed_planner_fails_what_waits_and_is_replaced() -> None:
         transition = await client.plan(STATE)
         return before, str(caught.value), _pid(client), transition.index
 
-    before, fault, after, index = _with_planner(work)
+    before, error, after, index = _with_planner(work)
 
-    assert fault == "the planner ended"
+    assert error == "the planner ended"
     assert after != before
     assert index == STATE.index
 

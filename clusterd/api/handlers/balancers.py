@@ -42,9 +42,9 @@ async def set_server_state(context: RequestContext) -> Json:
     if state not in SERVER_STATES:
         raise usage_error(f'"{state}" is no state', ", ".join(SERVER_STATES))
     found = await _query_balancers(context, server, state)
-    troubles = [f"{each.node}: {each.trouble}" for each in found if each.trouble]
-    if troubles or not found:
-        text = "; ".join(troubles) or "no load balancer of that name runs"
+    errors = [f"{each.node}: {each.trouble}" for each in found if each.trouble]
+    if errors or not found:
+        text = "; ".join(errors) or "no load balancer of that name runs"
         hint = f"clusterctl lb show {context.arguments.text('resource')}"
         raise RequestRefusedError(
             Fault(code="E-BALANCER", text=text, hint=hint, exit=Exit.REFUSED)
@@ -62,5 +62,5 @@ async def _query_balancers(
     parts: tuple[ResourceName, ...] = tuple(
         part for name in names for part in parts_of(name, known)
     )
-    asking = context.backend.balancers(parts, server, state)
-    return await context.await_read(asking, "no load balancer answered")
+    query = context.backend.balancers(parts, server, state)
+    return await context.await_read(query, "no load balancer answered")

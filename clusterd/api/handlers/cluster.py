@@ -47,7 +47,7 @@ async def bootstrap(context: RequestContext) -> Json:
     """Bootstrap a new cluster with this node as its first member."""
     _require_no_cluster(context)
     arguments = context.arguments
-    founding = BootstrapOptions(
+    options = BootstrapOptions(
         node=_node_name(arguments),
         cluster=arguments.name("cluster") or "cluster",
         address=arguments.optional_text("address") or "",
@@ -55,7 +55,7 @@ async def bootstrap(context: RequestContext) -> Json:
         author=context.request.author,
     )
     return _membership_response(
-        await context.await_change(context.backend.cluster_init(founding))
+        await context.await_change(context.backend.cluster_init(options))
     )
 
 
@@ -69,10 +69,10 @@ async def create_token(context: RequestContext) -> Json:
     valid_for = context.arguments.number("valid_for") or TOKEN_SECONDS
     if not 0 < valid_for <= TOKEN_SECONDS_MAX:
         raise usage_error("a token is valid for at most 7 days")
-    made = await context.await_change(
+    result = await context.await_change(
         context.backend.issue_token(valid_for, context.request.author)
     )
-    return {"token": made.text, "expires_wall": made.expires_wall}
+    return {"token": result.text, "expires_wall": result.expires_wall}
 
 
 @methods.request(
@@ -85,7 +85,7 @@ async def join(context: RequestContext) -> Json:
     """Join the cluster that issued the token."""
     _require_no_cluster(context)
     arguments = context.arguments
-    joining = JoinOptions(
+    options = JoinOptions(
         token=arguments.text("token").strip(),
         node=_node_name(arguments),
         address=arguments.optional_text("address") or "",
@@ -93,7 +93,7 @@ async def join(context: RequestContext) -> Json:
         is_witness=arguments.flag("witness"),
     )
     return _membership_response(
-        await context.await_change(context.backend.cluster_join(joining))
+        await context.await_change(context.backend.cluster_join(options))
     )
 
 
@@ -141,10 +141,10 @@ async def recover(context: RequestContext) -> Json:
     if live.has_quorum:
         text = "a majority is there: nothing is to be recovered"
         raise not_safe(text, "clusterctl node remove NAME lets a dead node go")
-    heard = [each for each in others if live.reaches(each)]
-    if heard:
-        are = "is" if len(heard) == 1 else "are"
-        text = f"{', '.join(heard)} {are} on, and would be left behind"
+    reachable = [each for each in others if live.reaches(each)]
+    if reachable:
+        are = "is" if len(reachable) == 1 else "are"
+        text = f"{', '.join(reachable)} {are} on, and would be left behind"
         raise not_safe(text, "there first: clusterctl cluster leave --override quorum")
     reply = await context.await_change(
         context.backend.cluster_recover(context.request.author)
@@ -196,8 +196,8 @@ async def rotate_ca(context: RequestContext) -> Json:
     """
     state = context.state()
     await _audit(context, "CA rotation")
-    made = await context.await_change(context.backend.rotate_ca())
-    return {"fingerprint": made, "users": [each.name for each in state.users]}
+    result = await context.await_change(context.backend.rotate_ca())
+    return {"fingerprint": result, "users": [each.name for each in state.users]}
 
 
 @methods.request(
@@ -228,13 +228,13 @@ async def hand_over(context: RequestContext) -> Json:
 def _choose_coordinator(arguments: Arguments, state: Replicated) -> NodeName:
     """Return who shall coordinate. Raises RequestRefused."""
     wanted = arguments.node("node", state)
-    able = [each.name for each in state.hosts if each.state is MemberState.ONLINE]
+    eligible = [each.name for each in state.hosts if each.state is MemberState.ONLINE]
     if wanted is None:
-        others = [each for each in able if each != state.coordinator]
+        others = [each for each in eligible if each != state.coordinator]
         if not others:
             raise _node_error("no other node is online", "clusterctl node list")
         return min(others, key=lambda node: in_standby(node, state))
-    if wanted not in able:
+    if wanted not in eligible:
         member = state.member(wanted)
         assert member is not None, "`node` found it"
         is_off = member.state is not MemberState.ONLINE
@@ -334,10 +334,10 @@ def _node_name(arguments: Arguments) -> NodeName | None:
     return None if name is None else NodeName(name)
 
 
-def _membership_response(belonging: ClusterMembership) -> Json:
+def _membership_response(membership: ClusterMembership) -> Json:
     return {
-        "cluster": belonging.cluster,
-        "node": belonging.node,
-        "fingerprint": belonging.fingerprint,
-        "members": [str(each) for each in belonging.members],
+        "cluster": membership.cluster,
+        "node": membership.node,
+        "fingerprint": membership.fingerprint,
+        "members": [str(each) for each in membership.members],
     }

@@ -147,8 +147,8 @@ async def apply_config(context: RequestContext) -> Json:
     new = readable(loaded.configuration, state.format)
     before = context.previous_reply()
     if before is not None:
-        told = {"version": before.detail, "index": before.index, "changed": False}
-        return {**_comparison(state, loaded, ok=True), **told}
+        previous = {"version": before.detail, "index": before.index, "changed": False}
+        return {**_comparison(state, loaded, ok=True), **previous}
     command = _configure_command(context, new)
     if command.base is not None:
         simulate_commands(
@@ -162,12 +162,12 @@ async def apply_config(context: RequestContext) -> Json:
         and text == state.versions[-1].text
     ):
         return {**_comparison(state, loaded, ok=True), **_unchanged(state)}
-    answer = await _preview(context, state, loaded, new)
+    response = await _preview(context, state, loaded, new)
     if arguments.flag("dry_run"):
-        return {**answer, **_unchanged(state)}
+        return {**response, **_unchanged(state)}
     accepted = await context.commit(command)
     return {
-        **answer,
+        **response,
         "version": accepted.detail,
         "index": accepted.index,
         "changed": True,
@@ -245,29 +245,29 @@ async def _preview(
     is_trusted = may_see_parameters(context.caller)
     secret = set() if is_trusted else await _secret_names(context, state)
     planned = _keep_secrets(state.configuration, new, secret) if secret else new
-    imagined = simulate_commands(state, [Configure(text="", configuration=planned)])
+    simulated = simulate_commands(state, [Configure(text="", configuration=planned)])
     try:
-        plan: list[str] | None = plan_lines(await context.plan(imagined))
+        plan: list[str] | None = plan_lines(await context.plan(simulated))
     except RequestRefusedError:
         plan = None  # The changes are known even if the scheduler does not answer.
     pair = (state.configuration, planned)
     changes = diff(*pair) if is_trusted else diff(*hide_values(*pair))
-    answer = _comparison(state, loaded, ok=True, changes=changes, plan=plan)
+    response = _comparison(state, loaded, ok=True, changes=changes, plan=plan)
     if secret:
-        answer["not_compared"] = [*sorted(secret)]
+        response["not_compared"] = [*sorted(secret)]
     timing = context.backend.live().timing
-    protection = protection_documents(with_verifications_done(imagined), timing)
+    protection = protection_documents(with_verifications_done(simulated), timing)
     before = protection_documents(state, timing)
     same = {(each["resource"], each["release"], each["wait"]) for each in before}
-    answer["protection"] = cast("Json", protection)
-    answer["protection_changed"] = [
+    response["protection"] = cast("Json", protection)
+    response["protection_changed"] = [
         each["resource"]
         for each in protection
         if (each["resource"], each["release"], each["wait"]) not in same
     ]
     if context.arguments.flag("with_configuration"):
-        answer["configuration"] = to_data(new, Configuration)
-    return answer
+        response["configuration"] = to_data(new, Configuration)
+    return response
 
 
 async def _secret_names(context: RequestContext, state: Replicated) -> set[str]:

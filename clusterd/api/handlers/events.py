@@ -161,9 +161,9 @@ def _converged(context: RequestContext) -> Condition:
 
 
 def _resource_in_state(name: str, wanted: str) -> Condition:
-    words = get_args(ResourceStateName)
-    if wanted not in words:
-        raise usage_error(f'"{wanted}" is no state of a resource', ", ".join(words))
+    states = get_args(ResourceStateName)
+    if wanted not in states:
+        raise usage_error(f'"{wanted}" is no state of a resource', ", ".join(states))
 
     async def reached(_: Replicated, document: StatusDocument) -> bool:
         return any(each["state"] == wanted for each in _find_resources(name, document))
@@ -183,9 +183,9 @@ def _find_resources(name: str, document: StatusDocument) -> list[ResourceDocumen
 
 
 def _node_in_state(name: str, wanted: str) -> Condition:
-    words = get_args(NodeStateName)
-    if wanted not in words:
-        raise usage_error(f'"{wanted}" is no state of a node', ", ".join(words))
+    states = get_args(NodeStateName)
+    if wanted not in states:
+        raise usage_error(f'"{wanted}" is no state of a node', ", ".join(states))
 
     async def reached(_: Replicated, document: StatusDocument) -> bool:
         return any(

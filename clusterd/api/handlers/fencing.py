@@ -45,8 +45,8 @@ _TWO_NODES = 2
 async def get_fencing_status(context: RequestContext) -> Json:
     """Return the fence devices, the timeouts per node and the fencing history."""
     state = context.state()
-    wanted = _fencing_setup(context, state)
-    candidates = Candidates(wanted.configure)
+    setup = _fencing_setup(context, state)
+    candidates = Candidates(setup.configure)
     action = state.configuration.properties.default_fence_action
     now = context.backend.now_wall()
     document: FencingDocument = {
@@ -61,7 +61,7 @@ async def get_fencing_status(context: RequestContext) -> Json:
             )
             for each in state.fencings
         ],
-        "faults": list(wanted.faults),
+        "faults": list(setup.faults),
         "advice": list(advice(candidates)),
         "now_wall": now,
     }
@@ -71,30 +71,30 @@ async def get_fencing_status(context: RequestContext) -> Json:
 @methods.request(
     "fencing-test", Role.ADMIN, args="node dry_run?", result="FencingTestDocument"
 )
-async def test_devices(asked: RequestContext) -> Json:
+async def test_devices(context: RequestContext) -> Json:
     """Run the `status` action of a node's fence devices from every other node.
 
     With `dry_run`, no agent is called.
     """
-    state = asked.state()
-    node = known_node(asked.arguments.text("node"), state)
-    candidates = Candidates(_fencing_setup(asked, state).configure)
+    state = context.state()
+    node = known_node(context.arguments.text("node"), state)
+    candidates = Candidates(_fencing_setup(context, state).configure)
     action = state.configuration.properties.default_fence_action
     view = foresee(candidates, node, action)
     alive = frozenset(
         each.name for each in state.members if each.state is MemberState.ONLINE
     )
-    is_dry = asked.arguments.flag("dry_run")
+    is_dry = context.arguments.flag("dry_run")
     calls = () if is_dry else trial_calls(candidates, view, alive, f"test-{node}")
-    answers: dict[str, Answer] = {}
+    results: dict[str, Answer] = {}
 
     async def ask(device: ResourceName) -> None:
         for call in calls:  # A device is asked by one node at a time.
             if call.device == device:
-                answers[call.run] = await asked.backend.call_fence_agent(call)
+                results[call.run] = await context.backend.call_fence_agent(call)
 
-    trying = asyncio.feed_batched(*(ask(each) for each in {e.device for e in calls}))
-    await asked.await_read(trying, "not every device answered")
+    tests = asyncio.feed_batched(*(ask(each) for each in {e.device for e in calls}))
+    await context.await_read(tests, "not every device answered")
     document: FencingTestDocument = {
         "target": _target_document(view, state),
         "trials": [
@@ -104,7 +104,7 @@ async def test_devices(asked: RequestContext) -> Json:
                 "passed": each.has_passed,
                 "text": each.text,
             }
-            for each in trial_results(calls, answers)
+            for each in trial_results(calls, results)
         ],
     }
     return cast("Json", document)
@@ -120,12 +120,12 @@ def fence(request: Request, state: Replicated, now_wall: float) -> Change:
     node = known_node(arguments.text("node"), state)
     usual = state.configuration.properties.default_fence_action
     action = FenceAction.OFF if arguments.flag("off") else usual
-    why = _fencing_obstacle(state, node, action)
-    if why:
+    obstacle = _fencing_obstacle(state, node, action)
+    if obstacle:
         raise RequestRefusedError(
             Fault(
                 code="E-NO-FENCING",
-                text=f"nobody can fence {node}: {why}",
+                text=f"nobody can fence {node}: {obstacle}",
                 hint="clusterctl fencing status",
                 exit=Exit.NOT_SAFE,
             )
@@ -146,8 +146,8 @@ def fence(request: Request, state: Replicated, now_wall: float) -> Change:
 def _fencing_obstacle(state: Replicated, node: NodeName, action: FenceAction) -> str:
     """Return why a fencing could not succeed; empty: it may."""
     nodes = frozenset(each.name for each in state.members)
-    wanted = fencing_of(state.configuration, {}, nodes=nodes).configure
-    view = foresee(Candidates(wanted), node, action)
+    setup = fencing_of(state.configuration, {}, nodes=nodes).configure
+    view = foresee(Candidates(setup), node, action)
     if not view.chain.tiers:
         return view.problem or "no device can"
     is_alone = all(
@@ -231,8 +231,8 @@ def build_confirm_off(request: Request, state: Replicated, now_wall: float) -> C
         author=request.author,
         wall=now_wall,
     )
-    words = f"{node} confirmed off: what it ran may start elsewhere"
-    return Change(commands=(release,), summary=(words,))
+    summary = f"{node} confirmed off: what it ran may start elsewhere"
+    return Change(commands=(release,), summary=(summary,))
 
 
 def _fencing_setup(context: RequestContext, state: Replicated) -> Wanted:

@@ -71,9 +71,9 @@ def standby(request: Request, state: Replicated, now_wall: float) -> Change:
     """
     arguments = Arguments(request.args)
     nodes = _requested_nodes(arguments, state)
-    fresh = [n for n in nodes if _find_hold(HoldKind.STANDBY, n, state) is None]
+    pending = [n for n in nodes if _find_hold(HoldKind.STANDBY, n, state) is None]
     if "last-home" not in arguments.texts("override"):
-        require_other_eligible_node(frozenset(fresh), state)
+        require_other_eligible_node(frozenset(pending), state)
     commands = [
         SetHold(
             hold=Hold(
@@ -86,12 +86,14 @@ def standby(request: Request, state: Replicated, now_wall: float) -> Change:
                 until_reboot=arguments.flag("until_reboot"),
             )
         )
-        for node in fresh
+        for node in pending
     ]
     if arguments.flag("until_reboot") and state.configuration.properties.shutdown_lock:
-        commands += _shutdown_lock_holds(fresh, state, request.author, now_wall)
+        commands += _shutdown_lock_holds(pending, state, request.author, now_wall)
     summary = [
-        f"{node} goes to standby" if node in fresh else f"{node} is in standby already"
+        f"{node} goes to standby"
+        if node in pending
+        else f"{node} is in standby already"
         for node in nodes
     ]
     return Change(commands=tuple(commands), summary=tuple(summary))
@@ -230,9 +232,9 @@ def remove_node(request: Request, state: Replicated, now_wall: float) -> Change:
     if member.state is MemberState.ONLINE:
         text = f"{node} is online and may run resources"
         raise not_safe(text, f"on {node}: clusterctl cluster leave")
-    gone = RemoveMember(node=node, author=request.author, wall=now_wall)
+    command = RemoveMember(node=node, author=request.author, wall=now_wall)
     words = f"{node} is no member any more; to come back it must join anew"
-    return Change(commands=(gone,), summary=(words,))
+    return Change(commands=(command,), summary=(words,))
 
 
 @methods.change("vote", Role.ADMIN, args="node on?")
@@ -304,8 +306,8 @@ def _build_link_change(request: Request, state: Replicated, now_wall: float) -> 
     )
 
 
-def _parse_link(context: str) -> str:
+def _parse_link(text: str) -> str:
     try:
-        return complete_address(context)
+        return complete_address(text)
     except NetworkError as fault:
         raise usage_error(fault.text) from None

@@ -127,19 +127,19 @@ def move(request: Request, state: Replicated, now_wall: float) -> Change:
             f"{name} is a member of the group {resource.name} and goes where it goes",
             f"clusterctl move {resource.name}",
         )
-    seen = resource_document(resource, state)
-    if not seen["nodes"]:
+    document = resource_document(resource, state)
+    if not document["nodes"]:
         raise _not_movable(
-            f"{name} is {seen['state']}: there is nothing to move",
+            f"{name} is {document['state']}: there is nothing to move",
             f"clusterctl explain {name}",
         )
-    source, target = NodeName(seen["nodes"][0]), arguments.node("node", state)
-    if target is not None and seen["nodes"] == [target]:
+    source, target = NodeName(document["nodes"][0]), arguments.node("node", state)
+    if target is not None and document["nodes"] == [target]:
         return Change(summary=(f"{name} is on {target} already",))
     if target is not None:
         _require_available(target, state)
     _require_unpinned(name, state)
-    begun = StartMove(
+    started = StartMove(
         move=Move(
             resource=name,
             node=target,
@@ -149,8 +149,8 @@ def move(request: Request, state: Replicated, now_wall: float) -> Change:
             since_wall=now_wall,
         )
     )
-    words = f"{name}  {source} → {target or 'elsewhere'}"
-    return Change(commands=(begun,), summary=(words,))
+    summary = f"{name}  {source} → {target or 'elsewhere'}"
+    return Change(commands=(started,), summary=(summary,))
 
 
 def _move_promoted_role(
@@ -169,7 +169,7 @@ def _move_promoted_role(
         )
     if target is not None:
         _require_available(target, state)
-    begun = Move(
+    started = Move(
         resource=clone.name,
         node=target,
         source=promoted[0],
@@ -178,8 +178,8 @@ def _move_promoted_role(
         message=arguments.message(),
         since_wall=now_wall,
     )
-    words = f"{clone.name}  promoted on {promoted[0]} → {target or 'elsewhere'}"
-    return Change(commands=(StartMove(move=begun),), summary=(words,))
+    summary = f"{clone.name}  promoted on {promoted[0]} → {target or 'elsewhere'}"
+    return Change(commands=(StartMove(move=started),), summary=(summary,))
 
 
 def _require_unpinned(name: ResourceName, state: Replicated) -> None:
@@ -261,13 +261,13 @@ def _set_hold(
         since_wall=now_wall,
         until_wall=arguments.expiry(now_wall),
     )
-    words = f"{resource} is {_HOLD_PHRASES[kind]} {node}"
+    summary = f"{resource} is {_HOLD_PHRASES[kind]} {node}"
     for each in state.status.holds:
         is_same = (each.kind, each.node, each.resource) == (kind, node, resource)
         if is_same and each.until_wall == wanted.until_wall:
-            return Change(summary=(f"{words} already",))
+            return Change(summary=(f"{summary} already",))
     if kind is HoldKind.BAN:
-        return Change(commands=(SetHold(hold=wanted),), summary=(words,))
+        return Change(commands=(SetHold(hold=wanted),), summary=(summary,))
     ended = [  # It cannot be kept on two nodes.
         each
         for each in state.status.holds
@@ -276,7 +276,7 @@ def _set_hold(
     before = f", no longer to {', '.join(str(e.node) for e in ended)}"
     return Change(
         commands=(*_clear_commands(ended, request, now_wall), SetHold(hold=wanted)),
-        summary=(f"{words}{before * bool(ended)}",),
+        summary=(f"{summary}{before * bool(ended)}",),
     )
 
 
@@ -312,13 +312,13 @@ def _clear_holds(
         where = node or "any node"
         return Change(summary=(f"{resource} is not {_HOLD_PHRASES[kind]} {where}",))
     commands = _clear_commands(held, request, now_wall)
-    told = (
+    summary = (
         f"{resource} no longer waits for {each.node}"
         if each.kind is HoldKind.WAIT
         else f"{resource} is no longer {_HOLD_PHRASES[kind]} {each.node}"
         for each in held
     )
-    return Change(commands=commands, summary=tuple(told))
+    return Change(commands=commands, summary=tuple(summary))
 
 
 @methods.change("restart", Role.OPERATE, args="resource node? message?")
@@ -338,10 +338,10 @@ def _restart_or_reload(request: Request, state: Replicated, now_wall: float) -> 
     node = arguments.node("node", state)
     resource = known_resource(arguments.text("resource"), state)
     is_reload = request.verb == "reload"
-    places = [each for each in _active_nodes(resource, state) if node in (None, each)]
-    if is_reload and places:
+    nodes = [each for each in _active_nodes(resource, state) if node in (None, each)]
+    if is_reload and nodes:
         _require_reloadable(resource, state)
-    if not places:
+    if not nodes:
         where = f" on {node}" if node else ""
         text = f"{resource} does not run{where}: there is nothing to {request.verb}"
         hint = f"clusterctl explain {resource}"
@@ -354,8 +354,8 @@ def _restart_or_reload(request: Request, state: Replicated, now_wall: float) -> 
         message=arguments.message(),
         wall=now_wall,
     )
-    words = f"{request.verb} {resource} on {', '.join(places)}"
-    return Change(commands=(command,), summary=(words,))
+    summary = f"{request.verb} {resource} on {', '.join(nodes)}"
+    return Change(commands=(command,), summary=(summary,))
 
 
 def _require_reloadable(resource: ResourceName, state: Replicated) -> None:

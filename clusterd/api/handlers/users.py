@@ -28,18 +28,18 @@ async def create_user(context: RequestContext) -> Json:
     user's access file.
     """
     state, arguments = context.state(), context.arguments
-    name, life = arguments.name("name"), arguments.number("valid_for") or VALIDITY
+    name, validity = arguments.name("name"), arguments.number("valid_for") or VALIDITY
     if name is None:
         raise usage_error("`name` is missing")
-    if not 0 < life <= VALIDITY_MAX:
+    if not 0 < validity <= VALIDITY_MAX:
         raise usage_error("a user is valid for at most ten years")
     wall = context.backend.now_wall()
-    issued = context.backend.issue_credentials(name, life)
+    issued = context.backend.issue_credentials(name, validity)
     user = User(
         name=name,
         role=_parse_role(arguments),
         fingerprint=issued.fingerprint,
-        expires_wall=wall + life,
+        expires_wall=wall + validity,
         author=context.request.author,
         since_wall=wall,
     )

@@ -20,10 +20,10 @@ def served(tmp_path: Path) -> Served:
 
 def test_whoever_shall_coordinate_is_asked_until_it_does(served: Served) -> None:
     """A hand-over may fail in Raft without a word; the log tells whether it did."""
-    answer = served.run(served.ask("hand-over", 10.0, node="n2"))
+    response = served.run(served.ask("hand-over", 10.0, node="n2"))
 
-    assert isinstance(answer, dict)
-    assert (answer["before"], answer["coordinator"]) == ("n1", "n2")
+    assert isinstance(response, dict)
+    assert (response["before"], response["coordinator"]) == ("n1", "n2")
     assert served.backend.candidates == ["n2", "n2"]
 
 
@@ -34,10 +34,10 @@ def test_without_a_name_a_node_that_is_not_in_standby_coordinates(
     hold = Hold(kind=HoldKind.STANDBY, node=NodeName("n2"))
     served.backend.commit(SetHold(hold=hold))
 
-    answer = served.run(served.ask("hand-over", 10.0))
+    response = served.run(served.ask("hand-over", 10.0))
 
-    assert isinstance(answer, dict)
-    assert answer["coordinator"] == "n3"
+    assert isinstance(response, dict)
+    assert response["coordinator"] == "n3"
 
 
 def test_a_lost_node_cannot_coordinate(served: Served) -> None:
@@ -59,10 +59,10 @@ def test_the_last_node_is_a_cluster_of_its_own(served: Served) -> None:
     """With everything that was configured."""
     served.backend.has_quorum = False
 
-    answer = served.run(served.ask("cluster-recover"))
+    response = served.run(served.ask("cluster-recover"))
 
-    assert isinstance(answer, dict)
-    assert answer["removed"] == ["n2", "n3"]
+    assert isinstance(response, dict)
+    assert response["removed"] == ["n2", "n3"]
     assert served.backend.replicated.configuration.resources
 
 
@@ -79,9 +79,9 @@ def test_an_agent_that_hangs_can_be_ended(served: Served) -> None:
     )  # fmt: skip
     backend.commit(Intend(operations=(hanging,)))
 
-    answer = served.run(served.ask("operation-cancel", resource="vip"))
+    response = served.run(served.ask("operation-cancel", resource="vip"))
 
-    assert answer == {"cancelled": [f"stop vip on {home}"]}
+    assert response == {"cancelled": [f"stop vip on {home}"]}
     assert backend.replicated.history[-1].kind == "failed"
     assert served.fault("operation-cancel", resource="vip").code == "E-NOT-RUNNING"
 
@@ -97,8 +97,8 @@ def test_a_cluster_is_dissolved_only_when_nothing_runs(served: Served) -> None:
     served.run(served.ask("config-apply", text=stopped, file="f"))
     backend.settle()
     backend.lose("n3")
-    answer = served.run(served.ask("cluster-destroy"))
+    response = served.run(served.ask("cluster-destroy"))
 
     assert "haproxy, vip would be left running" in fault.text
-    assert answer == {"cluster": "prod", "missed": ["n3"]}
+    assert response == {"cluster": "prod", "missed": ["n3"]}
     assert not backend.replicated.cluster

@@ -39,13 +39,13 @@ def _door(text: str = TEXT) -> FakeBackend:
 
 
 async def _ask(backend: FakeBackend, verb: str, **args: Json) -> Json:
-    asked = RequestContext(
+    context = RequestContext(
         request=Request(verb=verb, args=args),
         caller=Caller(role=Role.ADMIN, origin="here"),
         backend=backend,
         deadline=asyncio.get_running_loop().time() + 5.0,
     )
-    return await METHODS[verb].run(asked, None)
+    return await METHODS[verb].run(context, None)
 
 
 def _refused(text: str) -> list[tuple[int, str]]:
@@ -72,9 +72,9 @@ def test_a_test_asks_each_device_from_every_other_node() -> None:
     backend = _door()
     backend.unfit["n3"] = None
 
-    answer = asyncio.run(_ask(backend, "fencing-test", node="n1"))
+    response = asyncio.run(_ask(backend, "fencing-test", node="n1"))
 
-    document = cast("FencingTestDocument", answer)
+    document = cast("FencingTestDocument", response)
     found = [(each["node"], each["passed"]) for each in document["trials"]]
     assert found == [("n2", True), ("n3", False)]
     assert {each.instruction.action for each in backend.fence_calls} == {

@@ -39,8 +39,8 @@ def test_a_request_survives_the_line(args: dict[str, object], author: str) -> No
 @given(JSON)
 def test_an_answer_survives_the_line(data: object) -> None:
     """Events and answers carry any JSON."""
-    for answer in (Done(data=data), Event(data=data)):  # type: ignore[arg-type]
-        assert decode_response(encode_response(answer)) == answer
+    for response in (Done(data=data), Event(data=data)):  # type: ignore[arg-type]
+        assert decode_response(encode_response(response)) == response
 
 
 @pytest.mark.parametrize("is_unknown", [True, False])
@@ -55,9 +55,9 @@ def test_a_fault_survives_the_line(is_unknown: bool) -> None:  # noqa: FBT001
 
 def test_output_that_is_no_utf8_survives_the_line() -> None:
     """Agents print bytes; they reach the user as surrogate escapes."""
-    answer = Done(data={"reason": b"\xff".decode("utf-8", "surrogateescape")})
+    response = Done(data={"reason": b"\xff".decode("utf-8", "surrogateescape")})
 
-    assert decode_response(encode_response(answer)) == answer
+    assert decode_response(encode_response(response)) == response
 
 
 @pytest.mark.parametrize(
@@ -83,10 +83,10 @@ def test_rubbish_is_refused_with_its_reason(line: bytes, words: str) -> None:
 
 def test_an_unknown_exit_code_of_a_newer_daemon_is_a_refusal() -> None:
     """Neighbouring versions talk to each other."""
-    answer = decode_response(b'{"error": {"code": "E-NEW", "text": "t", "exit": 77}}')
+    response = decode_response(b'{"error": {"code": "E-NEW", "text": "t", "exit": 77}}')
 
-    assert isinstance(answer, Fault)
-    assert answer.exit is Exit.REFUSED
+    assert isinstance(response, Fault)
+    assert response.exit is Exit.REFUSED
 
 
 def test_a_request_beyond_the_bound_is_not_sent() -> None:

@@ -23,9 +23,9 @@ T = TypeVar("T")
 class Served:
     """A service on a socket, and a client to ask it."""
 
-    def __init__(self, backend: FakeBackend, folder: Path) -> None:
+    def __init__(self, backend: FakeBackend, directory: Path) -> None:
         self.backend = backend
-        self.path = str(folder / "api.sock")
+        self.path = str(directory / "api.sock")
         self.faults: list[BaseException] = []
         self.service = LocalServer(
             backend, uids=[os.geteuid()], on_error=self._on_fault
@@ -59,10 +59,10 @@ class Served:
         reader, writer = await asyncio.open_unix_connection(self.path)
         writer.write(data)
         await writer.drain()
-        answer = await reader.read()
+        response = await reader.read()
         writer.close()
         await writer.wait_closed()
-        return answer
+        return response
 
     def _on_fault(self, _: str, error: BaseException) -> None:
         self.faults.append(error)
@@ -134,12 +134,12 @@ def test_a_foreign_user_is_turned_away(tmp_path: Path) -> None:
         done = await asyncio.create_subprocess_exec(
             "python3", "-c", program, served.path, stdout=asyncio.subprocess.PIPE
         )
-        answer, _ = await done.communicate()
-        return answer
+        response, _ = await done.communicate()
+        return response
 
-    for folder in tmp_path.parents:
-        if not folder.stat().st_mode & 0o001:
-            folder.chmod(0o755)
+    for directory in tmp_path.parents:
+        if not directory.stat().st_mode & 0o001:
+            directory.chmod(0o755)
 
     assert b"E-FORBIDDEN" in served.run(as_nobody())
 
@@ -211,10 +211,10 @@ def test_of_two_nodes_one_goes_on_by_a_persons_word(tmp_path: Path) -> None:
     pair = Served(FakeBackend.with_nodes("n1", "n2"), tmp_path)
     pair.backend.has_quorum = False
 
-    answer = pair.run(pair.ask("confirm-off", node="n2"))
+    response = pair.run(pair.ask("confirm-off", node="n2"))
 
-    assert isinstance(answer, dict)
-    assert answer["summary"] == ["n2 confirmed off: n1 goes on alone"]
+    assert isinstance(response, dict)
+    assert response["summary"] == ["n2 confirmed off: n1 goes on alone"]
     lost = pair.backend.replicated.member(NodeName("n2"))
     assert lost is not None
     assert lost.proof is Proof.CONFIRMED
@@ -231,18 +231,18 @@ def test_a_hanging_planner_does_not_stop_standby(served: Served) -> None:
     """The preview is a courtesy; emptying a node may be urgent."""
     served.backend.is_planning = False
 
-    answer = served.run(served.ask("standby", nodes=["n2"]))
+    response = served.run(served.ask("standby", nodes=["n2"]))
 
-    assert isinstance(answer, dict)
-    assert (answer["changed"], answer["plan"]) == (True, None)
+    assert isinstance(response, dict)
+    assert (response["changed"], response["plan"]) == (True, None)
 
 
 def test_the_same_configuration_again_makes_no_new_version(served: Served) -> None:
     """Ten runs of a playbook are one version."""
-    answer = served.run(served.ask("config-apply", text=CONFIGURATION, file="f"))
+    response = served.run(served.ask("config-apply", text=CONFIGURATION, file="f"))
 
-    assert isinstance(answer, dict)
-    assert (answer["version"], answer["changed"]) == (1, False)
+    assert isinstance(response, dict)
+    assert (response["version"], response["changed"]) == (1, False)
 
 
 def test_a_dry_run_of_a_configuration_says_what_the_cluster_would_do(
@@ -251,11 +251,11 @@ def test_a_dry_run_of_a_configuration_says_what_the_cluster_would_do(
     """Changes and their consequences, and nothing committed."""
     text = CONFIGURATION.replace("203.0.113.10", "203.0.113.11")
 
-    answer = served.run(served.ask("config-apply", text=text, file="f", dry_run=True))
+    response = served.run(served.ask("config-apply", text=text, file="f", dry_run=True))
 
-    assert isinstance(answer, dict)
-    assert (answer["base"], answer["changed"]) == (1, False)
-    assert answer["summary"]
+    assert isinstance(response, dict)
+    assert (response["base"], response["changed"]) == (1, False)
+    assert response["summary"]
     assert served.backend.replicated.version == 1
 
 

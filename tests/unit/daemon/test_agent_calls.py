@@ -29,31 +29,31 @@ class Told:
 
 def test_runs_of_the_executor_are_left_to_it() -> None:
     """The same runner carries both; only the id tells whose run it was."""
-    told = Told()
+    recorded = Told()
 
-    assert not told.errands.handle_exit(AgentExited(run="2.14", status=0))
-    assert told.effects == []
+    assert not recorded.errands.handle_exit(AgentExited(run="2.14", status=0))
+    assert recorded.effects == []
 
 
 def test_an_answer_nobody_waits_for_is_collected() -> None:
     """A run of an earlier daemon: the runner shall forget it."""
-    told = Told()
+    recorded = Told()
 
-    assert told.errands.handle_exit(AgentExited(run=f"{PREFIX}earlier/1", status=0))
-    assert told.effects == [CollectedAgent(run=f"{PREFIX}earlier/1")]
+    assert recorded.errands.handle_exit(AgentExited(run=f"{PREFIX}earlier/1", status=0))
+    assert recorded.effects == [CollectedAgent(run=f"{PREFIX}earlier/1")]
 
 
 def test_who_gives_up_has_the_agent_killed() -> None:
     """A fencing that succeeded otherwise needs no second switch."""
-    told = Told()
+    recorded = Told()
 
     async def story() -> None:
         async with asyncio.timeout(0.01):
-            await told.errands.run(ORDER)
+            await recorded.errands.run(ORDER)
 
     with pytest.raises(TimeoutError):
         asyncio.run(story())
 
-    run, kill = told.effects
+    run, kill = recorded.effects
     assert isinstance(run, RunAgent)
     assert kill == KillAgent(run=run.run)

@@ -51,31 +51,31 @@ class FakeRunner:
         assert self.errands.handle_exit(exited)
 
 
-def _installed(folder: Path, *names: AgentName) -> None:
+def _installed(directory: Path, *names: AgentName) -> None:
     for name in names:
-        file = folder / name.provider / name.type
+        file = directory / name.provider / name.type
         file.parent.mkdir(exist_ok=True)
         file.write_text("#!/bin/sh\n")
         file.chmod(0o755)
 
 
-def _book(folder: Path, runner: FakeRunner) -> MetadataCache:
+def _book(directory: Path, runner: FakeRunner) -> MetadataCache:
     runner.errands = AgentCalls("nonce", runner.perform)
-    return MetadataCache((folder,), runner.errands)
+    return MetadataCache((directory,), runner.errands)
 
 
-async def _read(book: MetadataCache, *names: AgentName) -> MetadataResult:
-    return await book.read(names)
+async def _read(cache: MetadataCache, *names: AgentName) -> MetadataResult:
+    return await cache.read(names)
 
 
 def test_agents_are_asked_once_and_remembered(tmp_path: Path) -> None:
     """Each configuration is read with metadata: a run for each would be too slow."""
     _installed(tmp_path, VIP, WEB)
     runner = FakeRunner()
-    book = _book(tmp_path, runner)
+    cache = _book(tmp_path, runner)
 
-    first = asyncio.run(_read(book, VIP, WEB))
-    second = asyncio.run(_read(book, VIP, WEB))
+    first = asyncio.run(_read(cache, VIP, WEB))
+    second = asyncio.run(_read(cache, VIP, WEB))
 
     assert set(first.agents) == {"ocf:clusterd:VIP", "ocf:clusterd:Web"}
     assert first.agents[str(VIP)].parameter("ip") is not None
@@ -88,11 +88,11 @@ def test_a_changed_file_is_asked_again(tmp_path: Path) -> None:
     """Agents are updated while the daemon runs."""
     _installed(tmp_path, VIP)
     runner = FakeRunner()
-    book = _book(tmp_path, runner)
-    asyncio.run(_read(book, VIP))
+    cache = _book(tmp_path, runner)
+    asyncio.run(_read(cache, VIP))
 
     os.utime(tmp_path / "clusterd" / "VIP", (1.0, 1.0))
-    asyncio.run(_read(book, VIP))
+    asyncio.run(_read(cache, VIP))
 
     assert len(runner.runs) == 2
     assert len({each.run for each in runner.runs}) == 2
@@ -127,11 +127,11 @@ def test_nonsense_is_explained_and_not_remembered(tmp_path: Path) -> None:
     """The administrator mends the agent and asks again."""
     _installed(tmp_path, VIP)
     runner = FakeRunner(answers={str(VIP): AgentExited(run="", status=0, stdout="hm")})
-    book = _book(tmp_path, runner)
+    cache = _book(tmp_path, runner)
 
-    described = asyncio.run(_read(book, VIP))
+    described = asyncio.run(_read(cache, VIP))
     runner.answers.clear()
-    again = asyncio.run(_read(book, VIP))
+    again = asyncio.run(_read(cache, VIP))
 
     assert "makes no sense" in described.unusable[str(VIP)]
     assert set(again.agents) == {str(VIP)}

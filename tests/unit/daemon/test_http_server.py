@@ -14,17 +14,17 @@ from tests.fakes.backend import FakeBackend
 from tests.loopback import reserve_port
 
 
-def _answer(folder: Path, request: bytes) -> tuple[str, dict[str, str], str]:
+def _answer(directory: Path, request: bytes) -> tuple[str, dict[str, str], str]:
     """Return status, headers and body of the answer outside any cluster."""
     lifecycle = Lifecycle(
-        Paths(data=folder, run=folder),
+        Paths(data=directory, run=directory),
         lambda _: None,
         lambda _: None,
         is_realtime=False,
     )
     backend = DaemonBackend(lifecycle)
-    exposition = HttpServer(backend.metrics, backend.status, backend.state)
-    head, _, body = asyncio.run(exposition._route(request)).partition(b"\r\n\r\n")
+    server = HttpServer(backend.metrics, backend.status, backend.state)
+    head, _, body = asyncio.run(server._route(request)).partition(b"\r\n\r\n")
     status, *lines = head.decode().split("\r\n")
     return status, dict(each.split(": ", 1) for each in lines), body.decode()
 
@@ -82,16 +82,16 @@ def test_an_agent_check_needs_no_http() -> None:
 
     async def ask(*requests: bytes) -> list[bytes]:
         backend = FakeBackend.with_nodes("n1")
-        exposition = HttpServer(_no_metrics, lambda: None, backend.state)
+        server = HttpServer(_no_metrics, lambda: None, backend.state)
         port = reserve_port()
-        await exposition.start(f"127.0.0.1:{port}")
+        await server.start(f"127.0.0.1:{port}")
         answers = []
         for request in requests:
             reader, writer = await asyncio.open_connection("127.0.0.1", port)
             writer.write(request)
             answers.append(await reader.read())
             writer.close()
-        await exposition.close()
+        await server.close()
         return answers
 
     word, page = asyncio.run(ask(b"node n1\n", b"GET /ready HTTP/1.0\r\n\r\n"))
@@ -112,14 +112,10 @@ def test_concurrent_scrapes_share_a_computation_and_nothing_is_cached() -> None:
         return b"scrape %d" % len(computed)
 
     async def scrape() -> tuple[list[bytes], bytes]:
-        exposition = HttpServer(
-            metrics, lambda: None, FakeBackend.with_nodes("n1").state
-        )
+        server = HttpServer(metrics, lambda: None, FakeBackend.with_nodes("n1").state)
         request = b"GET /metrics HTTP/1.1\r\n\r\n"
-        burst = await asyncio.feed_batched(
-            *(exposition._route(request) for _ in range(50))
-        )
-        return burst, await exposition._route(request)
+        burst = await asyncio.feed_batched(*(server._route(request) for _ in range(50)))
+        return burst, await server._route(request)
 
     burst, later = asyncio.run(scrape())
 

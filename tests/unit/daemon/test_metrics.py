@@ -35,11 +35,13 @@ def test_each_state_is_a_series_that_never_disappears() -> None:
 def test_the_alerts_read_what_is_told() -> None:
     """A metric that was renamed would silence its alert."""
     rules = yaml.safe_load(RULES.read_text())["groups"][0]["rules"]
-    told = set(re.findall(r"^# TYPE (\w+)", _text(FakeBackend.with_nodes("n1")), re.M))
+    recorded = set(
+        re.findall(r"^# TYPE (\w+)", _text(FakeBackend.with_nodes("n1")), re.M)
+    )
 
     read = {
         name for each in rules for name in re.findall(r"clusterd_\w+", each["expr"])
     }
 
     assert len(rules) == len({each["alert"] for each in rules})
-    assert read <= told | OF_THE_ENGINE
+    assert read <= recorded | OF_THE_ENGINE

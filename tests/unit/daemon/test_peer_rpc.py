@@ -30,13 +30,13 @@ class IdleEngine:
         self.runtime = SimpleNamespace(changed=lambda _: asyncio.Event().wait())
 
 
-def _ask(folder, question, state, leader="n2"):
+def _ask(directory, question, state, leader="n2"):
     """Return the answer (None: there is none yet) and whether the node self-deletes."""
 
     async def scene():
         engine, notes = IdleEngine(state, leader), []
         destroying = DestroyProtocol(engine)
-        paths = Paths(data=folder, secrets=folder / "secrets")
+        paths = Paths(data=directory, secrets=directory / "secrets")
         own = CertificateManager(paths.keys, (), notes.append)
         questions = PeerRpcDispatcher(engine, paths, own, destroying, notes.append)
         answering = asyncio.ensure_future(questions.serve("n2", question))

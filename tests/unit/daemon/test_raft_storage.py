@@ -28,17 +28,19 @@ class Saved:
 
 def _write(path: Path, *persists: Persist) -> Saved:
     """Save all of this through the writer, and wait for the disk."""
-    told = Saved()
+    recorded = Saved()
 
     async def write() -> None:
-        disk = RaftStorage(open_log(path), told.tickets.append, told.faults.append)
+        disk = RaftStorage(
+            open_log(path), recorded.tickets.append, recorded.faults.append
+        )
         for each in persists:
             disk.save(each)
         await disk.close()
         await asyncio.sleep(0)  # What the thread told last is called now.
 
     asyncio.run(write())
-    return told
+    return recorded
 
 
 def _read(path: Path) -> Restored:
@@ -90,14 +92,14 @@ def test_what_was_persisted_is_restored(tmp_path: Path) -> None:
     create_log(path, b"state")
     change = Entry(term=3, index=5, kind=EntryKind.CONF_CHANGE_V2, data=b"\x01\x02")
 
-    told = _write(
+    recorded = _write(
         path,
         Persist(ticket=1, hard_state=HARD_STATE, entries=ENTRIES),
         Persist(ticket=2, entries=(change,)),
     )
 
-    assert told.tickets[-1] == 2
-    assert told.faults == []
+    assert recorded.tickets[-1] == 2
+    assert recorded.faults == []
     restored = _read(path)
     assert restored.hard_state == HARD_STATE
     assert restored.entries == (*ENTRIES, change)

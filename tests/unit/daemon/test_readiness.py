@@ -58,10 +58,10 @@ def test_haproxy_is_told_which_nodes_are_gone() -> None:
     backend = FakeBackend.with_nodes("n1", "n2", "n3")
     backend.lose("n2")
 
-    told = [
+    recorded = [
         agent_check_response(f"node {name}\n", backend.state())
         for name in ("n1", "n2", "n9")
     ]
 
-    assert told == ["up\n", "down #lost\n", ""]
+    assert recorded == ["up\n", "down #lost\n", ""]
     assert agent_check_response("GET /ready HTTP/1.0\r\n", backend.state()) is None

@@ -1,4 +1,4 @@
-"""Write docs/reference and docs/man from the programs, or compare (`--check`)."""
+"""Generate docs/reference and docs/man, or check that they are current (`--check`)."""
 
 import difflib
 import os
@@ -21,7 +21,7 @@ AGENTS = ROOT / "resource_agents"
 
 
 def agents_page() -> str:
-    """Return the page of the agents, from what each says of itself."""
+    """Return the agent reference, built from each agent's metadata."""
     parts = [
         "# Resource agents",
         "Generated from the `meta-data` of each agent. How to write one: "
@@ -34,13 +34,13 @@ def agents_page() -> str:
 
 
 def _agent(path: Path) -> list[str]:
-    said = subprocess.run(  # noqa: S603  # Our own agent.
+    process = subprocess.run(  # noqa: S603  # A shipped agent.
         [sys.executable, str(path), "meta-data"],
         capture_output=True,
         text=True,
         check=True,
     )
-    metadata = parse_metadata(said.stdout, AgentName("ocf", "clusterd", path.name))
+    metadata = parse_metadata(process.stdout, AgentName("ocf", "clusterd", path.name))
     return [f"## {path.name}", metadata.description, _parameters(metadata)]
 
 
@@ -55,7 +55,7 @@ def _parameters(metadata: AgentMetadata) -> str:
 
 
 def pages() -> dict[str, str]:
-    """Return every generated page by its place below `docs`."""
+    """Return every generated page by its path under `docs`."""
     return {
         "reference/agents.md": agents_page(),
         "reference/api.md": api_page(),
@@ -68,7 +68,7 @@ def pages() -> dict[str, str]:
 
 
 def main() -> int:
-    """Write the pages, or say which differ."""
+    """Write the pages, or with `--check` print how they differ."""
     if sys.argv[1:] not in ([], ["--check"]):
         sys.stderr.write("usage: scripts/docs [--check]\n")
         return 64

@@ -1,4 +1,4 @@
-"""What is wrong with an agent: its file, its description, what it answers."""
+"""Check a resource agent's file, metadata and exit codes for `agent lint`."""
 
 import os
 import shutil
@@ -18,13 +18,13 @@ from clusterd.model.result import Outcome
 from clusterd.model.status import Operation
 
 _LIMIT = 60.0
-"""Seconds for an action whose limit the description does not say."""
+"""Seconds allowed for an action whose metadata gives no timeout."""
 _NO_ACTION = "no-such-action"
 
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """An action and the exit codes that are right; `why` says so for the others."""
+    """An action to run and its valid exit codes; `why` is shown for any other code."""
 
     action: str
     codes: tuple[int, ...]
@@ -32,55 +32,62 @@ class Step:
     interval: float = 0.0
 
 
-METADATA = Step("meta-data", (0,), "it needs no parameters")
+METADATA = Step("meta-data", (0,), "it must succeed without parameters")
 
 DRY = (
-    Step(_NO_ACTION, (3,), "an action nobody knows is 3, unimplemented"),
-    Step("monitor", (0, 2, 5, 6, 7, 8), "a probe says 7 for what does not run"),
-    Step("validate-all", (0, 2, 3, 5, 6), "it is 0, or 2, 5 or 6"),
+    Step(_NO_ACTION, (3,), "an unknown action must return 3 (unimplemented)"),
+    Step("monitor", (0, 2, 5, 6, 7, 8), "a probe must return 7 for a stopped resource"),
+    Step("validate-all", (0, 2, 3, 5, 6), "it must return 0, 2, 5 or 6"),
 )
-"""Nothing here changes anything."""
+"""Steps that do not change the resource's state."""
 
 LIFE = (
-    Step("monitor", (7,), "nothing runs yet, so a probe says 7"),
-    Step("stop", (0,), "to stop what does not run is a success"),
-    Step("start", (0,), "it must start"),
-    Step("monitor", (0, 8, 190), "it runs", 10.0),
-    Step("start", (0,), "to start what runs already is a success"),
-    Step("monitor", (0, 8, 190), "it still runs", 10.0),
-    Step("stop", (0,), "it must stop"),
-    Step("stop", (0,), "to stop twice is a success"),
-    Step("monitor", (7,), "it does not run any more"),
+    Step("monitor", (7,), "a probe must return 7 before the first start"),
+    Step("stop", (0,), "stopping a stopped resource must succeed"),
+    Step("start", (0,), "the start must succeed"),
+    Step("monitor", (0, 8, 190), "the resource must be running after a start", 10.0),
+    Step("start", (0,), "starting a running resource must succeed"),
+    Step(
+        "monitor",
+        (0, 8, 190),
+        "the resource must be running after a second start",
+        10.0,
+    ),
+    Step("stop", (0,), "the stop must succeed"),
+    Step("stop", (0,), "a second stop must succeed"),
+    Step("monitor", (7,), "it must return 7 after a stop"),
 )
-"""Source: OCF resource agent API 1.1, and what clusters rely on."""
+"""Steps for `--lifecycle`, following the OCF resource agent API 1.1."""
 
 
 def lint_agent(
     agent: AgentHere, params: Mapping[str, str], *, lifecycle: bool
 ) -> list[Finding]:
-    """Return all findings; with `lifecycle` the resource is started and stopped."""
-    found = list(_about_file(agent.file))
-    if agent.name.standard != "ocf" or any(e.weight is Weight.ERROR for e in found):
-        return found
-    # State of its own: what is linted is nobody's resource.
-    with tempfile.TemporaryDirectory(prefix="clusterd-lint-") as folder:
-        settings = RunnerSettings(agent_directories=agent.folders, scratch=Path(folder))
-        told = _run(agent, settings, METADATA, {})
-        found += _about_answer(told, METADATA)
-        found += lint_metadata(told.stdout, agent.name)
-        limits = _limits(told.stdout, agent)
+    """Return all findings. With `lifecycle`, also start and stop the resource."""
+    findings = list(_about_file(agent.file))
+    if agent.name.standard != "ocf" or any(e.weight is Weight.ERROR for e in findings):
+        return findings
+    # Use a private state directory so that no real resource is affected.
+    with tempfile.TemporaryDirectory(prefix="clusterd-lint-") as directory:
+        settings = RunnerSettings(
+            agent_directories=agent.folders, scratch=Path(directory)
+        )
+        metadata = _run(agent, settings, METADATA, {})
+        findings += _about_answer(metadata, METADATA)
+        findings += lint_metadata(metadata.stdout, agent.name)
+        timeouts = _limits(metadata.stdout, agent)
         for step in (*DRY, *(LIFE if lifecycle else ())):
-            limit = limits.get(step.action, _LIMIT)
-            done = _run(agent, settings, step, params, limit)
-            found += _about_answer(done, step, limit)
-    return found
+            timeout = timeouts.get(step.action, _LIMIT)
+            run = _run(agent, settings, step, params, timeout)
+            findings += _about_answer(run, step, timeout)
+    return findings
 
 
 def _limits(metadata: str, agent: AgentHere) -> dict[str, float]:
-    """Return how long each action may take by the agent's own word."""
+    """Return the timeout of each action from the agent's metadata."""
     try:
         actions = parse_metadata(metadata, agent.name).operations
-    except MetadataError:  # A finding of its own.
+    except MetadataError:  # Reported by lint_metadata.
         return {}
     return {each.name: each.timeout for each in actions if each.timeout}
 
@@ -89,9 +96,9 @@ def _about_file(file: Path) -> Iterator[Finding]:
     if not os.access(file, os.X_OK):
         yield _error(f"{file} is not executable (chmod 755)")
     if file.stat().st_mode & 0o022:
-        yield _error(f"others than its owner may write {file} (chmod 755)")
+        yield _error(f"{file} is writable by group or others (chmod 755)")
     if "." in file.name:
-        yield _advice(f"the name of an agent has no dot: {file.name}")
+        yield _advice(f"an agent name should not contain a dot: {file.name}")
     with file.open("rb") as stream:
         first = stream.readline(256)
     if first.startswith(b"\x7fELF"):
@@ -100,7 +107,7 @@ def _about_file(file: Path) -> Iterator[Finding]:
         yield _error("the first line does not name an interpreter (`#!`)")
     elif first.rstrip(b"\n").endswith(b"\r"):
         yield _error(
-            "its lines end with CR LF; Linux looks for an interpreter `...\\r`"
+            "the file has CR LF line endings; Linux would look for interpreter `...\\r`"
         )
     else:
         yield from _about_interpreter(first[2:].decode(errors="replace").split())
@@ -114,22 +121,24 @@ def _about_interpreter(words: list[str]) -> Iterator[Finding]:
         or shutil.which(words[0], path="/usr/sbin:/usr/bin:/sbin:/bin") is None
     ):
         missing = words[0] if words else "the interpreter"
-        yield _error(f"{missing}, named in its first line, is not on this machine")
+        yield _error(
+            f"{missing}, named in its first line, is not installed on this machine"
+        )
 
 
 def _about_answer(
-    done: StandaloneResult, step: Step, limit: float = _LIMIT
+    run: StandaloneResult, step: Step, timeout: float = _LIMIT
 ) -> Iterator[Finding]:
-    result = done.result
+    result = run.result
     if result.outcome is Outcome.TIMEOUT:
-        yield _error(f"`{step.action}` took longer than {limit:g} s")
+        yield _error(f"`{step.action}` took longer than {timeout:g} s")
     elif result.outcome is not Outcome.DONE:
         yield _error(f"`{step.action}`: {result.reason}")
     elif result.code not in step.codes:
         reason = f" ({result.reason})" if result.reason else ""
-        text = f"`{step.action}` answers {int(result.code)}{reason}: {step.why}"
-        is_small = step.action == _NO_ACTION
-        yield _advice(text) if is_small else _error(text)
+        text = f"`{step.action}` returned {int(result.code)}{reason}: {step.why}"
+        is_minor = step.action == _NO_ACTION
+        yield _advice(text) if is_minor else _error(text)
 
 
 def _run(
@@ -137,7 +146,7 @@ def _run(
     settings: RunnerSettings,
     step: Step,
     params: Mapping[str, str],
-    limit: float = _LIMIT,
+    timeout: float = _LIMIT,
 ) -> StandaloneResult:
     operation = Operation(
         operation_id="lint",
@@ -146,7 +155,7 @@ def _run(
         instance=InstanceName(f"lint-{os.getpid()}"),
         operation=step.action,
         interval=step.interval,
-        timeout=limit,
+        timeout=timeout,
         agent=str(agent.name),
         params=params,
     )

@@ -1,4 +1,4 @@
-"""Options of the commands that need no daemon: agents are files of this machine."""
+"""Options of the `agent` commands, which work on local files without a daemon."""
 
 import functools
 from collections.abc import Callable, Sequence
@@ -12,34 +12,35 @@ from clusterd.cli.session import Session, wants_colour
 
 T = TypeVar("T")
 _VALUE_MAX = 64 << 10
-"""Bytes of one parameter; a name and a value must fit the kernel's 128 KiB."""
+"""Maximum bytes per value; Linux limits one environment entry to 128 KiB."""
 
 
 def local_options(
     *formats: str,
 ) -> Callable[[Callable[..., T]], Callable[..., T]]:
-    """Add `-o`, `--no-color` and `--folder`; pass on a Session first."""
+    """Add `-o`, `--no-color` and `--folder`, and pass a Session as first argument."""
     allowed = formats or ("table", "json", "yaml")
 
     def decorate(function: Callable[..., T]) -> Callable[..., T]:
         @functools.wraps(function)
         def wrapper(*, output: str | None, no_color: bool, **rest: object) -> T:
-            before = click.get_current_context().find_root().obj or Globals()
-            if output is None and before.output in allowed:
-                output = before.output
-            is_coloured = wants_colour(refused=no_color or before.no_color)
+            global_options = click.get_current_context().find_root().obj or Globals()
+            if output is None and global_options.output in allowed:
+                output = global_options.output
+            is_coloured = wants_colour(refused=no_color or global_options.no_color)
             session = Session(output=output or allowed[0], is_coloured=is_coloured)
             return function(session, **rest)
 
         for option in (
             click.option(
-                "--folder", "folders", multiple=True, metavar="DIR",
-                help="Where providers of OCF agents are; may be repeated."
-                "  [default: those of clusterd, then /usr/lib/ocf/resource.d]",
+                "--folder", "directories", multiple=True, metavar="DIR",
+                help="Directory that contains OCF provider directories; may be"
+                " repeated.  [default: the agents shipped with clusterd, then"
+                " /usr/lib/ocf/resource.d]",
             ),
-            click.option("--no-color", is_flag=True, help="Never use colours."),
+            click.option("--no-color", is_flag=True, help="Disable colored output."),
             click.option(
-                "-o", "--output", type=click.Choice(allowed), help="How to print."
+                "-o", "--output", type=click.Choice(allowed), help="Output format."
             ),
         ):  # fmt: skip
             wrapper = option(wrapper)
@@ -49,42 +50,46 @@ def local_options(
 
 
 def parameter_options(function: Callable[..., T]) -> Callable[..., T]:
-    """Add parameters: `NAME=VALUE` behind the rest, or `--param NAME=VALUE`."""
+    """Accept agent parameters as trailing `NAME=VALUE` or as `--param NAME=VALUE`."""
     function = click.option(
-        "--param", "-p", "named", multiple=True, metavar="NAME=VALUE",
-        help="A parameter; NAME=@FILE reads it, so that no secret is in `ps`.",
+        "--param", "-p", "param_options", multiple=True, metavar="NAME=VALUE",
+        help="Agent parameter; NAME=@FILE reads the value from a file, which keeps"
+        " secrets out of `ps`.",
     )(function)  # fmt: skip
-    return click.argument("plain", nargs=-1, metavar="[NAME=VALUE]...")(function)
+    return click.argument("param_args", nargs=-1, metavar="[NAME=VALUE]...")(function)
 
 
 limit_option = click.option(
-    "--timeout", "limit", type=Duration(),
-    help="The time limit of the operation.  [default: as the agent advises]",
+    "--timeout", "timeout", type=Duration(),
+    help="Operation timeout.  [default: from the agent's metadata]",
 )  # fmt: skip
 
 
-def pairs(given: Sequence[str]) -> dict[str, str]:
-    """Read `NAME=VALUE` and `NAME=@FILE`; raises UsageFault."""
-    found: dict[str, str] = {}
-    for each in given:
-        name, equals, value = each.partition("=")
+def pairs(arguments: Sequence[str]) -> dict[str, str]:
+    """Parse `NAME=VALUE` and `NAME=@FILE` arguments. Raises CommandLineError."""
+    values: dict[str, str] = {}
+    for argument in arguments:
+        name, equals, value = argument.partition("=")
         if not equals or not name:
-            raise UsageFault(f"`{name}` is not NAME=VALUE")
-        if name in found:
+            raise UsageFault(f"invalid argument `{name}`: expected NAME=VALUE")
+        if name in values:
             raise UsageFault(f"`{name}` is given twice")
-        found[name] = _read(name, value[1:]) if value.startswith("@") else value
-        if "\0" in found[name]:
-            raise UsageFault(f"`{name}` holds a NUL byte, which no environment can")
-        if len(found[name].encode(errors="surrogateescape")) > _VALUE_MAX:
-            raise UsageFault(f"`{name}` is longer than {_VALUE_MAX} bytes")
-    return found
+        values[name] = _read(name, value[1:]) if value.startswith("@") else value
+        if "\0" in values[name]:
+            raise UsageFault(
+                f"the value of `{name}` contains a NUL byte, which an environment"
+                " variable cannot hold"
+            )
+        if len(values[name].encode(errors="surrogateescape")) > _VALUE_MAX:
+            raise UsageFault(f"the value of `{name}` is longer than {_VALUE_MAX} bytes")
+    return values
 
 
 def _read(name: str, file: str) -> str:
-    """Return the content of a file without its last line break."""
+    """Return the content of a file without its trailing newline."""
     try:
         text = Path(file).read_text(encoding="utf-8", errors="surrogateescape")
-    except OSError as fault:
-        why = (fault.strerror or "").lower()
+    except OSError as error:
+        why = (error.strerror or "").lower()
         raise UsageFault(f"`{name}`: {file}: {why}") from None
     return text.removesuffix("\n")

@@ -10,14 +10,11 @@ from clusterd.host.standalone_run import StandaloneResult
 HIDDEN = "(hidden: --show-secrets)"
 _SUSPICIOUS = ("passw", "secret", "token", "credential")
 _SHORT = 4
-"""Characters; a shorter value would be found everywhere in a text."""
+"""Shorter values are not masked in free text: they would match too often."""
 
 
 def secret_names(agent: AgentHere, params: Mapping[str, str]) -> frozenset[str]:
-    """Return the names of the given parameters that are secrets.
-
-    What the agent marks so; if it cannot be asked, what sounds like one.
-    """
+    """Return the parameters that are marked private or are named like a secret."""
     try:
         private = {e.name for e in metadata_of(agent).parameters if e.private}
     except ApiError:
@@ -29,14 +26,14 @@ def secret_names(agent: AgentHere, params: Mapping[str, str]) -> frozenset[str]:
 def veiled(
     done: StandaloneResult, params: Mapping[str, str], names: frozenset[str]
 ) -> StandaloneResult:
-    """Return what came of a run without the values of these parameters."""
+    """Return the run with the values of the parameters in `names` masked."""
     values = sorted((params[name] for name in names), key=len, reverse=True)
-    long = [each for each in values if len(each) >= _SHORT]
+    maskable = [each for each in values if len(each) >= _SHORT]
     return replace(
         done,
-        stdout=_struck(done.stdout, long),
-        stderr=_struck(done.stderr, long),
-        result=replace(done.result, reason=_struck(done.result.reason, long)),
+        stdout=_struck(done.stdout, maskable),
+        stderr=_struck(done.stderr, maskable),
+        result=replace(done.result, reason=_struck(done.result.reason, maskable)),
         environment={
             name: HIDDEN if name.removeprefix("OCF_RESKEY_") in names else value
             for name, value in done.environment.items()

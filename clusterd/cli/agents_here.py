@@ -1,4 +1,4 @@
-"""Agents of this machine, looked at without any daemon."""
+"""Find the resource agents installed on this machine and read their metadata."""
 
 import os
 import tempfile
@@ -22,12 +22,12 @@ from clusterd.model.agent import AgentMetadata, AgentName
 
 _AT_ONCE = 4
 _LIST_LIMIT = 10.0
-"""Seconds one agent of a list has to say what it is."""
+"""Seconds allowed for each `meta-data` call when listing agents."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AgentHere:
-    """An agent, and the OCF path list that leads to its file."""
+    """An agent file and the OCF search path under which it is found."""
 
     name: AgentName
     file: Path
@@ -35,75 +35,81 @@ class AgentHere:
 
 
 @contextmanager
-def agent_called(text: str, folders: Sequence[Path]) -> Iterator[AgentHere]:
-    """Find what the user means: a name, its last part, or the path of a file.
+def agent_called(text: str, directories: Sequence[Path]) -> Iterator[AgentHere]:
+    """Resolve a full agent name, a bare agent type or a file path.
 
-    A file need not be installed: for as long as this lasts it is `ocf:local:FILE`.
-    Raises AnswerFault.
+    A file need not be installed: inside the context it is available as
+    `ocf:local:FILE`. Raises AnswerFault.
     """
     if "/" not in text:
-        yield _installed(text, tuple(folders))
+        yield _installed(text, tuple(directories))
         return
     file = Path(text).absolute()
     if not file.is_file():
-        raise ApiError(_fault("E-UNKNOWN-AGENT", f"there is no file {file}"))
-    with tempfile.TemporaryDirectory(prefix="clusterd-agent-") as place:
-        provider = Path(place, "local")
+        raise ApiError(_fault("E-UNKNOWN-AGENT", f"agent file {file} does not exist"))
+    with tempfile.TemporaryDirectory(prefix="clusterd-agent-") as directory:
+        provider = Path(directory, "local")
         provider.mkdir()
         (provider / file.name).symlink_to(file)
         name = AgentName("ocf", "local", file.name)
-        yield AgentHere(name=name, file=file, folders=(Path(place),))
+        yield AgentHere(name=name, file=file, folders=(Path(directory),))
 
 
 def metadata_of(agent: AgentHere) -> AgentMetadata:
-    """Return what it says of itself. Raises AnswerFault."""
+    """Run the agent's `meta-data` action and parse it. Raises AnswerFault."""
     try:
         return load_agent_metadata(agent.name, agent.folders)
-    except (AgentUnreadableError, MetadataError) as fault:
-        raise ApiError(_fault("E-AGENT", str(fault), Exit.REFUSED)) from fault
+    except (AgentUnreadableError, MetadataError) as error:
+        raise ApiError(_fault("E-AGENT", str(error), Exit.REFUSED)) from error
 
 
 def described(
-    names: Sequence[AgentName], folders: Sequence[Path]
+    names: Sequence[AgentName], directories: Sequence[Path]
 ) -> list[AgentMetadata]:
-    """Return what all these say of themselves; the mute ones say why in a sentence."""
+    """Read metadata in parallel; for a broken agent the summary is the error."""
 
-    def one(name: AgentName) -> AgentMetadata:
+    def read(name: AgentName) -> AgentMetadata:
         try:
-            return load_agent_metadata(name, folders, _LIST_LIMIT)
-        except (AgentUnreadableError, MetadataError) as fault:
-            return AgentMetadata(name=name, summary=f"unusable: {fault}")
+            return load_agent_metadata(name, directories, _LIST_LIMIT)
+        except (AgentUnreadableError, MetadataError) as error:
+            return AgentMetadata(name=name, summary=f"unusable: {error}")
 
     with ThreadPoolExecutor(_AT_ONCE) as pool:
-        return list(pool.map(one, names))
+        return list(pool.map(read, names))
 
 
-def _installed(text: str, folders: tuple[Path, ...]) -> AgentHere:
-    name = _meant(text, folders)
-    file = find_agent(name, folders)
+def _installed(text: str, directories: tuple[Path, ...]) -> AgentHere:
+    name = _meant(text, directories)
+    file = find_agent(name, directories)
     if file is None:
-        raise ApiError(unknown_agent(text, map(str, list_all_agents(folders))))
-    return AgentHere(name=name, file=file, folders=folders)
+        raise ApiError(unknown_agent(text, map(str, list_all_agents(directories))))
+    return AgentHere(name=name, file=file, folders=directories)
 
 
-def _meant(text: str, folders: Sequence[Path]) -> AgentName:
-    """Read a name; a word alone is the type of the only agent that has it."""
+def _meant(text: str, directories: Sequence[Path]) -> AgentName:
+    """Parse an agent name; a bare type must match exactly one agent."""
     try:
         return AgentName.parse(text)
     except ValueError:
         pass
-    known = [each for each in list_all_agents(folders) if each.type == text]
-    ours = [each for each in known if each.standard in ("ocf", "fence")] or known
-    if len(ours) == 1:
-        return ours[0]
-    if not ours:
-        raise ApiError(unknown_agent(text, map(str, list_all_agents(folders))))
-    names = ", ".join(map(str, ours))
-    raise ApiError(_fault("E-AGENT", f"`{text}` may be {names}", Exit.USAGE))
+    matches = [each for each in list_all_agents(directories) if each.type == text]
+    preferred = [
+        each for each in matches if each.standard in ("ocf", "fence")
+    ] or matches
+    if len(preferred) == 1:
+        return preferred[0]
+    if not preferred:
+        raise ApiError(unknown_agent(text, map(str, list_all_agents(directories))))
+    names = ", ".join(map(str, preferred))
+    raise ApiError(
+        _fault(
+            "E-AGENT", f"agent `{text}` is ambiguous; it matches {names}", Exit.USAGE
+        )
+    )
 
 
 def unknown_agent(name: str, known: Iterator[str]) -> Fault:
-    """Return the fault that says so, with the nearest name."""
+    """Return the error for an unknown agent, with the closest name."""
     names = list(known)
     near = get_close_matches(name, names, n=1, cutoff=0.4)
     tail = f" Did you mean {near[0]}?" if near else ""
@@ -111,7 +117,7 @@ def unknown_agent(name: str, known: Iterator[str]) -> Fault:
 
 
 def folders_of(given: Sequence[str]) -> tuple[Path, ...]:
-    """Return the OCF path list: as given, else as the environment says, else usual."""
+    """Return the given directories, or else the shipped agents and $OCF_ROOT."""
     path = os.environ.get("OCF_ROOT", "/usr/lib/ocf")
     return tuple(map(Path, given)) or (
         BUILTIN_AGENT_DIRECTORY,

@@ -1,4 +1,4 @@
-"""What every changing command does: show, ask, change, wait, say how it went."""
+"""The flow of commands that change state: preview, confirm, commit and wait."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -15,7 +15,7 @@ from clusterd.state.documents import Health, HistoryDocument
 
 
 class MannerOptions(TypedDict):
-    """The options of `cli.options.changing_options`, as click passes them."""
+    """The options added by `change_options`, as click passes them."""
 
     dry_run: bool
     yes: bool
@@ -26,7 +26,7 @@ class MannerOptions(TypedDict):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Manner:
-    """How a change is made, from the options every changing command has."""
+    """How to make a change: dry run, confirmation, waiting and idempotency key."""
 
     dry_run: bool
     yes: bool
@@ -36,7 +36,7 @@ class Manner:
 
 
 def manner_of(options: MannerOptions) -> Manner:
-    """Return how a change is made, from options that may be more."""
+    """Extract the ChangeMode from options that may contain other keys."""
     return Manner(
         dry_run=options["dry_run"],
         yes=options["yes"],
@@ -47,9 +47,10 @@ def manner_of(options: MannerOptions) -> Manner:
 
 
 class ChangeDocument(ChangeAnswer):
-    """A change, or what it would lead to (`foreseen`).
+    """The result of a change, or its preview (`foreseen`).
 
-    `settled` None: nobody waited. Else `events` happened meanwhile, in `seconds`.
+    `settled` is null if the command did not wait. Otherwise `events` lists what
+    happened while it waited for `seconds`.
     """
 
     foreseen: NotRequired[OutlookDocument]
@@ -60,102 +61,103 @@ class ChangeDocument(ChangeAnswer):
 
 
 class Seen(ChangeDocument):
-    """The answer to a dry run, with the state from which `foreseen` is worked out."""
+    """A dry-run response, with the state from which the preview is computed."""
 
     state: NotRequired[Json]
 
 
 _INTERRUPTING = frozenset({"standby", "move", "ban", "pin", "restart", "attribute-set"})
-"""A person is shown what these lead to, and asked if something is interrupted."""
+"""On a terminal these are previewed, and confirmed if they interrupt a resource."""
 _NOTHING = OutlookDocument(steps=0, interruptions=[])
 
 
 def carry_out(
     session: Session,
-    verb: str,
+    method: str,
     args: Mapping[str, Json],
-    manner: Manner,
+    mode: Manner,
     undo: str = "",
-    verdict: Callable[[], str] = str,
+    summarize: Callable[[], str] = str,
 ) -> int:
-    """Make a change and return the exit code. Raises AnswerFault, click.Abort.
+    """Request a change and return the exit code. Raises AnswerFault, click.Abort.
 
-    `verdict` is what the user came for, told when the cluster has settled.
+    `undo` is the command that reverts it. `summarize` returns a final message, which is
+    printed once the cluster has settled.
     """
-    args = {**args, "request_id": manner.request_id}
-    if manner.dry_run:
-        return _show_only(session, verb, args)
-    asks = verb in _INTERRUPTING and session.is_terminal and not manner.yes
-    if asks:
-        seen = _foresee(session, verb, args)
-        _tell(session, seen)
-        if seen.get("foreseen", _NOTHING)["interruptions"]:
+    args = {**args, "request_id": mode.request_id}
+    if mode.dry_run:
+        return _show_only(session, method, args)
+    must_confirm = method in _INTERRUPTING and session.is_terminal and not mode.yes
+    if must_confirm:
+        preview = _foresee(session, method, args)
+        _tell(session, preview)
+        if preview.get("foreseen", _NOTHING)["interruptions"]:
             click.confirm("Proceed?", abort=True, err=True)
-    answer = cast("ChangeAnswer", session.change(verb, args))
-    if not session.is_data and not asks:
-        _tell(session, answer)
+    response = cast("ChangeAnswer", session.change(method, args))
+    if not session.is_data and not must_confirm:
+        _tell(session, response)
     waited: Waited | None = None
-    if answer["changed"] and should_wait(
-        session, manner.wait_for, no_wait=manner.no_wait
+    if response["changed"] and should_wait(
+        session, mode.wait_for, no_wait=mode.no_wait
     ):
         try:
-            waited = wait_settled(session, answer["index"], manner.wait_for)
+            waited = wait_settled(session, response["index"], mode.wait_for)
         except KeyboardInterrupt:
             return interrupted()
-    code = _conclude(session, answer, waited, undo)
+    code = _conclude(session, response, waited, undo)
     if waited is not None and not session.is_data:
-        told = verdict()
-        if told:
-            session.say(told)
+        summary = summarize()
+        if summary:
+            session.say(summary)
     return code
 
 
-def _foresee(session: Session, verb: str, args: Mapping[str, Json]) -> Seen:
-    asked = {**args, "dry_run": True, "with_state": True}
-    seen = cast("Seen", session.change(verb, asked))
-    if "state" in seen:
-        # Decides in this process, which takes a scheduler.
+def _foresee(session: Session, method: str, args: Mapping[str, Json]) -> Seen:
+    request = {**args, "dry_run": True, "with_state": True}
+    preview = cast("Seen", session.change(method, request))
+    if "state" in preview:
+        # Deferred: the preview loads the scheduler.
         from clusterd.cli.foreseeing import with_state  # noqa: PLC0415
 
-        seen["foreseen"] = with_state(session, seen.pop("state"))
-    return seen
+        preview["foreseen"] = with_state(session, preview.pop("state"))
+    return preview
 
 
-def _show_only(session: Session, verb: str, args: Mapping[str, Json]) -> int:
-    seen = _foresee(session, verb, args)
+def _show_only(session: Session, method: str, args: Mapping[str, Json]) -> int:
+    preview = _foresee(session, method, args)
     if session.is_data:
-        session.data(ChangeDocument, seen)
+        session.data(ChangeDocument, preview)
     else:
-        _tell(session, seen)
+        _tell(session, preview)
         session.say("Nothing was changed.")
-    return int(Exit.DIFFERS if seen["would_change"] else Exit.DONE)
+    return int(Exit.DIFFERS if preview["would_change"] else Exit.DONE)
 
 
-def _tell(session: Session, answer: ChangeAnswer | Seen) -> None:
-    for asked in answer["summary"]:
-        session.write(asked)
-    for planned in answer["plan"] or ():
+def _tell(session: Session, response: ChangeAnswer | Seen) -> None:
+    for change in response["summary"]:
+        session.write(change)
+    for planned in response["plan"] or ():
         session.write(f"  {planned}")
-    breaks = breaks_picture(cast("Seen", answer).get("foreseen"))
-    if breaks:
-        session.draw(breaks)
+    interruptions = breaks_picture(cast("Seen", response).get("foreseen"))
+    if interruptions:
+        session.draw(interruptions)
 
 
 def _conclude(
-    session: Session, answer: ChangeAnswer, waited: Waited | None, undo: str
+    session: Session, response: ChangeAnswer, waited: Waited | None, undo: str
 ) -> int:
     if session.is_data:
-        session.data(ChangeDocument, _outcome(answer, waited))
+        session.data(ChangeDocument, _outcome(response, waited))
     elif waited is not None:
         session.write(waited.verdict())
-    if undo and answer["changed"] and not session.is_data:
+    if undo and response["changed"] and not session.is_data:
         session.say(f"To undo: {undo}")
     failed = waited is not None and bool(waited.failures())
     return int(Exit.REFUSED if failed else Exit.DONE)
 
 
-def _outcome(answer: ChangeAnswer, waited: Waited | None) -> ChangeDocument:
-    document = cast("ChangeDocument", answer)
+def _outcome(response: ChangeAnswer, waited: Waited | None) -> ChangeDocument:
+    document = cast("ChangeDocument", response)
     if waited is None:
         return {**document, "settled": None}
     return {

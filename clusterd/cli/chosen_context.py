@@ -1,7 +1,7 @@
-"""Which cluster is meant when none is named.
+"""Read the name of the current context (the default remote cluster).
 
-Light, because every command asks: `pathlib` alone would cost as much as all
-the rest of this room that `status` needs.
+Every command imports this module, so it avoids `pathlib`, which would take as long to
+import as everything else that `status` needs from this package.
 """
 
 import os
@@ -11,13 +11,13 @@ CHOSEN = "context"
 
 
 def folder() -> str:
-    """Return where the access files of this account are."""
+    """Return the directory that holds this user's access files."""
     home = os.environ.get("XDG_CONFIG_HOME") or os.path.expanduser("~/.config")  # noqa: PTH111  # See above.
     return f"{home}/clusterd"
 
 
 def chosen() -> str:
-    """Return the context that is used unless another one is named; empty: none."""
+    """Return the name of the current context, or "" for the local daemon."""
     try:
         with open(f"{folder()}/{CHOSEN}") as file:  # noqa: PTH123  # See above.
             return file.read().strip()

@@ -1,4 +1,4 @@
-"""The file a `config` command is about, put together if it includes others."""
+"""Read the FILE argument of `config` commands, expanding includes and variables."""
 
 import sys
 from collections.abc import Callable
@@ -15,10 +15,10 @@ T = TypeVar("T")
 
 
 class FileOptions(TypedDict):
-    """The options of `file_options`, as click passes them."""
+    """The options added by `file_options`, as click passes them."""
 
     file: str | None
-    named: str | None
+    file_option: str | None
     variables: tuple[str, ...]
 
 
@@ -26,7 +26,7 @@ def file_options(function: Callable[..., T]) -> Callable[..., T]:
     """Add FILE, or `-f FILE`, and `--var`."""
     function = click.option(
         "--var", "variables", multiple=True, metavar="NAME=VALUE",
-        help="A value for ${NAME}; before those below `variables` in FILE.",
+        help="Set variable ${NAME}; overrides `variables` in FILE.",
     )(function)  # fmt: skip
     return file_argument(function)
 
@@ -34,36 +34,38 @@ def file_options(function: Callable[..., T]) -> Callable[..., T]:
 def file_argument(function: Callable[..., T]) -> Callable[..., T]:
     """Add FILE, or `-f FILE`."""
     function = click.option(
-        "-f", "--file", "named", metavar="FILE", help="- is stdin."
+        "-f", "--file", "file_option", metavar="FILE", help="Input file; - reads stdin."
     )(function)
     return click.argument("file", required=False)(function)
 
 
 def text_of_file(options: FileOptions) -> tuple[str, str]:
-    """Return the configuration a file stands for and what to call it."""
-    # Load yaml.
+    """Return the expanded configuration text and its name for diagnostics."""
+    # Deferred: these load yaml.
     from clusterd.cli.rewriting import in_words  # noqa: PLC0415
     from clusterd.config.editing.includes import expand_includes  # noqa: PLC0415
 
-    data, path = data_of_file(options["file"], options["named"], REQUEST_BYTES)
-    folder = Path() if path == "<stdin>" else Path(path).parent
+    data, path = data_of_file(options["file"], options["file_option"], REQUEST_BYTES)
+    directory = Path() if path == "<stdin>" else Path(path).parent
 
     def read(name: str) -> str:
-        return data_of_file(str(folder / name), None, REQUEST_BYTES)[0].decode(
+        return data_of_file(str(directory / name), None, REQUEST_BYTES)[0].decode(
             "utf-8", "surrogateescape"
         )
 
     text = data.decode("utf-8", "surrogateescape")
     with in_words():
-        whole = expand_includes(text, read, pairs(options["variables"]))
-    return whole, path if whole == text else f"{path} (put together)"
+        expanded = expand_includes(text, read, pairs(options["variables"]))
+    return expanded, path if expanded == text else f"{path} (expanded)"
 
 
-def data_of_file(file: str | None, named: str | None, limit: int) -> tuple[bytes, str]:
-    """Return the content of a file, at most `limit` bytes, and what to call it."""
-    if (file is None) == (named is None):
-        raise UsageFault("name one file (- is stdin)")
-    path = file or named or "-"
+def data_of_file(
+    file: str | None, file_option: str | None, limit: int
+) -> tuple[bytes, str]:
+    """Return the content of a file of at most `limit` bytes, and its display name."""
+    if (file is None) == (file_option is None):
+        raise UsageFault("specify exactly one file (- for stdin)")
+    path = file or file_option or "-"
     if path == "-":
         data, path = sys.stdin.buffer.read(limit + 1), "<stdin>"
     else:
@@ -72,5 +74,5 @@ def data_of_file(file: str | None, named: str | None, limit: int) -> tuple[bytes
         except OSError as error:
             raise UsageFault(f"{path}: {(error.strerror or '').lower()}") from None
     if len(data) > limit:
-        raise UsageFault(f"{path}: longer than {limit} bytes")
+        raise UsageFault(f"{path}: file is larger than {limit} bytes")
     return data, path

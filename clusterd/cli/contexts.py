@@ -1,4 +1,4 @@
-"""Clusters elsewhere: one access file each, and which of them is chosen."""
+"""Store contexts: one access file per remote cluster, and the current selection."""
 
 import os
 from pathlib import Path
@@ -10,7 +10,7 @@ _SUFFIX = ".access"
 
 
 def folder() -> Path:
-    """Return where the access files of this account are."""
+    """Return the directory that holds this user's access files."""
     return Path(chosen_context.folder())
 
 
@@ -20,12 +20,12 @@ def names() -> list[str]:
 
 
 def file_of(name: str) -> Path:
-    """Return where the access file of this context is, or would be."""
+    """Return the path of a context's access file, which need not exist."""
     return folder() / f"{name}{_SUFFIX}"
 
 
 def choose(name: str) -> None:
-    """Use this context from now on; empty: the daemon of this machine."""
+    """Make this the current context; "" selects the local daemon."""
     file = folder() / CHOSEN
     if name:
         file.write_text(f"{name}\n")
@@ -34,7 +34,7 @@ def choose(name: str) -> None:
 
 
 def keep(name: str, text: str) -> None:
-    """Write an access file that only this account can read."""
+    """Write an access file that only this user can read."""
     folder().mkdir(mode=0o700, parents=True, exist_ok=True)
     file = file_of(name)
     file.unlink(missing_ok=True)
@@ -44,7 +44,7 @@ def keep(name: str, text: str) -> None:
 
 
 def forget(name: str) -> None:
-    """Remove the access file, and the choice if it was this one."""
+    """Delete a context, and deselect it if it was the current one."""
     file_of(name).unlink()
     if chosen() == name:
         choose("")

@@ -1,4 +1,4 @@
-"""The JSON Schema of what `-o json` prints, from the types themselves.
+"""Generate the JSON Schema of `-o json` output from the document types.
 
 `scripts/docs` writes it to docs/reference/documents.schema.json.
 """
@@ -31,9 +31,9 @@ from clusterd.cli.kinds import API_VERSION, kind_of
 
 DIALECT = "https://json-schema.org/draft/2020-12/schema"
 _TOLD = re.compile(r"\.(data|items|line)\(\s*([A-Z]\w+),")
-"""The methods of Session that print for programs, with the shape they are given."""
+"""Matches the Session calls that print a document, and captures its type."""
 _JSON = get_type_hints(LocalClient.request)["return"]
-"""How the recursive type `Json` looks when it was resolved."""
+"""The resolved form of the recursive type `Json`."""
 _SCALARS: dict[object, str] = {
     str: "string",
     int: "integer",
@@ -49,15 +49,18 @@ def documents_schema_text() -> str:
 
 
 def documents_schema() -> dict[str, Any]:
-    """Return the schema that every answer fits; `kind` says which definition."""
+    """Return the schema of all documents; `kind` selects the definition."""
     kinds = dict(sorted(_kinds(), key=itemgetter(0)))
-    shapes = _Shapes()
-    answers = {kind: shapes.schema(hint) for kind, hint in kinds.items()}
+    builder = _Shapes()
+    schemas = {kind: builder.schema(hint) for kind, hint in kinds.items()}
     return {
         "$schema": DIALECT,
-        "title": f"What clusterctl tells programs ({API_VERSION})",
-        "description": "Times named `wall`: seconds since 1970; others: seconds."
-        " More keys may come; none goes without a new apiVersion.",
+        "title": f"clusterctl JSON and YAML output ({API_VERSION})",
+        "description": (
+            "Fields with `wall` in their name are Unix timestamps; other times are"
+            " in seconds. Keys may be added, but are removed only with a new"
+            " apiVersion."
+        ),
         "type": "object",
         "required": ["apiVersion", "kind"],
         "properties": {
@@ -65,42 +68,42 @@ def documents_schema() -> dict[str, Any]:
             "kind": {"enum": [*kinds]},
         },
         "allOf": [
-            {"if": {"properties": {"kind": {"const": kind}}}, "then": answer}
-            for kind, answer in answers.items()
+            {"if": {"properties": {"kind": {"const": kind}}}, "then": schema}
+            for kind, schema in schemas.items()
         ],
-        "$defs": dict(sorted(shapes.definitions.items())),
+        "$defs": dict(sorted(builder.definitions.items())),
     }
 
 
 def _kinds() -> Iterator[tuple[str, Any]]:
-    """Yield every kind with its shape, found where commands print it."""
+    """Yield each kind and its type, found by searching the commands' source."""
     package = clusterd.cli
     for each in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
         module = import_module(each.name)
-        for how, name in _TOLD.findall(inspect.getsource(module)):
+        for method, name in _TOLD.findall(inspect.getsource(module)):
             shape = getattr(module, name)
-            if how == "items":
+            if method == "items":
                 yield f"{kind_of(shape)}List", _Listed(shape)
             else:
                 yield kind_of(shape), shape
 
 
 class _Listed:
-    """Several documents of one shape; see `kinds.listed`."""
+    """A list of documents of one type; see `document_kinds.wrap_list`."""
 
     def __init__(self, shape: type) -> None:
         self.shape = shape
 
 
 class _Shapes:
-    """Turns types into schemas; those with keys get a definition each."""
+    """Converts types to schemas, with one `$defs` entry per TypedDict or dataclass."""
 
     def __init__(self) -> None:
         self.definitions: dict[str, dict[str, Any]] = {}
         self._known: dict[str, type] = {}
 
     def schema(self, hint: Any) -> dict[str, Any]:
-        """Return the schema of what a type allows."""
+        """Return the schema of a type hint."""
         if isinstance(hint, _Listed):
             items = {"type": "array", "items": self.schema(hint.shape)}
             return {"required": ["items"], "properties": {"items": items}}
@@ -118,7 +121,7 @@ class _Shapes:
         origin, parts = get_origin(hint), get_args(hint)
         if origin is Literal:
             return {"enum": [*parts]}
-        if origin in (Annotated, NotRequired):  # Annotated: JSON made of something.
+        if origin in (Annotated, NotRequired):  # The last argument is the real type.
             return self.schema(parts[-1])
         if origin in (Union, types.UnionType):
             return {"anyOf": [self.schema(each) for each in parts]}
@@ -133,7 +136,7 @@ class _Shapes:
         if name not in self._known:
             self._known[name] = shape
             self.definitions[name] = self._object(shape)
-        assert self._known[name] is shape, f"two shapes are called {name}"
+        assert self._known[name] is shape, f"two types have the kind {name}"
         return {"$ref": f"#/$defs/{name}"}
 
     def _object(self, shape: type) -> dict[str, Any]:

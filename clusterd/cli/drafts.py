@@ -1,6 +1,6 @@
-"""Drafts: configurations being prepared, in files of the user who prepares them.
+"""Configuration drafts, stored in the user's state directory.
 
-While a draft is in use, commands that change the configuration change the draft.
+While a draft is active, commands that edit the configuration edit the draft instead.
 """
 
 import os
@@ -17,7 +17,7 @@ _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_-]{0,63}")
 
 @dataclass(frozen=True, slots=True)
 class Draft:
-    """A text and the version it was begun from."""
+    """A configuration text and the version it is based on."""
 
     name: str
     base: int
@@ -25,18 +25,18 @@ class Draft:
 
 
 def folder() -> Path:
-    """Return where drafts and texts being edited are kept; only their user reads it."""
+    """Return the private directory for drafts and unfinished edits."""
     home = os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state"
     return Path(home) / "clusterd"
 
 
 def keep(draft: Draft) -> None:
-    """Save a draft; an earlier text of it is replaced as a whole or not at all."""
+    """Save a draft, atomically replacing its previous text."""
     save(_path(draft.name), f"# draft of v{draft.base}\n{draft.text}")
 
 
 def save(path: Path, text: str) -> None:
-    """Write a text that only its user may read."""
+    """Atomically write a file that only this user can read."""
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     new = path.with_name(f"{path.name}.new")
     new.unlink(missing_ok=True)
@@ -46,35 +46,35 @@ def save(path: Path, text: str) -> None:
 
 
 def draft_of(name: str) -> Draft:
-    """Return a draft. Raises AnswerFault when there is none."""
+    """Load a draft. Raises AnswerFault if it does not exist."""
     try:
         head, _, text = _path(name).read_text(encoding="utf-8").partition("\n")
     except FileNotFoundError:
-        told = f'no draft "{name}"'
-        hint = f"there are: {', '.join(names())}" if names() else ""
+        message = f'no draft "{name}"'
+        hint = f"available: {', '.join(names())}" if names() else ""
         hint = hint or f"clusterctl config draft new {name}"
         raise ApiError(
-            Fault(code="E-UNKNOWN", text=told, hint=hint, exit=Exit.NOT_FOUND)
+            Fault(code="E-UNKNOWN", text=message, hint=hint, exit=Exit.NOT_FOUND)
         ) from None
     return Draft(name, int(head.rpartition("v")[2]), text)
 
 
 def names() -> list[str]:
-    """Return the names of all drafts of this user."""
+    """Return the names of this user's drafts."""
     return sorted(each.stem for each in folder().glob("*.draft"))
 
 
 def use(name: str | None) -> None:
-    """Let commands change this draft from now on; None: the cluster again."""
-    mark = folder() / "in-use"
+    """Make this the active draft; with None, commands edit the cluster again."""
+    marker = folder() / "in-use"
     if name is None:
-        mark.unlink(missing_ok=True)
+        marker.unlink(missing_ok=True)
     else:
-        save(mark, draft_of(name).name)
+        save(marker, draft_of(name).name)
 
 
 def in_use() -> str | None:
-    """Return the name of the draft that commands change, or None."""
+    """Return the name of the active draft, or None."""
     try:
         return (folder() / "in-use").read_text(encoding="utf-8") or None
     except OSError:
@@ -82,7 +82,7 @@ def in_use() -> str | None:
 
 
 def drop(name: str) -> None:
-    """Delete a draft; who used it works on the cluster again."""
+    """Delete a draft, and deactivate it if it was active."""
     _path(draft_of(name).name).unlink()
     if in_use() == name:
         use(None)
@@ -90,5 +90,7 @@ def drop(name: str) -> None:
 
 def _path(name: str) -> Path:
     if _NAME.fullmatch(name) is None:
-        raise UsageFault(f"`{name}` is no name: letters, digits, `-` and `_`")
+        raise UsageFault(
+            f"invalid draft name `{name}`: use letters, digits, `-` and `_`"
+        )
     return folder() / f"{name}.draft"

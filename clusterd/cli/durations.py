@@ -1,4 +1,4 @@
-"""Durations and times of day, as people write and read them."""
+"""Parse and format durations and times of day."""
 
 import re
 import time
@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import TypeAlias
 
 Calendar: TypeAlias = Callable[[float], time.struct_time]
-"""Turns seconds since 1970 into a date: `time.localtime`; in tests `time.gmtime`."""
+"""Converts a Unix timestamp to a date: `time.localtime`, or `time.gmtime` in tests."""
 
 MINUTE = 60.0
 HOUR = 3600.0
@@ -26,48 +26,48 @@ _TIME = re.compile(r"([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?")
 
 
 def parse_duration(text: str) -> float:
-    """Return the seconds of `2h`, `1d12h`, `90s` or `15` (seconds).
+    """Parse `2h`, `1d12h`, `90s` or a bare number into seconds.
 
-    Raises ValueError with a sentence for the user.
+    Raises ValueError with a message for the user.
     """
-    folded = text.strip().lower()
-    if re.fullmatch(r"\d+(\.\d+)?", folded):
-        return float(folded)
+    normalized = text.strip().lower()
+    if re.fullmatch(r"\d+(\.\d+)?", normalized):
+        return float(normalized)
     seconds, end = 0.0, 0
-    while found := _PART.match(folded, end):
-        unit = _UNITS.get(found[2])
+    while match := _PART.match(normalized, end):
+        unit = _UNITS.get(match[2])
         if unit is None:
             raise ValueError(
-                f"`{found[2]}` is no unit of time (ms, s, min, h, d, w are)"
+                f"unknown time unit `{match[2]}`; use ms, s, min, h, d or w"
             )
-        seconds += float(found[1]) * unit
-        end = found.end()
-    if not end or end != len(folded):
-        raise ValueError(f"`{text}` is no duration; write 30s, 15min, 2h or 1d12h")
+        seconds += float(match[1]) * unit
+        end = match.end()
+    if not end or end != len(normalized):
+        raise ValueError(f"invalid duration `{text}`; examples: 30s, 15min, 2h, 1d12h")
     return seconds
 
 
 def parse_instant(text: str, now_wall: float, calendar: Calendar) -> float:
-    """Return the wall second of the next `06:00`, or of `now_wall` plus a duration.
+    """Return the timestamp of the next `06:00`, or of `now_wall` plus a duration.
 
-    Raises ValueError with a sentence for the user.
+    Raises ValueError with a message for the user.
     """
-    found = _TIME.fullmatch(text.strip())
-    if found is None:
+    match = _TIME.fullmatch(text.strip())
+    if match is None:
         if ":" in text:
-            raise ValueError(f"`{text}` is no time of day; write 06:00 or 18:30")
+            raise ValueError(f"invalid time of day `{text}`; examples: 06:00, 18:30")
         return now_wall + parse_duration(text)
-    wanted = int(found[1]) * HOUR + int(found[2]) * MINUTE + int(found[3] or 0)
+    target = int(match[1]) * HOUR + int(match[2]) * MINUTE + int(match[3] or 0)
     today = calendar(now_wall)
     passed = today.tm_hour * HOUR + today.tm_min * MINUTE + today.tm_sec
-    ahead = wanted - passed
+    ahead = target - passed
     return float(int(now_wall)) + (ahead if ahead > 0 else ahead + DAY)
 
 
 def parse_past(text: str, now_wall: float, calendar: Calendar) -> float:
-    """Return the wall second of the last `06:00`, or of a duration ago.
+    """Return the timestamp of the last `06:00`, or of `now_wall` minus a duration.
 
-    Raises ValueError with a sentence for the user.
+    Raises ValueError with a message for the user.
     """
     if _TIME.fullmatch(text.strip()) is None:
         return now_wall - parse_duration(text)
@@ -75,7 +75,7 @@ def parse_past(text: str, now_wall: float, calendar: Calendar) -> float:
 
 
 def span_text(seconds: float) -> str:
-    """Return `41s`, `12min`, `3h 05min` or `3d 04h`: two figures at most."""
+    """Format as `41s`, `12min`, `3h 05min` or `3d 04h`: at most two units."""
     whole = max(0, int(seconds))
     if whole < MINUTE:
         return f"{whole}s"
@@ -87,18 +87,18 @@ def span_text(seconds: float) -> str:
 
 
 def short_text(seconds: float) -> str:
-    """Return `0.2 s`, `12 s` or a longer span."""
+    """Format as `0.2 s` or `12 s`; from one minute on, like `format_span`."""
     if seconds < 10:
         return f"{seconds:.1f} s"
     return f"{seconds:.0f} s" if seconds < MINUTE else span_text(seconds)
 
 
 def clock_text(wall: float, now_wall: float, calendar: Calendar) -> str:
-    """Return `09:41`; with the date when that is not within half a day."""
+    """Format as `09:41`, with the date if it is 12 hours or more from now."""
     form = "%H:%M" if abs(now_wall - wall) < DAY / 2 else "%Y-%m-%d %H:%M"
     return time.strftime(form, calendar(wall))
 
 
 def stamp_text(wall: float, calendar: Calendar) -> str:
-    """Return `2026-03-01 09:41:07`."""
+    """Format as `2026-03-01 09:41:07`."""
     return time.strftime("%Y-%m-%d %H:%M:%S", calendar(wall))

@@ -1,4 +1,4 @@
-"""The client of a cluster elsewhere, from the access file of its context."""
+"""Create the API client for a remote cluster from its context's access file."""
 
 from clusterd.api.access_file import AccessFileError, parse_access_file
 from clusterd.api.remote_client import RemoteClient
@@ -7,12 +7,12 @@ from clusterd.cli.options import UsageFault
 
 
 def client_of(name: str, grace: float) -> RemoteClient:
-    """Return a client for this context. Raises UsageFault if there is none."""
+    """Return a client. Raises CommandLineError if the context is missing or invalid."""
     file = contexts.file_of(name)
     try:
         return RemoteClient(parse_access_file(file.read_text()), file, grace)
     except FileNotFoundError:
         known = ", ".join(contexts.names()) or "none"
-        raise UsageFault(f'no context "{name}"; there are: {known}') from None
-    except (OSError, AccessFileError) as fault:
-        raise UsageFault(f"{file}: {fault}") from None
+        raise UsageFault(f'no context "{name}"; available: {known}') from None
+    except (OSError, AccessFileError) as error:
+        raise UsageFault(f"{file}: {error}") from None

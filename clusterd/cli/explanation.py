@@ -1,4 +1,4 @@
-"""Why a resource is where it is, of whatever is looked at: data for both readers."""
+"""Compute the result of `clusterctl explain` and its JSON document."""
 
 from collections.abc import Iterator
 from dataclasses import asdict, dataclass, is_dataclass
@@ -16,7 +16,11 @@ from clusterd.policy.explain.what_if import HypotheticalDecision, WhatIf, WhatIf
 
 
 class WhyNotDocument(TypedDict):
-    """Every check of one instance on one node; `blocking`: the first that fails."""
+    """All placement checks of one instance on one node.
+
+    `is_there`: it runs on the node. `shall_be_there`: the scheduler assigns it to the
+    node. `blocking`: the first check that fails.
+    """
 
     instance: str
     node: str
@@ -27,9 +31,10 @@ class WhyNotDocument(TypedDict):
 
 
 class ExplanationDocument(TypedDict):
-    """Why a resource is where it is. `changed`: the latest that history tells of it.
+    """The reasons for a resource's placement.
 
-    `why_not`: on the node that was asked about. `what_if`: a node goes or comes back.
+    `why_not`: the checks on the node given with `--why-not`. `what_if`: the effect of a
+    node failing or returning. `changed`: the resource's latest history entry.
     """
 
     source: str
@@ -44,30 +49,36 @@ class ExplanationDocument(TypedDict):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Answer:
-    """What is said of one resource. `asked`: why not (or why) on one node."""
+    """The explanation of one resource's placement."""
 
     title: str
     at: float
     is_live: bool
     explanation: Explanation
     asked: tuple[WhyNot, ...]
+    """The checks on the node given with `--why-not`."""
     what_if: tuple[WhatIf, ...]
     changed: HistoryEntry | None
-    """The latest that history tells of it."""
+    """The resource's latest history entry."""
 
 
-def answer(scene: Scene, name: str, node: str | None, *, curious: bool) -> Answer:
-    """Explain `name`. `curious`: also what node losses would do. Raises NoSuchThing."""
-    imagined = scene.after(()).imagined
+def answer(
+    scenario: Scene, name: str, node: str | None, *, with_what_if: bool
+) -> Answer:
+    """Explain resource `name`, with its checks on `node` if given.
+
+    `with_what_if` adds the effect of node failures. Raises NoSuchThing.
+    """
+    imagined = scenario.after(()).imagined
     decision, words = imagined.decision, imagined.describer
     explanation = explain(decision, name, words)
-    asked = () if node is None else why_not(decision, name, node, words)
+    checks = () if node is None else why_not(decision, name, node, words)
 
     def imagine(event: NodeEvent) -> HypotheticalDecision:
-        return scene.after((event,)).imagined
+        return scenario.after((event,)).imagined
 
-    curiosity = WhatIfAnalysis(
-        decision=decision, durations=scene.durations, imagine=imagine
+    analysis = WhatIfAnalysis(
+        decision=decision, durations=scenario.durations, imagine=imagine
     )
     names = {
         each.base_id
@@ -75,28 +86,28 @@ def answer(scene: Scene, name: str, node: str | None, *, curious: bool) -> Answe
         for each in top.leaves()
     }
     return Answer(
-        title=scene.title,
+        title=scenario.title,
         at=decision.world.now,
-        is_live=isinstance(scene, LiveScene),
+        is_live=isinstance(scenario, LiveScene),
         explanation=explanation,
-        asked=asked,
-        what_if=tuple(curiosity.analyze(name)) if curious else (),
-        changed=_latest(scene, names),
+        asked=checks,
+        what_if=tuple(analysis.analyze(name)) if with_what_if else (),
+        changed=_latest(scenario, names),
     )
 
 
-def answer_document(found: Answer) -> ExplanationDocument:
-    """Return everything as JSON has it."""
-    explanation = found.explanation
+def answer_document(report: Answer) -> ExplanationDocument:
+    """Convert a report to its JSON document."""
+    explanation = report.explanation
     return {
-        "source": found.title,
-        "at": found.at,
+        "source": report.title,
+        "at": report.at,
         "resource": explanation.resource,
         "type": explanation.kind,
         "instances": _plain(explanation.instances),
-        "why_not": [_why_not(each) for each in found.asked],
-        "what_if": _plain(found.what_if),
-        "changed": _plain(found.changed),
+        "why_not": [_why_not(each) for each in report.asked],
+        "what_if": _plain(report.what_if),
+        "changed": _plain(report.changed),
     }
 
 
@@ -113,7 +124,7 @@ def _why_not(found: WhyNot) -> WhyNotDocument:
 
 
 def _plain(value: object) -> Json:
-    """Return dataclasses as dicts, enums by their names."""
+    """Convert dataclasses to dicts and enums to their lower-case names."""
     if is_dataclass(value) and not isinstance(value, type):
         return _plain(asdict(value))
     match value:
@@ -126,13 +137,13 @@ def _plain(value: object) -> Json:
         case None | bool() | int() | float() | str():
             return value
         case _:
-            raise TypeError(f"no form for {value!r}")
+            raise TypeError(f"cannot convert {value!r} to JSON")
 
 
-def _latest(scene: Scene, names: set[str]) -> HistoryEntry | None:
-    """Return the newest entry about what is explained."""
-    told: Iterator[HistoryEntry] = iter(())
-    if isinstance(scene, LiveScene):
-        told = reversed(scene.history)
-    mine = (e for e in told if history_name(InstanceName(e.resource)) in names)
-    return next(mine, None)
+def _latest(scenario: Scene, names: set[str]) -> HistoryEntry | None:
+    """Return the newest history entry about one of these resources."""
+    entries: Iterator[HistoryEntry] = iter(())
+    if isinstance(scenario, LiveScene):
+        entries = reversed(scenario.history)
+    matching = (e for e in entries if history_name(InstanceName(e.resource)) in names)
+    return next(matching, None)

@@ -1,4 +1,4 @@
-"""What a change leads to, decided here as `simulate` does."""
+"""Preview a change by running the scheduler locally, as `simulate` does."""
 
 from dataclasses import replace
 from typing import cast
@@ -16,38 +16,44 @@ from clusterd.wire.codec import from_data
 
 
 def with_configuration(session: Session, configuration: Json) -> OutlookDocument:
-    """Return what the cluster would do with a configuration. Raises AnswerFault."""
+    """Return the effects of applying a configuration. Raises AnswerFault."""
     return _outlook(_configured(live_scene(session), configuration))
 
 
-def reconfigured(session: Session, scene: LiveScene, text: str, file: str) -> LiveScene:
-    """Return the scene with another configuration. Raises AnswerFault, UsageFault."""
+def reconfigured(
+    session: Session, scenario: LiveScene, text: str, file: str
+) -> LiveScene:
+    """Return the scenario with another configuration, parsed by the daemon.
+
+    Raises AnswerFault or CommandLineError.
+    """
     args: dict[str, Json] = {"text": text, "file": file, "with_configuration": True}
-    answer = cast("ComparisonDocument", session.change("config-diff", args))
-    if "configuration" not in answer:
-        raise UsageFault(diagnostics_text(answer["diagnostics"]))
+    response = cast("ComparisonDocument", session.change("config-diff", args))
+    if "configuration" not in response:
+        raise UsageFault(diagnostics_text(response["diagnostics"]))
     return replace(
-        _configured(scene, answer["configuration"]), title=f"live state with {file}"
+        _configured(scenario, response["configuration"]),
+        title=f"live state with {file}",
     )
 
 
-def _configured(scene: LiveScene, configuration: Json) -> LiveScene:
-    wanted = from_data(Configuration, configuration)
-    return replace(scene, state=replace(scene.state, configuration=wanted))
+def _configured(scenario: LiveScene, configuration: Json) -> LiveScene:
+    parsed = from_data(Configuration, configuration)
+    return replace(scenario, state=replace(scenario.state, configuration=parsed))
 
 
 def with_state(session: Session, state: Json) -> OutlookDocument:
-    """Return what the cluster would do in another state. Raises AnswerFault."""
-    scene = live_scene(session)
-    now = scene.state
-    imagined = from_data(Replicated, state)
-    view = imagined.view(has_quorum=now.has_quorum, now_wall=now.now_wall)
-    return _outlook(replace(scene, state=view))
+    """Return the effects of a changed replicated state. Raises AnswerFault."""
+    scenario = live_scene(session)
+    current = scenario.state
+    changed = from_data(Replicated, state)
+    view = changed.view(has_quorum=current.has_quorum, now_wall=current.now_wall)
+    return _outlook(replace(scenario, state=view))
 
 
-def _outlook(scene: Scene) -> OutlookDocument:
-    found = simulation_document(simulate(scene, ()))
-    breaks = [
+def _outlook(scenario: Scene) -> OutlookDocument:
+    document = simulation_document(simulate(scenario, ()))
+    interruptions = [
         BreakDocument(
             resource=each["resource"],
             seconds=each["seconds"],
@@ -55,6 +61,6 @@ def _outlook(scene: Scene) -> OutlookDocument:
             staying=each["staying"],
             copies=each["copies"],
         )
-        for each in found["interruptions"]
+        for each in document["interruptions"]
     ]
-    return OutlookDocument(steps=len(found["steps"]), interruptions=breaks)
+    return OutlookDocument(steps=len(document["steps"]), interruptions=interruptions)

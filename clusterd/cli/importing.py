@@ -1,4 +1,4 @@
-"""What `clusterctl config import` says of a CIB."""
+"""Convert a CIB to YAML for `clusterctl config import`."""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -13,9 +13,9 @@ from clusterd.config.writer import write
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Answer:
-    """The configuration as YAML, or what is wrong with the CIB.
+    """The configuration as YAML (`text`), the `errors` in the CIB, or both.
 
-    With both, something in the YAML has to be put right by hand.
+    If both are set, the YAML needs manual correction.
     """
 
     file: str
@@ -24,17 +24,17 @@ class Answer:
     trouble: str = ""
 
     def told(self, *, everything: bool) -> Iterator[str]:
-        """Yield the lines for people: what matters, or everything; then how much."""
+        """Yield the report and a summary; unchanged parts only with `everything`."""
         for each in self.report:
             if everything or each.disposition is not Disposition.CARRIED:
                 yield each.render(self.file)
         counts = Counter(each.disposition for each in self.report)
         changed, left = counts[Disposition.CHANGED], counts[Disposition.LEFT]
-        yield f"{self.file}: imported; {changed} changed, {left} left behind"
+        yield f"{self.file}: imported; {changed} changed, {left} not imported"
 
 
 def import_text(data: bytes, file: str) -> Answer:
-    """Read a CIB; never raises for what it may hold."""
+    """Convert a CIB. Invalid input is reported in the result, not raised."""
     try:
         imported = import_cib(data, file=file)
     except CibError as error:

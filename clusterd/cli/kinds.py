@@ -1,25 +1,25 @@
-"""What programs are told: each document says its version and its kind.
+"""Add `apiVersion` and `kind` to JSON and YAML documents.
 
-Light on purpose: `clusterctl status` imports it.
+`clusterctl status` imports this module, so it must stay cheap to import.
 """
 
 from collections.abc import Mapping, Sequence
 
 API_VERSION = "clusterd/v1"
-"""Keys stay and new ones may come; else there is a new version."""
+"""Keys may be added within a version; any other change needs a new one."""
 
 
 def kind_of(shape: type) -> str:
-    """Return what programs call a document of this shape: `NodeDocument` is a Node."""
+    """Return the `kind` of a document type: `NodeDocument` has kind `Node`."""
     return shape.__name__.removesuffix("Document").removesuffix("Answer")
 
 
 def versioned(shape: type, document: Mapping[str, object]) -> dict[str, object]:
-    """Return a document as programs get it."""
+    """Return the document with `apiVersion` and `kind`."""
     return {"apiVersion": API_VERSION, "kind": kind_of(shape), **document}
 
 
 def listed(shape: type, items: Sequence[Mapping[str, object]]) -> dict[str, object]:
-    """Return several documents of one shape as programs get them."""
+    """Return the documents as the `items` of one list document."""
     kind = f"{kind_of(shape)}List"
     return {"apiVersion": API_VERSION, "kind": kind, "items": list(items)}

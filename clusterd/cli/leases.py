@@ -9,28 +9,28 @@ from clusterd.state.replicated import Replicated
 
 
 def lease_waits(state: Replicated, timing: str) -> dict[tuple[str, str], float | None]:
-    """Return after how many seconds without a node each resource there is free.
+    """Return the failover delay in seconds for each (node, resource).
 
-    By (node, resource): when its lease is over, or the node fenced, if that was
-    quicker the last time. None: only fencing frees it, and that was never measured.
-    Nothing without the name of a profile.
+    It is the time from the loss of the node until the lease has expired, or until the
+    node is fenced if its last fencing was faster. None: only fencing releases the
+    resource, and it has never been timed. The result is empty without a timing profile.
     """
     if not timing:
         return {}
     profile = parse_timing(timing)
-    found: dict[tuple[str, str], float | None] = {}
+    waits: dict[tuple[str, str], float | None] = {}
     for member in state.members:
         fenced = _fenced(state, member.name)
-        known = [] if fenced is None else [profile.loss + fenced]
+        by_fencing = [] if fenced is None else [profile.loss + fenced]
         for name, release in leased_resources(state, member.name).items():
             bound = release_bound(state, member, release)
             by_lease = [] if bound is None else [takeover_wait(profile, bound)]
-            found[member.name, name] = min((*known, *by_lease), default=None)
-    return found
+            waits[member.name, name] = min((*by_fencing, *by_lease), default=None)
+    return waits
 
 
 def _fenced(state: Replicated, node: NodeName) -> float | None:
-    """Return how many seconds its last fencing took, while there are devices."""
+    """Return how long the node's last fencing took, if fencing is configured."""
     if not state.configuration.has_fencing:
         return None
     times = (

@@ -1,4 +1,4 @@
-"""Sections of the configuration as tables, as data, or as commands."""
+"""List a section of the configuration, such as `groups`, as a table or as JSON."""
 
 import re
 from typing import TypedDict
@@ -20,13 +20,13 @@ class EntryDocument(TypedDict):
 
 
 def text_in_use(session: Session) -> str:
-    """Return the text that commands change: the draft in use, or what is in force."""
+    """Return the text of the active draft, or else of the cluster's configuration."""
     name = in_use()
     return draft_of(name).text if name is not None else text_of(session)["text"]
 
 
 def data_of(sheet: YamlDocument, node: Node | None) -> Json:
-    """Return a value as JSON: flags and whole numbers are such, all else is text."""
+    """Convert a YAML node; scalars other than booleans and integers stay strings."""
     if node is None or node.is_null:
         return None
     if node.form is Form.MAPPING:
@@ -41,13 +41,13 @@ def data_of(sheet: YamlDocument, node: Node | None) -> Json:
 
 
 def said(sheet: YamlDocument, node: Node) -> str:
-    """Return a value on one line, without the brackets around it."""
+    """Format a value on one line, without its outer brackets."""
     text = inline(tree_of(sheet, node))
     return text[1:-1] if text[:1] in ("{", "[") else text
 
 
 def list_section(session: Session, path: Path, noun: str) -> int:
-    """Print what a section lists: a name and what is said of it."""
+    """Print the name and settings of each entry in a section."""
     sheet = YamlDocument.of(text_in_use(session))
     node = sheet.find(path)
     entries = node.entries if node is not None else ()
@@ -61,5 +61,5 @@ def list_section(session: Session, path: Path, noun: str) -> int:
         rows = [(each.key, said(sheet, each.value)) for each in entries]
         session.tabulate((noun.upper(), "SETTINGS"), rows)
     else:
-        session.say(f"there is no {noun}")
+        session.say(f"no {noun}s are configured")
     return int(Exit.DONE)

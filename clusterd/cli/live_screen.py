@@ -1,8 +1,8 @@
-"""A picture on the whole screen, drawn again and again until Ctrl-C.
+"""Full-screen refresh loop for `status --watch`.
 
-Only the lines that changed are written, so nothing flickers and a slow line (a
-serial console, a phone) keeps up. Control sequences: ECMA-48, and xterm's
-private modes 1049 (alternate screen), 25 (cursor) and 7 (wrapping).
+Only changed lines are written, which avoids flicker and suits slow links such as a
+serial console. Control sequences: ECMA-48, and xterm's private modes 1049 (alternate
+screen), 25 (cursor) and 7 (wrapping).
 """
 
 import shutil
@@ -16,19 +16,19 @@ _BEGIN = "\x1b[?1049h\x1b[?25l\x1b[?7l\x1b[2J"
 _END = "\x1b[?7h\x1b[?25h\x1b[?1049l"
 
 
-def watch(look: Callable[[], Picture], seconds: float, *, is_coloured: bool) -> None:
-    """Draw what `look` returns every so often. Ends with KeyboardInterrupt only."""
+def watch(render: Callable[[], Picture], seconds: float, *, is_coloured: bool) -> None:
+    """Display the result of `render` every `seconds`, until KeyboardInterrupt."""
     shown: list[str] = []
     size = shutil.get_terminal_size()
     _send(_BEGIN)
     try:
         while True:
-            picture = look()
-            drawn = inked(picture) if is_coloured else text_of(picture)
+            output = render()
+            text = inked(output) if is_coloured else text_of(output)
             if size != shutil.get_terminal_size():
                 size, shown = shutil.get_terminal_size(), []
                 _send("\x1b[2J")
-            lines = drawn.splitlines()[: size.lines]
+            lines = text.splitlines()[: size.lines]
             _send(changes(shown, lines))
             shown = lines
             time.sleep(seconds)
@@ -37,7 +37,7 @@ def watch(look: Callable[[], Picture], seconds: float, *, is_coloured: bool) -> 
 
 
 def changes(old: Sequence[str], new: Sequence[str]) -> str:
-    """Return what turns the old lines on the screen into the new ones."""
+    """Return the control sequences that turn the old lines into the new ones."""
     parts = [
         f"\x1b[{row};1H{line}\x1b[K"
         for row, line in enumerate(new, start=1)

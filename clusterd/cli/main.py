@@ -1,4 +1,4 @@
-"""`clusterctl`: parse, dispatch, exit code."""
+"""Entry point of `clusterctl`: dispatch commands and map errors to exit codes."""
 
 import os
 import re
@@ -25,20 +25,20 @@ from clusterd.cli.verb import Noun, imported
 
 
 class ErrorDocument(TypedDict):
-    """What is said instead of an answer; `exit` is also how the program ends."""
+    """An error, printed instead of the result. `exit` is the exit code."""
 
     error: FaultDocument
 
 
 class LazyGroup(Noun):
-    """Knows its verbs by name and help; imports one only to run it."""
+    """The root command group; it imports a command only to run it."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        """Return all verbs, the daily ones first."""
+        """Return all command names, the common ones first."""
         return list(ALL)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        """Import and return the verb, or None."""
+        """Import and return the command, or None."""
         entry = ALL.get(cmd_name)
         if entry is None:
             return None
@@ -47,8 +47,8 @@ class LazyGroup(Noun):
     def format_commands(
         self, ctx: click.Context, formatter: click.HelpFormatter
     ) -> None:
-        """List the verbs without importing them."""
-        for title, entries in (("Daily", DAILY), ("More", NOUNS)):
+        """List the commands without importing them."""
+        for title, entries in (("Common commands", DAILY), ("Other commands", NOUNS)):
             with formatter.section(title):
                 formatter.write_dl([(n, e.help) for n, e in entries.items()])
 
@@ -56,15 +56,16 @@ class LazyGroup(Noun):
 @click.group(cls=LazyGroup, context_settings={"help_option_names": ["-h", "--help"]})
 @click.option(
     "--socket", "socket_path", metavar="PATH",
-    help=f"The daemon's socket.  [env: CLUSTERD_SOCKET; default: {SOCKET_PATH}]",
+    help="Path of the daemon's API socket.  [env: CLUSTERD_SOCKET; default:"
+    f" {SOCKET_PATH}]",
 )  # fmt: skip
 @click.option(
     "--context", metavar="NAME",
-    help="A cluster elsewhere; see `clusterctl context`.  [env: CLUSTERD_CONTEXT]",
+    help="Remote cluster to use; see `clusterctl context`.  [env: CLUSTERD_CONTEXT]",
 )  # fmt: skip
 @click.option("--timeout", type=Duration(), help="How long to wait for the daemon.")
-@click.option("-o", "--output", type=click.Choice(FORMATS), help="How to print.")
-@click.option("--no-color", is_flag=True, help="Never use colours.")
+@click.option("-o", "--output", type=click.Choice(FORMATS), help="Output format.")
+@click.option("--no-color", is_flag=True, help="Disable colored output.")
 @click.pass_context
 def clusterctl(
     ctx: click.Context,
@@ -75,12 +76,12 @@ def clusterctl(
     *,
     no_color: bool,
 ) -> None:
-    """Ask and steer the cluster through the daemon of this node.
+    """Inspect and manage a clusterd cluster.
 
     Examples:
-      clusterctl status                    is everything fine?
-      clusterctl explain vip               why is it there?
-      clusterctl standby node1 --for 2h    empty a node for work on it
+      clusterctl status                    check the cluster
+      clusterctl explain vip               explain where a resource runs
+      clusterctl standby node1 --for 2h    drain a node for two hours
     """
     ctx.obj = Globals(
         socket_path=socket_path,
@@ -97,11 +98,15 @@ def run(args: Sequence[str]) -> int:
         result = clusterctl.main(
             args=list(args), prog_name="clusterctl", standalone_mode=False
         )
-    except ApiError as answer:
-        return _tell(answer.fault, args)
-    except click.Abort as abort:  # Its cause is Ctrl-C; a question has none.
-        is_late = abort.__cause__ is not None
-        say("interrupted (the cluster goes on)" if is_late else "nothing was changed")
+    except ApiError as error:
+        return _tell(error.fault, args)
+    except click.Abort as abort:  # Ctrl-C sets a cause; a declined prompt does not.
+        is_interrupt = abort.__cause__ is not None
+        say(
+            "interrupted (cluster operations continue)"
+            if is_interrupt
+            else "nothing was changed"
+        )
         return int(Exit.INTERRUPTED)
     except click.exceptions.NoArgsIsHelpError as error:
         say(error.format_message())
@@ -112,23 +117,25 @@ def run(args: Sequence[str]) -> int:
     return int(result) if isinstance(result, int) else int(Exit.DONE)
 
 
-def _tell(fault: Fault, args: Sequence[str]) -> int:
-    if fault.hint == LOCAL_DAEMON_HINT:
-        from clusterd.cli.unreachable import explained  # noqa: PLC0415  # On failure.
+def _tell(error: Fault, args: Sequence[str]) -> int:
+    if error.hint == LOCAL_DAEMON_HINT:
+        from clusterd.cli.unreachable import explained  # noqa: PLC0415  # Only on errors.
 
-        fault = explained(fault)
-    say(fault_text(fault))
-    form = _data_format(args)
-    if form:
-        document = ErrorDocument(error=error_document(fault))
-        Session(output=form).data(ErrorDocument, document)
-    return int(fault.exit)
+        error = explained(error)
+    say(fault_text(error))
+    output = _data_format(args)
+    if output:
+        document = ErrorDocument(error=error_document(error))
+        Session(output=output).data(ErrorDocument, document)
+    return int(error.exit)
 
 
 def _data_format(args: Sequence[str]) -> str:
-    """Return the format programs want, or nothing; the line may be a faulty one."""
-    said = " ".join(args).replace("--output", "-o")
-    return next((e for e in ("json", "yaml") if re.search(f"-o[ =]?{e}", said)), "")
+    """Return `json` or `yaml` if requested, even on an invalid command line."""
+    command_line = " ".join(args).replace("--output", "-o")
+    return next(
+        (e for e in ("json", "yaml") if re.search(f"-o[ =]?{e}", command_line)), ""
+    )
 
 
 def _tell_usage(error: click.ClickException) -> None:
@@ -137,7 +144,7 @@ def _tell_usage(error: click.ClickException) -> None:
     if context is not None and not hint:
         say(context.get_usage())
     path = context.command_path if context is not None else "clusterctl"
-    # click sets choices below each other, with tabs.
+    # click prints choices on separate lines, indented with tabs.
     message = re.sub(r"\s*\n\t", " ", error.format_message().rstrip())
     say(f"Error [E-USAGE]: {message}   (exit {int(Exit.USAGE)})")
     say(f"  hint: {hint or f'{path} --help'}")
@@ -146,17 +153,17 @@ def _tell_usage(error: click.ClickException) -> None:
 def main() -> None:
     """Entry point of the `clusterctl` program."""
     for number in (signal.SIGTERM, signal.SIGHUP):
-        # As Ctrl-C does: what was begun here is tidied up.
+        # Treat these like Ctrl-C, so that cleanup code runs.
         signal.signal(number, signal.default_int_handler)
     try:
         code = run(sys.argv[1:])
         sys.stdout.flush()
     except (ReaderGone, BrokenPipeError):
-        # Python flushes once more at exit, and must not complain about it.
+        # Python flushes stdout again at exit; that must not fail.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         code = int(Exit.DONE)
     except KeyboardInterrupt:
-        say("interrupted (the cluster goes on)")
+        say("interrupted (cluster operations continue)")
         code = int(Exit.INTERRUPTED)
     sys.exit(code)
 

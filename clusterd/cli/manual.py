@@ -1,4 +1,4 @@
-"""Man pages of `clusterctl`, from the commands themselves: one per verb or noun."""
+"""Generate the man pages of `clusterctl`, one per top-level command."""
 
 import re
 from collections.abc import Iterator
@@ -13,7 +13,7 @@ from clusterd.cli.reference import EXIT_MEANINGS
 from clusterd.cli.verb import EXAMPLES, FIRST_SENTENCE, verbs_of
 
 Pages = dict[str, str]
-"""Texts by file name: `clusterctl-move.1`."""
+"""Page text by file name, such as `clusterctl-move.1`."""
 
 
 def manual() -> Pages:
@@ -41,7 +41,7 @@ def _page(path: list[str], command: click.Command, rest: Iterator[str]) -> str:
         *_options(command, ".SH OPTIONS"),
         *rest,
         ".SH SEE ALSO",
-        ".BR clusterctl (1)" if len(path) > 1 else "Every page named above.",
+        ".BR clusterctl (1)" if len(path) > 1 else "The pages listed under COMMANDS.",
     ]
     return "\n".join(lines) + "\n"
 
@@ -56,17 +56,17 @@ def _overview() -> Iterator[str]:
 
 
 def _inner(path: list[str], command: click.Command) -> Iterator[str]:
-    """Yield a section for each verb of a noun, and for theirs."""
+    """Yield a section for each subcommand, recursively."""
     if not isinstance(command, click.Group):
         return
-    for name, inner in verbs_of(command):
-        below = [*path, name]
-        yield f'.SH "{" ".join(below[1:]).upper()}"'
-        yield from _synopsis(below, inner)
+    for name, subcommand in verbs_of(command):
+        subpath = [*path, name]
+        yield f'.SH "{" ".join(subpath[1:]).upper()}"'
+        yield from _synopsis(subpath, subcommand)
         yield ".PP"
-        yield from _story(inner)
-        yield from _options(inner, "")
-        yield from _inner(below, inner)
+        yield from _story(subcommand)
+        yield from _options(subcommand, "")
+        yield from _inner(subpath, subcommand)
 
 
 def _synopsis(path: list[str], command: click.Command) -> Iterator[str]:
@@ -97,7 +97,7 @@ def _options(command: click.Command, title: str) -> Iterator[str]:
 
 
 def _escaped(text: str) -> str:
-    """Return text that roff prints as it stands; our own requests stay requests."""
+    """Escape text for roff, leaving `.PP` requests intact."""
     lines = text.replace("\\", "\\e").replace("-", "\\-").splitlines()
     return "\n".join(
         f"\\&{each}" if each[:1] in (".", "'") and each != ".PP" else each

@@ -1,4 +1,4 @@
-"""What can be checked without any daemon."""
+"""Validate a configuration without a daemon."""
 
 from typing import cast
 
@@ -7,7 +7,7 @@ from clusterd.config.loader import load
 
 
 def validate_text(text: str, file: str) -> ValidationAnswer:
-    """Return what `config-validate` would answer, but for the agents."""
+    """Return the same result as `config-validate`, but without checking agents."""
     loaded = load(text, file=file, metadata=None)
     found = [
         cast("DiagnosticDocument", {**each.as_data(), "rendered": each.render()})

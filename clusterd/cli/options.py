@@ -1,4 +1,4 @@
-"""The options commands share, so that each means the same everywhere."""
+"""Options and shell completions shared by the commands."""
 
 import functools
 import os
@@ -21,7 +21,7 @@ Function: TypeAlias = Callable[..., T]
 COMPLETION_SECONDS = 0.1
 FORMATS = ("table", "wide", "json", "yaml", "tsv", "name")
 WHOLE = ("table", "wide", "json", "yaml")
-"""Of an answer that is neither a list nor has a name."""
+"""The formats of a result that is not a list and has no name."""
 
 
 class Duration(click.ParamType[float]):
@@ -46,7 +46,7 @@ class Duration(click.ParamType[float]):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Globals:
-    """The shared options as given before the verb; None: not given there."""
+    """The shared options given before the command name; None if not given there."""
 
     socket_path: str | None = None
     context: str | None = None
@@ -58,7 +58,7 @@ class Globals:
 def session_options(
     *formats: str,
 ) -> Callable[[Function[T]], Function[T]]:
-    """Add `-o`, `--timeout`, `--socket`, `--no-color`; pass on a Session first."""
+    """Add `-o`, `--timeout`, `--socket` and `--no-color`; pass a Session first."""
     allowed = formats or ("table", "json", "yaml")
 
     def decorate(function: Function[T]) -> Function[T]:
@@ -71,16 +71,16 @@ def session_options(
             no_color: bool,
             **rest: object,
         ) -> T:
-            before = click.get_current_context().find_root().obj or Globals()
-            if output is None and before.output in allowed:
-                output = before.output
-            path = socket_path or before.socket_path
+            root = click.get_current_context().find_root().obj or Globals()
+            if output is None and root.output in allowed:
+                output = root.output
+            path = socket_path or root.socket_path
             session = Session(
                 socket_path=path or default_socket(),
-                context="" if path else before.context or default_context(),
-                timeout=timeout or before.timeout,
+                context="" if path else root.context or default_context(),
+                timeout=timeout or root.timeout,
                 output=output or allowed[0],
-                is_coloured=wants_colour(refused=no_color or before.no_color),
+                is_coloured=wants_colour(refused=no_color or root.no_color),
             )
             return function(session, **rest)
 
@@ -90,38 +90,36 @@ def session_options(
 
 
 def _shared(function: Function[T], formats: tuple[str, ...]) -> Function[T]:
-    kinds = click.Choice(formats)
-    function = click.option("--no-color", is_flag=True, help="Never use colours.")(
+    choices = click.Choice(formats)
+    function = click.option("--no-color", is_flag=True, help="Disable colored output.")(
         function
     )
     function = click.option(
         "--socket",
         "socket_path",
         metavar="PATH",
-        help="The daemon's socket.  [env: CLUSTERD_SOCKET]",
+        help="Path of the daemon's API socket.  [env: CLUSTERD_SOCKET]",
     )(function)
     function = click.option(
         "--timeout", type=Duration(), help="How long to wait for the daemon."
     )(function)
-    return click.option("-o", "--output", type=kinds, help="How to print the answer.")(
-        function
-    )
+    return click.option("-o", "--output", type=choices, help="Output format.")(function)
 
 
 def default_socket() -> str:
-    """Return the daemon's socket: from the environment, else the usual place."""
+    """Return $CLUSTERD_SOCKET, or else the default socket path."""
     return os.environ.get("CLUSTERD_SOCKET") or SOCKET_PATH
 
 
 def default_context() -> str:
-    """Return the cluster elsewhere that is meant; empty: this machine's daemon."""
+    """Return the context to use by default, or "" for the local daemon."""
     if os.environ.get("CLUSTERD_SOCKET"):
         return ""
     return os.environ.get(chosen_context.VARIABLE) or chosen_context.chosen()
 
 
 def changing_options(function: Function[T]) -> Function[T]:
-    """Add what every changing command takes."""
+    """Add the options of every command that changes the cluster."""
     function = click.option(
         "--no-wait",
         is_flag=True,
@@ -139,87 +137,95 @@ def changing_options(function: Function[T]) -> Function[T]:
     function = click.option(
         "--request-id",
         metavar="ID",
-        help="Your name for this change: asked again with it, nothing is done twice.",
+        help="Idempotency key: a retry with the same ID is applied only once.",
     )(function)
-    function = click.option("-y", "--yes", is_flag=True, help="Do not ask.")(function)
+    function = click.option(
+        "-y", "--yes", is_flag=True, help="Do not ask for confirmation."
+    )(function)
     return click.option(
-        "--dry-run", is_flag=True, help="Only show what would happen (exit 10 or 0)."
+        "--dry-run",
+        is_flag=True,
+        help="Preview the change; exit 10 if anything would change, else 0.",
     )(function)
 
 
 def message_option(function: Function[T]) -> Function[T]:
-    """Add `-m`: why, for whoever reads `status` next."""
+    """Add `-m`, the reason for a change."""
     return click.option(
-        "-m", "--message", metavar="TEXT", default="", help="Why; shown in `status`."
+        "-m",
+        "--message",
+        metavar="TEXT",
+        default="",
+        help="Reason for the change; shown in `status`.",
     )(function)
 
 
 def until_options(function: Function[T]) -> Function[T]:
-    """Add `--for` and `--until`: when it ends by itself."""
+    """Add `--for` and `--until`, which make a change expire."""
     function = click.option(
-        "--until", metavar="TIME", help="When it ends by itself, such as 06:00."
+        "--until", metavar="TIME", help="Expire at this time, such as 06:00."
     )(function)
     return click.option(
         "--for",
-        "lasting",
+        "duration",
         type=Duration(),
-        help="How long it lasts, such as 2h; then it ends by itself.",
+        help="Expire after this duration, such as 2h.",
     )(function)
 
 
 def complete_nodes(
-    ctx: click.Context, _: click.Parameter, begun: str
+    ctx: click.Context, _: click.Parameter, prefix: str
 ) -> list[CompletionItem]:
-    """Return the names of nodes that begin so."""
-    return _names(ctx, ("nodes",), begun)
+    """Complete node names."""
+    return _names(ctx, ("nodes",), prefix)
 
 
 def complete_resources(
-    ctx: click.Context, _: click.Parameter, begun: str
+    ctx: click.Context, _: click.Parameter, prefix: str
 ) -> list[CompletionItem]:
-    """Return the names of resources that begin so."""
-    return _names(ctx, ("resources",), begun)
+    """Complete resource names."""
+    return _names(ctx, ("resources",), prefix)
 
 
 def complete_names(
-    ctx: click.Context, _: click.Parameter, begun: str
+    ctx: click.Context, _: click.Parameter, prefix: str
 ) -> list[CompletionItem]:
-    """Return the names of nodes and resources that begin so."""
-    return _names(ctx, ("nodes", "resources"), begun)
+    """Complete node and resource names."""
+    return _names(ctx, ("nodes", "resources"), prefix)
 
 
 def complete_agents(
-    ctx: click.Context, _: click.Parameter, begun: str
+    ctx: click.Context, _: click.Parameter, prefix: str
 ) -> list[CompletionItem]:
-    """Return the agents of this machine that begin so; `ocf:` may be left out."""
-    from clusterd.cli.agents_here import folders_of  # noqa: PLC0415  # Only for this.
+    """Complete the names of local agents, without the optional `ocf:`."""
+    from clusterd.cli.agents_here import folders_of  # noqa: PLC0415  # Slow import.
     from clusterd.host.agent_metadata import list_all_agents  # noqa: PLC0415
 
-    del ctx  # Files tell it; the daemon would ask each agent what it is.
+    del ctx  # List the files: the daemon would run `meta-data` for every agent.
     short = [str(each).removeprefix("ocf:") for each in list_all_agents(folders_of(()))]
-    return [CompletionItem(each) for each in short if each.startswith(begun)]
+    return [CompletionItem(each) for each in short if each.startswith(prefix)]
 
 
 def _names(
-    ctx: click.Context, kinds: tuple[str, ...], begun: str
+    ctx: click.Context, kinds: tuple[str, ...], prefix: str
 ) -> list[CompletionItem]:
     found = _asked(ctx, "names")
     names = [name for kind in kinds for name in _texts(found.get(kind))]
-    return [CompletionItem(name) for name in names if name.startswith(begun)]
+    return [CompletionItem(name) for name in names if name.startswith(prefix)]
 
 
-def _asked(ctx: click.Context, verb: str) -> dict[str, Json]:
-    """Return an answer, or nothing: a key press is no moment for complaints."""
+def _asked(ctx: click.Context, method: str) -> dict[str, Json]:
+    """Return the response, or {} on error: completion must not print errors."""
     client = completing_session(ctx).client(0.0)
     try:
-        data = client.request(verb, {}, COMPLETION_SECONDS)
+        data = client.request(method, {}, COMPLETION_SECONDS)
     except ApiError:
         return {}
     return data if isinstance(data, dict) else {}
 
 
 def completing_session(ctx: click.Context) -> Session:
-    """Return whom to ask for names while a command line is typed."""
+    """Return a Session for shell completion, where options are not resolved yet."""
     path = ctx.params.get("socket_path")
     context = "" if path else default_context()
     return Session(socket_path=path or default_socket(), context=context)
@@ -230,6 +236,6 @@ def _texts(value: object) -> list[str]:
 
 
 class UsageFault(click.UsageError):
-    """A command line that makes no sense; exits 64 as all usage errors here."""
+    """An invalid command line; exits with 64."""
 
     exit_code = int(Exit.USAGE)

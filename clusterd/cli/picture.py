@@ -1,6 +1,6 @@
-"""What is drawn: lines of inked text that fit the width of a terminal.
+"""Text layout: styled lines, tables and word wrapping.
 
-What does not fit goes on in the next line, below itself. A name is never cut.
+Text that is too wide wraps within its column. Words are never split or truncated.
 """
 
 import re
@@ -13,7 +13,7 @@ from typing import TypeAlias
 
 
 class Ink(Enum):
-    """What a colour stands for; the value is its SGR code. Never the only carrier."""
+    """A text style; the value is its SGR code. Color never carries meaning alone."""
 
     PLAIN = ""
     BOLD = "1"
@@ -25,7 +25,7 @@ class Ink(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Span:
-    """A piece of text in one ink."""
+    """A piece of text in one style."""
 
     text: str
     ink: Ink = Ink.PLAIN
@@ -37,23 +37,23 @@ Cell: TypeAlias = str | Span
 
 EMPTY: Line = ()
 _WORD = re.compile(r"(?:clusterctl [^,]*,?|\S+)\s*|\s+")
-"""What stays on one line: a command is to be copied."""
+"""A unit that is never wrapped: a word, or a whole command to copy."""
 _ASCII = str.maketrans(
     {"✖": "x", "✔": "+", "⚠": "!", "•": "*", "→": "->", "▶": ">", "…": "...", "—": "-"}
 )
 
 
 def line(*parts: Cell) -> Line:
-    """Return a line of these pieces."""
+    """Build a line from strings and spans."""
     return tuple(each if isinstance(each, Span) else Span(each) for each in parts)
 
 
 def table(
     header: Sequence[str], rows: Iterable[Sequence[Cell]], width: int | None = None
 ) -> Picture:
-    """Return an aligned table; columns that are empty everywhere are left out.
+    """Lay out an aligned table, omitting columns that are empty in every row.
 
-    `width`: in cells of several words the words go below each other to fit in.
+    With `width`, cells wrap at word boundaries to fit.
     """
     body = [[_span(cell) for cell in row] for row in rows]
     used = [n for n in range(len(header)) if any(row[n].text for row in body)]
@@ -65,18 +65,18 @@ def table(
     return tuple(each for row in lines for each in _row(row, widths))
 
 
-def _narrowed(lines: list[list[Span]], widths: list[int], room: int) -> list[int]:
-    """Take from the widest columns until all fit, or each word has just its place."""
-    least = [
+def _narrowed(lines: list[list[Span]], widths: list[int], available: int) -> list[int]:
+    """Shrink the widest columns until the table fits or only single words remain."""
+    minimum = [
         max(len(word) for row in lines for word in (*row[n].text.split(), ""))
         for n in range(len(widths))
     ]
-    while sum(widths) > room:
-        slack = [n for n, width in enumerate(widths) if width > least[n]]
+    while sum(widths) > available:
+        slack = [n for n, width in enumerate(widths) if width > minimum[n]]
         if not slack:
             break
         widths[max(slack, key=lambda n: widths[n])] -= 1
-    # Words seldom fill their place to the last column.
+    # Wrapped text rarely fills its column; drop the unused space.
     return [
         max(len(part) for row in lines for part in folded(row[n].text, width))
         for n, width in enumerate(widths)
@@ -84,7 +84,7 @@ def _narrowed(lines: list[list[Span]], widths: list[int], room: int) -> list[int
 
 
 def _row(row: Sequence[Span], widths: Sequence[int]) -> Picture:
-    """Return the lines of one row: as many as its tallest cell has."""
+    """Return the lines of one row, as many as its tallest cell needs."""
     if all(len(cell.text) <= width for cell, width in zip(row, widths, strict=True)):
         return (_aligned(row, widths),)
     cells = [
@@ -96,14 +96,14 @@ def _row(row: Sequence[Span], widths: Sequence[int]) -> Picture:
 
 
 def folded(text: str, width: int) -> list[str]:
-    """Return the text in lines of at most `width`; a longer word stays whole."""
+    """Wrap text to `width` without splitting words."""
     if len(text) <= width:
         return [text]
     return wrap(text, max(1, width), break_long_words=False, break_on_hyphens=False)
 
 
 def flowing(parts: Iterable[Line], width: int, indent: int, gap: int = 4) -> Picture:
-    """Return parts behind each other; those that do not fit begin a new line."""
+    """Place parts side by side, starting a new line when one does not fit."""
     lines: list[Line] = []
     filled = 0
     for part in parts:
@@ -117,27 +117,26 @@ def flowing(parts: Iterable[Line], width: int, indent: int, gap: int = 4) -> Pic
     return tuple(lines)
 
 
-def hung(long: Line, width: int, indent: int | None = None) -> Picture:
-    """Return a line in as many as it needs, the further ones indented.
-
-    By default a little deeper than the first.
-    """
-    whole = "".join(span.text for span in long)
-    if len(whole) <= width:
-        return (long,)
+def hung(source: Line, width: int, indent: int | None = None) -> Picture:
+    """Wrap a line with a hanging indent, by default four columns deeper."""
+    text = "".join(span.text for span in source)
+    if len(text) <= width:
+        return (source,)
     if indent is None:
-        indent = len(whole) - len(whole.lstrip()) + 4
+        indent = len(text) - len(text.lstrip()) + 4
     lines: list[Line] = []
-    now: list[Span] = []
+    current: list[Span] = []
     filled = 0
-    for span in long:
+    for span in source:
         for word in _WORD.findall(span.text):
             if filled + len(word.rstrip()) > width and filled > indent:
-                lines.append((*now[:-1], Span(now[-1].text.rstrip(), now[-1].ink)))
-                now, filled = [Span(" " * indent)], indent
-            now.append(Span(word, span.ink))
+                lines.append(
+                    (*current[:-1], Span(current[-1].text.rstrip(), current[-1].ink))
+                )
+                current, filled = [Span(" " * indent)], indent
+            current.append(Span(word, span.ink))
             filled += len(word)
-    return (*lines, tuple(now))
+    return (*lines, tuple(current))
 
 
 def _span(cell: Cell) -> Span:
@@ -155,19 +154,19 @@ def _aligned(row: Sequence[Span], widths: Sequence[int]) -> Line:
     return tuple(spans)
 
 
-def indented(picture: Picture, by: str = "  ") -> Picture:
-    """Return the picture moved to the right."""
-    return tuple((Span(by), *each) if each else each for each in picture)
+def indented(content: Picture, by: str = "  ") -> Picture:
+    """Indent all non-empty lines."""
+    return tuple((Span(by), *each) if each else each for each in content)
 
 
-def text_of(picture: Picture) -> str:
-    """Return the picture without any ink."""
-    return "\n".join("".join(_harmless(s.text) for s in each) for each in picture)
+def text_of(content: Picture) -> str:
+    """Return the lines as text without styles."""
+    return "\n".join("".join(_harmless(s.text) for s in each) for each in content)
 
 
-def inked(picture: Picture) -> str:
-    """Return the picture with colours for a terminal."""
-    return "\n".join("".join(_paint(span) for span in each) for each in picture)
+def inked(content: Picture) -> str:
+    """Return the lines as text with ANSI styles."""
+    return "\n".join("".join(_paint(span) for span in each) for each in content)
 
 
 def _paint(span: Span) -> str:
@@ -178,7 +177,7 @@ def _paint(span: Span) -> str:
 
 
 def _harmless(text: str) -> str:
-    """Return the text without control characters: agents may have written it."""
+    """Replace control characters, because the text may come from an agent."""
     if text.isprintable():
         return text
     shown = (
@@ -188,7 +187,7 @@ def _harmless(text: str) -> str:
 
 
 def for_encoding(text: str, encoding: str | None) -> str:
-    """Return the text with signs the encoding has, when it is not a Unicode one."""
+    """Replace symbols with ASCII unless the encoding is a Unicode one."""
     if (encoding or "").lower().replace("-", "").startswith("utf"):
         return text
     return text.translate(_ASCII)

@@ -1,4 +1,4 @@
-"""Other names for nodes, people and addresses in a report."""
+"""Replace node names, user names and addresses for `report --sanitize`."""
 
 import ipaddress
 import re
@@ -10,12 +10,11 @@ _MAC = re.compile(r"\b[0-9a-f]{2}(?::[0-9a-f]{2}){5}\b", re.I)
 
 
 class Pseudonyms:
-    """Gives names and addresses others, always the same: the story stays readable."""
+    """A consistent mapping to pseudonyms, so that files can still be correlated."""
 
     def __init__(
         self, nodes: Iterable[str], people: Iterable[str], cluster: str
     ) -> None:
-        """Begin with what is known by name."""
         self._names = {
             **{name: f"user{n}" for n, name in enumerate(sorted({*people} - {""}), 1)},
             **({cluster: "cluster"} if cluster else {}),
@@ -24,7 +23,7 @@ class Pseudonyms:
         self._addresses: dict[str, str] = {}
 
     def apply(self, text: str) -> str:
-        """Return the text with pseudonyms only."""
+        """Return the text with all known names and all addresses replaced."""
         text = _MAC.sub("00:00:5e:00:53:00", text)  # For documentation: RFC 7042.
         text = _IPV4.sub(self._address, text)
         text = _IPV6.sub(self._address, text)
@@ -39,7 +38,7 @@ class Pseudonyms:
         try:
             address = ipaddress.ip_address(found[0])
         except ValueError:
-            return found[0]  # A time, a version.
+            return found[0]  # A time or a version number.
         if address.is_loopback or address.is_unspecified:
             return found[0]
         number = len(self._addresses) + 1

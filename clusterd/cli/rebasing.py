@@ -1,4 +1,4 @@
-"""Others changed the configuration meanwhile: keep that, or say what clashes."""
+"""Rebase a configuration change onto concurrent changes, or report the conflict."""
 
 from collections.abc import Iterator
 from typing import TypedDict, cast
@@ -14,7 +14,7 @@ SHOWN_MAX = 20
 
 
 class TextDocument(TypedDict):
-    """What `config-show` answers."""
+    """The response to `config-show`."""
 
     version: int
     text: str
@@ -24,18 +24,19 @@ class TextDocument(TypedDict):
 
 
 def text_of(session: Session, version: int | None = None) -> TextDocument:
-    """Return a version of the configuration, None: the newest. Raises AnswerFault."""
+    """Fetch a configuration version, by default the newest. Raises AnswerFault."""
     return cast("TextDocument", session.ask("config-show", {"version": version}))
 
 
 def rebased(
-    session: Session, args: dict[str, Json], refused: ApiError
+    session: Session, args: dict[str, Json], conflict: ApiError
 ) -> dict[str, Json]:
-    """Return the request with the changes of others in its text.
+    """Return the request arguments with the concurrent changes merged in.
 
-    Raises AnswerFault: both changed the same thing, or their base is not kept.
+    Raises AnswerFault if both sides changed the same setting or if the base version is
+    no longer stored.
     """
-    # Loads yaml, which only this case pays for.
+    # Deferred: these load yaml, which is needed only after a conflict.
     from clusterd.config.editing.document import EditError  # noqa: PLC0415
     from clusterd.config.editing.merging import merge  # noqa: PLC0415
 
@@ -45,20 +46,20 @@ def rebased(
         old = text_of(session, base)["text"] if base else ""
         merged = merge(old, str(args["text"]), newest["text"])
     except (ApiError, EditError):
-        raise refused from None
+        raise conflict from None
     if merged.conflicts:
-        raise ApiError(_clash(session, refused.fault, base, merged.conflicts))
-    kept = ", ".join(merged.kept) or "nothing that counts"
+        raise ApiError(_clash(session, conflict.fault, base, merged.conflicts))
+    kept = ", ".join(merged.kept) or "no settings"
     session.say(
-        f"v{newest['version']} ({newest['author']}) changed {kept} meanwhile: kept"
+        f"merged concurrent change v{newest['version']} by {newest['author']}: {kept}"
     )
     return {**args, "text": merged.text, "if_version": newest["version"]}
 
 
 def _since(session: Session, base: int) -> Iterator[str]:
-    """Yield who changed the configuration since then, and how they put it."""
-    answer = session.ask("config-log")
-    versions = answer.get("versions") if isinstance(answer, dict) else []
+    """Yield the author and message of each version after `base`."""
+    response = session.ask("config-log")
+    versions = response.get("versions") if isinstance(response, dict) else []
     for each in reversed(cast("list[ConfigVersionDocument]", versions)):
         if each["version"] > base:
             message = f": {each['message']}" if each["message"] else ""
@@ -66,17 +67,17 @@ def _since(session: Session, base: int) -> Iterator[str]:
 
 
 def _clash(
-    session: Session, refused: Fault, base: int, clashes: tuple[str, ...]
+    session: Session, error: Fault, base: int, conflicts: tuple[str, ...]
 ) -> Fault:
-    answer = session.ask("config-diff", {"version": base})
-    changes: list[DifferenceDocument] = cast("ComparisonDocument", answer)["changes"]
+    response = session.ask("config-diff", {"version": base})
+    changes: list[DifferenceDocument] = cast("ComparisonDocument", response)["changes"]
     lines = [f"  {each['rendered']}" for each in changes[:SHOWN_MAX]]
     if len(changes) > SHOWN_MAX:
         lines.append(f"  and {len(changes) - SHOWN_MAX} more")
-    text = f"{refused.text}; both changed {', '.join(clashes)}. Since v{base}:"
+    text = f"{error.text}; both changed {', '.join(conflicts)}. Since v{base}:"
     return Fault(
         code=CONFLICT,
         text="\n".join([text, *_since(session, base), *lines]),
-        hint=refused.hint,
+        hint=error.hint,
         exit=Exit.CONFLICT,
     )

@@ -1,4 +1,4 @@
-"""A configuration as the commands that make it again."""
+"""Export a configuration as canonical YAML or as `clusterctl` commands."""
 
 import shlex
 from collections.abc import Iterator
@@ -20,23 +20,23 @@ _ORDER = (
     *("cluster", "nodes", "defaults", "operation-defaults", "resources", "groups"),
     *("clones", "bundles", "tags", "constraints", "fencing-levels"),
 )
-"""So that each command finds what it names."""
+"""Each section refers only to objects that earlier sections create."""
 
 _LOCATED = ("prefers", "avoids", "requires")
 
 
 def canonical_text(text: str) -> str:
-    """Return the same configuration in the one form we write. Raises CannotEdit."""
+    """Return the configuration in canonical form. Raises CannotEdit."""
     found = load(text, file="configuration", metadata=None).configuration
     if found is None:
-        raise EditError("the configuration has faults: clusterctl config validate")
+        raise EditError("the configuration has errors; run: clusterctl config validate")
     return write(found)
 
 
 def commands(text: str) -> Iterator[str]:
-    """Yield command lines that make this configuration out of nothing.
+    """Yield the commands that recreate this configuration on an empty cluster.
 
-    What has no command of its own is written with `config set`. Raises CannotEdit.
+    Settings without a command of their own use `config set`. Raises CannotEdit.
     """
     sheet = YamlDocument.of(text)
     writer = _Writer(sheet)
@@ -48,13 +48,13 @@ def commands(text: str) -> Iterator[str]:
 
 
 class _Writer:
-    """Writes one section after the other."""
+    """Converts configuration sections to command arguments."""
 
     def __init__(self, sheet: YamlDocument) -> None:
         self._sheet = sheet
 
     def section(self, name: str, node: Node) -> Iterator[list[str]]:
-        """Yield the words of each command."""
+        """Yield the arguments of each command for one section."""
         if name == "fencing-levels":
             yield self._set((name,), node)
             return
@@ -82,22 +82,22 @@ class _Writer:
         for field in entry.value.entries:
             if field.key == "agent":
                 continue
-            told = _told(field)
-            words += told or ()
-            if told is None:
+            arguments = _told(field)
+            words += arguments or ()
+            if arguments is None:
                 rest.append(self._set((*path, field.key), field.value))
         yield words
         yield from rest
 
     def _clone(self, entry: Entry) -> Iterator[list[str]]:
-        copied = entry.value.entry("resource")
-        if copied is None:
+        child = entry.value.entry("resource")
+        if child is None:
             yield self._set(("clones", entry.key), entry.value)
             return
-        others = [each for each in entry.value.entries if each is not copied]
+        others = [each for each in entry.value.entries if each is not child]
         flat = [each for each in others if each.value.form is Form.SCALAR]
         fields = [f"{each.key}={each.value.text}" for each in flat]
-        name = copied.value.text
+        name = child.value.text
         named = [] if entry.key == f"{name}-clone" else ["--name", entry.key]
         yield ["clone", "create", name, *fields, *named]
         for each in others:
@@ -133,11 +133,15 @@ def _names(entry: Entry) -> Iterator[str]:
 
 
 def _told(field: Entry) -> list[str] | None:
-    """Return a field as words of `resource create`; None: it has none for it."""
+    """Return a field as arguments of `resource create`, or None if it has no option."""
     entries = field.value.entries
     if field.key == "operations":
-        told = [_operation(each) for each in entries]
-        return None if None in told else [word for each in told for word in each or ()]
+        operations = [_operation(each) for each in entries]
+        return (
+            None
+            if None in operations
+            else [word for each in operations for word in each or ()]
+        )
     if any(not _is_simple(each.value) for each in entries):
         return None
     pairs = [f"{each.key}={each.value.text}" for each in entries]
@@ -154,17 +158,17 @@ def _operation(entry: Entry) -> list[str] | None:
         not _is_simple(each.value) or "," in each.value.text for each in fields
     ):
         return None
-    told = ",".join(f"{each.key}={each.value.text}" for each in fields)
-    return ["--op", entry.key, told]
+    settings = ",".join(f"{each.key}={each.value.text}" for each in fields)
+    return ["--op", entry.key, settings]
 
 
 def _is_simple(node: Node) -> bool:
-    """Tell whether a command line can say it; `@` would be a file there."""
+    """Return whether the value can be an argument; a leading `@` would name a file."""
     return node.form is Form.SCALAR and node.text != "" and node.text[0] != "@"
 
 
 def _constraint(node: Node) -> list[str] | None:
-    """Return the words after `constraint`; None: there is no such command."""
+    """Return the arguments after `constraint`, or None if no command fits."""
     if any(each.value.form is not Form.SCALAR for each in node.entries):
         return None
     fields = {each.key: each.value.text for each in node.entries}
@@ -175,7 +179,7 @@ def _constraint(node: Node) -> list[str] | None:
 
 
 def _first_words(fields: dict[str, str]) -> list[str] | None:
-    """Take the fields that a command names by their place."""
+    """Remove the fields that are positional arguments and return those arguments."""
     if {"first", "then"} <= fields.keys():
         return ["order", fields.pop("first"), "then", fields.pop("then")]
     if "resource" not in fields:

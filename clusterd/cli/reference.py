@@ -1,6 +1,6 @@
-"""The reference page of `clusterctl`, from the commands themselves.
+"""Generate the Markdown reference of `clusterctl` from its commands.
 
-`python -m clusterd.cli.reference > docs/reference/cli.md` writes it.
+`scripts/docs` writes it to docs/reference/cli.md.
 """
 
 from collections.abc import Iterator
@@ -15,19 +15,19 @@ from clusterd.cli.tongues import WORDS
 from clusterd.cli.verb import verbs_of
 
 EXIT_MEANINGS = {
-    Exit.DONE: "done; true; healthy",
-    Exit.REFUSED: "the cluster refused, or an action failed",
-    Exit.NO: "the answer is no: `status --problems` found some",
-    Exit.UNKNOWN: "unknown: no fresh data (`status --check`)",
-    Exit.FORBIDDEN: "not allowed",
-    Exit.NOT_FOUND: "no such object (a near name is suggested)",
-    Exit.CONFLICT: "conflict: changed meanwhile, or exists already",
+    Exit.DONE: "success; for a check: healthy",
+    Exit.REFUSED: "the request was rejected, or an action failed",
+    Exit.NO: "a check failed: for example, `status --problems` found problems",
+    Exit.UNKNOWN: "status unknown: no current data (`status --check`)",
+    Exit.FORBIDDEN: "permission denied",
+    Exit.NOT_FOUND: "object not found (a similar name is suggested)",
+    Exit.CONFLICT: "conflict: the object was changed concurrently or already exists",
     Exit.NOT_SAFE: "no quorum, or not safe without `--override`",
-    Exit.UNREACHABLE: "no daemon can be reached",
-    Exit.DIFFERS: "`--dry-run`, `simulate`, `config diff`: something would be done",
-    Exit.USAGE: "usage, or a faulty configuration file",
-    Exit.TIMEOUT: "time ran out while waiting (the cluster goes on)",
-    Exit.INTERRUPTED: "interrupted by the user (the cluster goes on)",
+    Exit.UNREACHABLE: "the daemon is unreachable",
+    Exit.DIFFERS: "changes are pending (`--dry-run`, `simulate`, `config diff`)",
+    Exit.USAGE: "invalid command line or configuration file",
+    Exit.TIMEOUT: "timed out while waiting (cluster operations continue)",
+    Exit.INTERRUPTED: "interrupted by the user (cluster operations continue)",
 }
 WIDTH = 88
 
@@ -36,22 +36,25 @@ def reference() -> str:
     """Return the whole page as Markdown."""
     parts = [
         "# clusterctl",
-        "Generated from the commands by `python -m clusterd.cli.reference`.",
+        "Generated from the commands by `scripts/docs`.",
         _block(_help(["clusterctl"], clusterctl)),
         *_commands(),
-        "## Words of other tools",
-        "Who types them is told what it is here. What works in another way on purpose:"
-        " [what it can do](capabilities.md).",
-        _table(("typed", "here"), _tongues()),
-        "## Answers for programs",
-        "Every `-o json` and `-o yaml` answer has `apiVersion` and `kind`, also an"
-        " error (`kind: Error`); lists have `items`. What else a kind has, says the"
-        " [schema](documents.schema.json): keys stay, new ones may come. Only the"
-        " configuration itself (`config export`, `config show -o yaml`) is printed as"
-        " `config apply` takes it back.",
+        "## Equivalents of other tools' commands",
+        "If you type one of these commands from another tool, `clusterctl` suggests"
+        " its equivalent. Deliberate differences are listed under"
+        " [capabilities](capabilities.md).",
+        _table(("command", "equivalent"), _tongues()),
+        "## JSON and YAML output",
+        "All `-o json` and `-o yaml` output has `apiVersion` and `kind`, including"
+        " errors (`kind: Error`); lists have `items`. The"
+        " [schema](documents.schema.json) defines the other keys of each kind. Keys"
+        " may be added but are not removed. The exception is the configuration"
+        " itself (`config export`, `config show -o yaml`), which is printed in the"
+        " form that `config apply` accepts.",
         "## Exit codes",
         _table(("code", "meaning"), _exits()),
-        "`status --check` alone speaks Nagios: 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN.",
+        "`status --check` uses the Nagios codes instead: 0 OK, 1 WARNING, 2 CRITICAL,"
+        " 3 UNKNOWN.",
         "## Error codes",
         _table(("code", "meaning"), iter(sorted(ERROR_CODES.items()))),
     ]
@@ -89,8 +92,8 @@ def _block(text: str) -> str:
 
 
 def _tongues() -> Iterator[tuple[str, str]]:
-    for typed, meant in WORDS.items():
-        yield f"`{typed}`", f"`clusterctl {meant}`"
+    for typed, equivalent in WORDS.items():
+        yield f"`{typed}`", f"`clusterctl {equivalent}`"
 
 
 def _exits() -> Iterator[tuple[str, str]]:

@@ -1,4 +1,4 @@
-"""Deciding once more what was decided: saved inputs, bit for bit."""
+"""List the saved scheduler inputs of past transitions, and replay them."""
 
 from dataclasses import dataclass
 from pathlib import Path
@@ -23,7 +23,7 @@ from clusterd.policy.live.transition import to_transition
 
 
 class SavedInputDocument(TypedDict):
-    """A saved input, without the state itself."""
+    """The header of a saved scheduler input. `program`: the version that saved it."""
 
     transition: str
     at_wall: float
@@ -34,7 +34,7 @@ class SavedInputDocument(TypedDict):
 
 
 class ReplayDocument(SavedInputDocument):
-    """What became of a replay: `same` if every bit of the decision is."""
+    """The result of a replay. `same`: the transition is identical to the original."""
 
     replayed_by: str
     same: bool
@@ -42,83 +42,85 @@ class ReplayDocument(SavedInputDocument):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Replay:
-    """A saved input as a scene, and whether today's program decides the same."""
+    """A saved input as a scenario, and whether replaying it gave the same result."""
 
     scene: LiveScene
     document: ReplayDocument
 
 
-def replay(name: str, folder: str | None) -> Replay:
-    """Decide about a saved input. Raises AnswerFault."""
-    saved = load_saved(name, folder)
-    scene = LiveScene(title=f"input of transition {name}", state=saved.state)
-    made = to_transition(saved.state, scene.as_it_is())
+def replay(name: str, directory: str | None) -> Replay:
+    """Run the scheduler on a saved input. Raises AnswerFault."""
+    saved = load_saved(name, directory)
+    scenario = LiveScene(title=f"input of transition {name}", state=saved.state)
+    transition = to_transition(saved.state, scenario.as_it_is())
     document = ReplayDocument(
         **_document(saved.header),
         replayed_by=__version__,
-        same=transition_digest(made) == saved.header.digest,
+        same=transition_digest(transition) == saved.header.digest,
     )
-    return Replay(scene=scene, document=document)
+    return Replay(scene=scenario, document=document)
 
 
-def saved_documents(folder: str | None) -> tuple[list[SavedInputDocument], list[str]]:
-    """Return what is saved, the newest first, and what is wrong with the rest.
+def saved_documents(
+    directory: str | None,
+) -> tuple[list[SavedInputDocument], list[str]]:
+    """Return the saved inputs, newest first, and errors for unreadable files.
 
     Raises AnswerFault.
     """
     store = TransitionStore(
-        Path(folder) if folder is not None else TRANSITIONS_DIRECTORY
+        Path(directory) if directory is not None else TRANSITIONS_DIRECTORY
     )
-    found: list[SavedInputDocument] = []
-    faults: list[str] = []
+    documents: list[SavedInputDocument] = []
+    errors: list[str] = []
     try:
         for each in store.headers():
             if isinstance(each, SavedHeader):
-                found.append(_document(each))
+                documents.append(_document(each))
             else:
-                faults.append(str(each))
+                errors.append(str(each))
     except OSError as error:
         raise _unreadable(error) from None
-    return found, faults
+    return documents, errors
 
 
 def saved_picture(saved: list[SavedInputDocument], calendar: Calendar) -> Picture:
-    """Return the list of saved inputs for people."""
+    """Render the saved inputs as a table."""
     if not saved:
-        return (line("No inputs of transitions are saved here."),)
+        return (line("No transition inputs are saved on this node."),)
     rows = (_row(each, calendar) for each in saved)
-    return table(("TRANSITION", "DECIDED", "VERSION", "WHAT"), rows)
+    return table(("TRANSITION", "TIME", "VERSION", "SUMMARY"), rows)
 
 
 def replay_line(found: ReplayDocument) -> Span:
-    """Return whether the decision is the same, in words."""
+    """Return a message that says whether the replay matched."""
     if found["same"]:
-        return Span("replayed bit for bit: the same decision", Ink.GOOD)
+        return Span("replay matches the original transition exactly", Ink.GOOD)
     text = (
-        f"NOT the same decision: version {found['program']} made it,"
-        f" this is {found['replayed_by']}"
+        "replay DIFFERS from the original transition (planned by version"
+        f" {found['program']}, replayed by {found['replayed_by']})"
     )
     return Span(text, Ink.BAD)
 
 
 def _row(saved: SavedInputDocument, calendar: Calendar) -> tuple[Cell, ...]:
-    what = "; ".join(saved["summary"])
+    summary = "; ".join(saved["summary"])
     stamp = stamp_text(saved["at_wall"], calendar)
-    return saved["transition"], stamp, saved["program"], what
+    return saved["transition"], stamp, saved["program"], summary
 
 
-def load_saved(name: str, folder: str | None) -> SavedInput:
+def load_saved(name: str, directory: str | None) -> SavedInput:
     """Return the saved input of a transition. Raises AnswerFault."""
-    place = Path(folder) if folder is not None else TRANSITIONS_DIRECTORY
+    path = Path(directory) if directory is not None else TRANSITIONS_DIRECTORY
     try:
-        return TransitionStore(place).load(name)
+        return TransitionStore(path).load(name)
     except UnknownTransitionError as fault:
         raise ApiError(
             Fault(
                 code="E-UNKNOWN-TRANSITION",
                 text=str(fault),
                 exit=Exit.NOT_FOUND,
-                hint=_hint(fault, place),
+                hint=_hint(fault, path),
             )
         ) from None
     except SavedInputError as fault:
@@ -127,12 +129,12 @@ def load_saved(name: str, folder: str | None) -> SavedInput:
         raise _unreadable(error) from None
 
 
-def _hint(fault: UnknownTransitionError, folder: Path) -> str:
-    """Return what may have been meant, and where else to look."""
-    others = "each is kept by the node that coordinated then"
-    if not fault.suggestions:
-        return f"nothing is saved in {folder}; {others}"
-    return f"there are {', '.join(fault.suggestions)}; {others}"
+def _hint(error: UnknownTransitionError, directory: Path) -> str:
+    """Return similar transition IDs, and where else to look."""
+    others = "each input is saved on the node that was coordinator at the time"
+    if not error.suggestions:
+        return f"nothing is saved in {directory}; {others}"
+    return f"available: {', '.join(error.suggestions)}; {others}"
 
 
 def _unreadable(error: OSError) -> ApiError:

@@ -25,7 +25,9 @@ class ReportMasker:
 
     def __init__(self, answers: Mapping[str, Json], agents: Json) -> None:
         """`agents` is the answer of the `agents` method, or None."""
-        found = [each for answer in answers.values() for each in _parameters(answer)]
+        found = [
+            each for response in answers.values() for each in _parameters(response)
+        ]
         private = _private_parameters(agents)
         self._private: set[str] = set()
         for agent, name, _ in found:
@@ -49,9 +51,9 @@ class ReportMasker:
         """Return free text without known secrets and without what looks like one."""
         return mask_secrets(self._masker.mask(text))
 
-    def mask_answer(self, answer: Json) -> str:
+    def mask_answer(self, response: Json) -> str:
         """Return an API answer as JSON text without secrets."""
-        return json.dumps(self._mask(answer), indent=1, ensure_ascii=False) + "\n"
+        return json.dumps(self._mask(response), indent=1, ensure_ascii=False) + "\n"
 
     def _mask(self, data: Json) -> Json:
         if isinstance(data, str):

@@ -1,4 +1,4 @@
-"""Commands that change the configuration: they edit its text and apply it."""
+"""Support for commands that edit the configuration text and then apply it."""
 
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
@@ -26,20 +26,20 @@ T = TypeVar("T")
 
 
 class WritingOptions(MannerOptions):
-    """The options of `writing_options`, as click passes them."""
+    """The options added by `config_edit_options`, as click passes them."""
 
     message: str
     if_version: int | None
 
 
 def writing_options(function: Callable[..., T]) -> Callable[..., T]:
-    """Add what every command takes that changes the configuration."""
+    """Add the options of every command that edits the configuration."""
     function = click.option(
         "--if-version",
         type=int,
         metavar="N",
-        help="The change is meant for version N: what others changed since must be"
-        " something else (exit 6).",
+        help="Base the change on version N; exit 6 if it conflicts with a later"
+        " change.",
     )(function)
     return message_option(changing_options(function))
 
@@ -48,26 +48,26 @@ def rewrite(
     session: Session,
     edit: Callable[[str], str | Iterable[Edit]],
     options: WritingOptions,
-    guard: Guard | None = None,
+    check: Guard | None = None,
 ) -> int:
     """Edit the configuration, apply it and return the exit code. Raises AnswerFault.
 
-    `edit` gets the text and returns the new one, or the edits that make it. `guard`
-    sees what would happen and may refuse. A draft in use is changed instead.
+    `edit` takes the text and returns the new text or a list of edits. `check` sees the
+    preview and may reject it. If a draft is active, the draft is edited instead.
     """
     name = in_use()
     if name is not None:
         draft = draft_of(name)
         return revise(session, draft, edit_text(draft.text, edit), options)
-    shown = text_of(session, options["if_version"])
-    text = edit_text(shown["text"], edit)
-    return submit(session, text, shown["version"], options, guard)
+    current = text_of(session, options["if_version"])
+    text = edit_text(current["text"], edit)
+    return submit(session, text, current["version"], options, check)
 
 
 def listing_nodes(session: Session, text: str) -> Iterator[Edit]:
-    """Yield what lists all members: a file names only nodes that it lists."""
-    answer = session.ask("names")
-    names = answer.get("nodes") if isinstance(answer, dict) else []
+    """Yield edits that list all members under `nodes`, so that they can be named."""
+    response = session.ask("names")
+    names = response.get("nodes") if isinstance(response, dict) else []
     sheet = YamlDocument.of(text)
     for each in names if isinstance(names, list) else ():
         if sheet.find(("nodes", str(each))) is None:
@@ -79,80 +79,80 @@ def submit(
     text: str,
     base: int,
     options: WritingOptions,
-    guard: Guard | None = None,
+    check: Guard | None = None,
 ) -> int:
-    """Apply a text that was made from version `base`. Raises AnswerFault."""
+    """Apply a text that is based on version `base`. Raises AnswerFault."""
     args: dict[str, Json] = {
         "text": text,
         "file": "configuration",
         "if_version": base,
         "message": options["message"] or _typed(),
     }
-    return apply_text(session, args, manner_of(options), guard)
+    return apply_text(session, args, manner_of(options), check)
 
 
 def _typed() -> str:
-    """Return the command as it was typed, without values: they may be secrets."""
+    """Return the command line for the log, without values, which may be secrets."""
     context = click.get_current_context()
     words = [context.command_path.partition(" ")[2]]
     for each in context.command.params:
         given = context.params.get(each.name or "")
         if isinstance(each, click.Argument) and given:
-            told = given if isinstance(given, tuple) else (given,)
-            words += [str(word).partition("=")[0] for word in told]
+            values = given if isinstance(given, tuple) else (given,)
+            words += [str(word).partition("=")[0] for word in values]
     return " ".join(words)
 
 
 def revise(session: Session, draft: Draft, text: str, options: WritingOptions) -> int:
-    """Keep a new text of a draft and say how it differs from what is in force."""
-    answer = compare(session, text, f"draft {draft.name}")
-    if answer["ok"] and not options["dry_run"]:
+    """Save a draft's new text and show how it differs from the cluster's."""
+    response = compare(session, text, f"draft {draft.name}")
+    if response["ok"] and not options["dry_run"]:
         keep(replace(draft, text=text))
         session.say(
-            f"Only draft {draft.name} was changed. To put it in force:"
-            " clusterctl config draft commit"
+            f"Only draft {draft.name} was changed. To apply it: clusterctl config"
+            " draft commit"
         )
-    return int(Exit.DONE if answer["ok"] else Exit.USAGE)
+    return int(Exit.DONE if response["ok"] else Exit.USAGE)
 
 
 def compare(session: Session, text: str, name: str) -> ComparisonDocument:
-    """Show what a text would change, or its faults. Raises AnswerFault."""
+    """Print a text's diagnostics and differences. Raises AnswerFault."""
     args: dict[str, Json] = {"text": text, "file": name, "with_configuration": True}
-    answer = cast("ComparisonDocument", session.change("config-diff", args))
-    foresee(session, answer)
-    show_comparison(session, answer)
-    return answer
+    response = cast("ComparisonDocument", session.change("config-diff", args))
+    foresee(session, response)
+    show_comparison(session, response)
+    return response
 
 
 def edit_text(text: str, edit: Callable[[str], str | Iterable[Edit]]) -> str:
-    """Return the text after an edit. Raises AnswerFault in words for the user."""
+    """Return the edited text. Raises AnswerFault."""
     with in_words():
-        done = edit(text)
-        return done if isinstance(done, str) else apply_edits(text, done)
+        result = edit(text)
+        return result if isinstance(result, str) else apply_edits(text, result)
 
 
 @contextmanager
 def in_words() -> Iterator[None]:
-    """Turn what editing refuses into AnswerFault."""
+    """Convert exceptions from `config.editing` to AnswerFault."""
     try:
         yield
-    except UnknownObjectError as fault:
-        raise ApiError(_unknown(fault)) from None
-    except ObjectExistsError as fault:
-        hint = f"to change it: clusterctl {fault.noun} update {fault.name}"
+    except UnknownObjectError as error:
+        raise ApiError(_unknown(error)) from None
+    except ObjectExistsError as error:
+        hint = f"to change it: clusterctl {error.noun} update {error.name}"
         raise ApiError(
-            Fault(code="E-EXISTS", text=str(fault), hint=hint, exit=Exit.CONFLICT)
+            Fault(code="E-EXISTS", text=str(error), hint=hint, exit=Exit.CONFLICT)
         ) from None
-    except EditError as fault:
+    except EditError as error:
         hint = "clusterctl config edit"
-        raise ApiError(Fault(code="E-EDIT", text=str(fault), hint=hint)) from None
+        raise ApiError(Fault(code="E-EDIT", text=str(error), hint=hint)) from None
 
 
-def _unknown(fault: UnknownObjectError) -> Fault:
-    near = closest_match(fault.name, fault.known)
-    text = f"{fault}. Did you mean {near}?" if near else str(fault)
-    listed = ", ".join(fault.known[:12])
-    hint = f"there are: {listed}" if listed and not near else ""
+def _unknown(error: UnknownObjectError) -> Fault:
+    near = closest_match(error.name, error.known)
+    text = f"{error}. Did you mean {near}?" if near else str(error)
+    listed = ", ".join(error.known[:12])
+    hint = f"available: {listed}" if listed and not near else ""
     codes = {"resource": "E-UNKNOWN-RES", "node": "E-UNKNOWN-NODE"}
-    code = codes.get(fault.noun, "E-UNKNOWN")
+    code = codes.get(error.noun, "E-UNKNOWN")
     return Fault(code=code, text=text, hint=hint, exit=Exit.NOT_FOUND)

@@ -1,4 +1,4 @@
-"""What is looked at: the live cluster, a CIB in a file, or a saved input."""
+"""Scheduler input for `simulate` and `explain`: live, saved, or from a CIB file."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -30,7 +30,7 @@ from clusterd.wire.codec import from_data
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class View:
-    """A decision about a scene after some events. `votes` None: nobody counts."""
+    """The scheduler's decision after some events. `votes` is None for a CIB file."""
 
     imagined: HypotheticalDecision
     votes: Votes | None
@@ -38,7 +38,7 @@ class View:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FileScene:
-    """A CIB in a file, at a moment (seconds since 1970)."""
+    """A CIB file, evaluated at the Unix timestamp `at`."""
 
     title: str
     cib: Cib
@@ -47,13 +47,13 @@ class FileScene:
 
     @property
     def durations(self) -> Durations:
-        """Return what its histories measured."""
+        """The operation durations recorded in the CIB's history."""
         return durations_of_cib(self.cib)
 
     def after(self, events: Sequence[Event], *, scores: bool = False) -> View:
-        """Decide after `events`. Raises NoSuchThing."""
+        """Inject `events` and run the scheduler. Raises NoSuchThing."""
         cib = inject(self.cib, events, self.at)
-        # Who keeps CIBs in files has often stripped them of passwords.
+        # Saved CIBs often have their passwords removed.
         decision = decide(cib, self.at, scores=scores, sanitized=True)
         found = HypotheticalDecision(decision=decision, describer=CibDescriber())
         return View(imagined=found, votes=None)
@@ -61,7 +61,7 @@ class FileScene:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LiveScene:
-    """The state of the cluster, now or when it was saved."""
+    """The state of a clusterd cluster, either current or saved."""
 
     title: str
     state: ClusterState
@@ -72,11 +72,11 @@ class LiveScene:
 
     @property
     def durations(self) -> Durations:
-        """Return what results and history measured, and what leases cost."""
+        """The measured operation durations and the lease waits."""
         return replace(durations_of_state(self.state, self.history), waits=self.waits)
 
     def after(self, events: Sequence[Event], *, scores: bool = False) -> View:
-        """Decide after `events`. Raises NoSuchThing."""
+        """Inject `events` and run the scheduler. Raises NoSuchThing."""
         state, cib = apply_events(self.state, events)
         decision = self._decide(cib, scores=scores)
         words = LiveDescriber(state, decision)
@@ -84,7 +84,7 @@ class LiveScene:
         return View(imagined=found, votes=votes_of(state))
 
     def as_it_is(self) -> Decision:
-        """Decide about the state itself, as the coordinator does."""
+        """Run the scheduler on the unmodified state, as the coordinator does."""
         return self._decide(to_cib(self.state), scores=False)
 
     def _decide(self, cib: Cib, *, scores: bool) -> Decision:
@@ -95,17 +95,20 @@ Scene = FileScene | LiveScene
 
 
 def scene_of_text(text: bytes, file: str, at: float | None, clock: float) -> FileScene:
-    """Read a CIB. `at` None: its own execution date, else `clock`. Raises CibError."""
-    found = read(text, file=file)
+    """Parse a CIB. `at` defaults to its execution date, then to `clock`.
+
+    Raises CibError.
+    """
+    parsed = read(text, file=file)
     if at is None:
-        written = execution_date(found.cib)
+        written = execution_date(parsed.cib)
         at = clock if written is None else written
-    told = tuple(each.render() for each in found.warnings)
-    return FileScene(title=file, cib=found.cib, at=at, warnings=told)
+    warnings = tuple(each.render() for each in parsed.warnings)
+    return FileScene(title=file, cib=parsed.cib, at=at, warnings=warnings)
 
 
 def live_scene(session: Session, at: float | None = None) -> LiveScene:
-    """Ask the daemon for everything. `at`: as if it were then. Raises AnswerFault."""
+    """Fetch the cluster's state; `at` overrides the time. Raises AnswerFault."""
     status = cast("StatusDocument", session.ask("status"))
     replicated = from_data(Replicated, session.ask("state"))
     state = replicated.view(
@@ -117,6 +120,6 @@ def live_scene(session: Session, at: float | None = None) -> LiveScene:
         title=f"{cluster}, live state (config v{version})",
         state=state,
         history=replicated.history,
-        # A daemon that is older than this program does not tell its timing.
+        # An older daemon does not report its timing profile.
         waits=lease_waits(replicated, status.get("timing", "")),
     )

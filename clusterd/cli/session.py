@@ -1,4 +1,4 @@
-"""One call of `clusterctl`: where to ask, how to answer. The IO of the room."""
+"""The I/O of one `clusterctl` invocation: API requests and output."""
 
 import json
 import os
@@ -27,106 +27,106 @@ from clusterd.cli.picture import (
 T = TypeVar("T", bound=Mapping[str, object])
 DATA = ("json", "yaml", "tsv", "name")
 _NAMING = ("name", "names", "id", "resource", "node", "version", "target", "other")
-"""Keys that say what `-o name` calls a document, the first one it has."""
+"""`-o name` prints the first of these keys that a document has."""
 CHANGE_TIMEOUT = 5.0
-"""Seconds to wait for a majority: an election takes a few heartbeats."""
+"""Seconds to wait for a commit; long enough for a leader election."""
 
 
 class ReaderGone(Exception):
-    """Whoever reads our output has seen enough (`| head`): no error.
+    """The reader closed stdout, as `| head` does. The command exits with 0.
 
-    Its own class, because click would turn a BrokenPipeError into exit 1.
+    This replaces BrokenPipeError, which click would turn into exit code 1.
     """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Session:
-    """The options every command has, resolved."""
+    """The resolved shared options, with methods to send requests and print results."""
 
     socket_path: str = SOCKET_PATH
     context: str = ""
-    """Which cluster elsewhere is asked; empty: the daemon at `socket_path`."""
+    """The remote cluster to use, or "" for the daemon at `socket_path`."""
     timeout: float | None = None
     output: str = "table"
     is_coloured: bool = False
 
     @property
     def is_data(self) -> bool:
-        """Tell whether the answer is for a program."""
+        """Whether the output format is meant for programs."""
         return self.output in DATA
 
     @property
     def is_terminal(self) -> bool:
-        """Tell whether a person looks at the answer and can be asked."""
+        """Whether a user is at a terminal and can be prompted."""
         return sys.stdin.isatty() and sys.stdout.isatty() and not self.is_data
 
     @property
     def width(self) -> int:
-        """Columns of the terminal or of $COLUMNS; 120 where neither is known."""
+        """The terminal width or $COLUMNS; 120 if neither is known."""
         return shutil.get_terminal_size((120, 40)).columns
 
     @property
     def table_width(self) -> int | None:
-        """Columns a table has to fit; None: in a pipe every row is one line."""
+        """The width for tables, or None in a pipe, where rows must not wrap."""
         return self.width if self.is_terminal else None
 
     def client(self, grace: float = 1.0) -> Client:
-        """Return a client of the daemon that is meant."""
+        """Return a client for the local daemon or the selected context."""
         if self.context:
-            from clusterd.cli.elsewhere import client_of  # noqa: PLC0415  # TLS is slow.
+            from clusterd.cli.elsewhere import client_of  # noqa: PLC0415  # Loads TLS.
 
             return client_of(self.context, grace)
         return LocalClient(self.socket_path, author(), grace)
 
-    def ask(self, verb: str, args: Mapping[str, Json] | None = None) -> Json:
-        """Ask something that changes nothing. Raises AnswerFault."""
-        return self.client().request(verb, args, self.timeout or TIMEOUT)
+    def ask(self, method: str, args: Mapping[str, Json] | None = None) -> Json:
+        """Send a read-only request. Raises AnswerFault."""
+        return self.client().request(method, args, self.timeout or TIMEOUT)
 
-    def change(self, verb: str, args: Mapping[str, Json]) -> Json:
-        """Ask for a change. Raises AnswerFault."""
-        return self.client().request(verb, args, self.timeout or CHANGE_TIMEOUT)
+    def change(self, method: str, args: Mapping[str, Json]) -> Json:
+        """Send a request that changes the cluster. Raises AnswerFault."""
+        return self.client().request(method, args, self.timeout or CHANGE_TIMEOUT)
 
     def stream(
-        self, verb: str, args: Mapping[str, Json], timeout: float, *, endless: bool
+        self, method: str, args: Mapping[str, Json], timeout: float, *, endless: bool
     ) -> Stream:
-        """Ask for events. Raises AnswerFault."""
-        return self.client().stream(verb, args, timeout, endless=endless)
+        """Open an event stream. Raises AnswerFault."""
+        return self.client().stream(method, args, timeout, endless=endless)
 
-    def draw(self, picture: Picture) -> None:
-        """Print a picture on stdout."""
-        text = inked(picture) if self.is_coloured else text_of(picture)
+    def draw(self, lines: Picture) -> None:
+        """Print styled lines on stdout."""
+        text = inked(lines) if self.is_coloured else text_of(lines)
         self.write(text)
 
     def tabulate(self, header: Sequence[str], rows: Iterable[Sequence[Cell]]) -> None:
-        """Print a table."""
+        """Print a table on stdout."""
         self.draw(table(header, rows, self.table_width))
 
     def write(self, text: str) -> None:
-        """Print text on stdout, with signs its encoding has."""
+        """Print text on stdout, replacing characters that its encoding lacks."""
         encoding = sys.stdout.encoding
         shown = for_encoding(text, encoding)
-        fits = shown.encode(encoding or "utf-8", "backslashreplace")
+        encoded = shown.encode(encoding or "utf-8", "backslashreplace")
         try:
-            print(fits.decode(encoding or "utf-8"), flush=True)  # noqa: T201  # Its job.
+            print(encoded.decode(encoding or "utf-8"), flush=True)  # noqa: T201
         except BrokenPipeError:
             raise ReaderGone from None
 
     def data(self, shape: type[T], document: T) -> None:
-        """Print a document for a program."""
+        """Print one document in the selected data format."""
         if not self._listed([document]):
             self._structured(versioned(shape, document))
 
     def line(self, shape: type[T], document: T) -> None:
-        """Print one of many documents on a line of its own."""
+        """Print a document as one line of JSON."""
         self.write(json.dumps(versioned(shape, document)))
 
     def items(self, shape: type[T], documents: Sequence[T]) -> None:
-        """Print several documents of one shape for a program, as one."""
+        """Print documents of one type as a list in the selected data format."""
         if not self._listed(documents):
             self._structured(listed(shape, documents))
 
     def _listed(self, documents: Sequence[Mapping[str, object]]) -> bool:
-        """Print a line for each document, if that is wanted."""
+        """Print the documents and return True if the format is `tsv` or `name`."""
         if self.output == "tsv":
             self.rows(documents)
         elif self.output == "name":
@@ -137,7 +137,7 @@ class Session:
 
     def _structured(self, data: Mapping[str, object]) -> None:
         if self.output == "yaml":
-            import yaml  # noqa: PLC0415  # 20 ms that only this format pays for.
+            import yaml  # noqa: PLC0415  # Takes 20 ms to import.
 
             text = yaml.safe_dump(data, sort_keys=False, allow_unicode=True)
             self.write(text.rstrip("\n"))
@@ -145,31 +145,31 @@ class Session:
             self.write(json.dumps(data, indent=2))
 
     def rows(self, documents: Sequence[Mapping[str, object]]) -> None:
-        """Print documents as tab-separated lines, their keys first."""
+        """Print documents as tab-separated values with a header line."""
         from clusterd.cli.tsv import tsv  # noqa: PLC0415  # Only this format.
 
         if documents:
             self.write(tsv(documents))
 
     def say(self, text: str) -> None:
-        """Talk to the person, on stderr."""
+        """Print a message on stderr."""
         say(text)
 
 
 def say(text: str) -> None:
-    """Talk to the person, on stderr: in whole words, with signs its encoding has."""
+    """Print a message on stderr, word-wrapped on a terminal."""
     if sys.stderr.isatty():
         width = shutil.get_terminal_size((120, 40)).columns
         lines = (part for each in text.split("\n") for part in hung(line(each), width))
         text = text_of(tuple(lines))
     encoding = sys.stderr.encoding
     shown = for_encoding(text, encoding)
-    fits = shown.encode(encoding or "utf-8", "backslashreplace")
-    print(fits.decode(encoding or "utf-8"), file=sys.stderr, flush=True)  # noqa: T201  # Its job.
+    encoded = shown.encode(encoding or "utf-8", "backslashreplace")
+    print(encoded.decode(encoding or "utf-8"), file=sys.stderr, flush=True)  # noqa: T201
 
 
 def author() -> str:
-    """Return the login name of the person behind this call."""
+    """Return the invoking user's login name, also under sudo."""
     names = (os.environ.get(key) for key in ("SUDO_USER", "USER", "LOGNAME"))
     return next((name for name in names if name), None) or _account()
 
@@ -182,12 +182,12 @@ def _account() -> str:
 
 
 def now_wall() -> float:
-    """Return the wall clock of this machine, for `--for` and `--until`."""
-    return time.time()  # noqa: TID251  # The edge: a person's clock is meant.
+    """Return the local wall-clock time, for `--for` and `--until`."""
+    return time.time()  # noqa: TID251  # The user's own clock is meant.
 
 
 def wants_colour(*, refused: bool) -> bool:
-    """Tell whether stdout is a terminal that shows colours. See no-color.org."""
+    """Return whether stdout is a terminal with color enabled. See no-color.org."""
     if refused or os.environ.get("NO_COLOR") or os.environ.get("TERM") == "dumb":
         return False
     return sys.stdout.isatty()

@@ -1,4 +1,4 @@
-"""The options of `simulate` that say what happened, and how they are written."""
+"""Parse and format the events that `simulate` injects, such as `--node-fail`."""
 
 import re
 from collections.abc import Callable, Iterator, Sequence
@@ -24,7 +24,7 @@ T = TypeVar("T")
 
 
 class EventOptions(TypedDict):
-    """The events of a command line, as written."""
+    """The options added by `event_options`, as click passes them."""
 
     node_up: tuple[str, ...]
     node_down: tuple[str, ...]
@@ -40,13 +40,13 @@ class EventOptions(TypedDict):
 
 
 _OPTIONS = (
-    ("--node-up", "NODE", "The node joins, or comes back."),
-    ("--node-down", "NODE", "The node is off, and known to be."),
-    ("--node-fail", "NODE", "The node is lost: nobody knows what it does."),
-    ("--node-drain", "NODE", "The node is emptied in good order, as by `standby`."),
-    ("--ticket-grant", "TICKET", "The ticket is granted."),
-    ("--ticket-revoke", "TICKET", "The ticket is revoked."),
-    ("--ticket-standby", "TICKET", "The ticket is put into standby."),
+    ("--node-up", "NODE", "Simulate the node joining or returning."),
+    ("--node-down", "NODE", "Simulate the node being confirmed off."),
+    ("--node-fail", "NODE", "Simulate losing the node, with its state unknown."),
+    ("--node-drain", "NODE", "Simulate draining the node, as `standby` does."),
+    ("--ticket-grant", "TICKET", "Simulate granting the ticket."),
+    ("--ticket-revoke", "TICKET", "Simulate revoking the ticket."),
+    ("--ticket-standby", "TICKET", "Simulate putting the ticket in standby."),
 )
 _RESULT = re.compile(
     r"(?P<resource>.+?)_(?P<task>migrate_to|migrate_from|[a-z-]+)_(?P<interval>\d+)"
@@ -61,44 +61,45 @@ def event_options(function: Callable[..., T]) -> Callable[..., T]:
             function
         )
     function = click.option(
-        "--quorum", type=click.Choice(("yes", "no")), help="Quorum is won or lost."
+        "--quorum",
+        type=click.Choice(("yes", "no")),
+        help="Simulate gaining or losing quorum.",
     )(function)
     function = click.option(
         "--partition",
         metavar="NODE,NODE/NODE",
-        help="The network falls apart into these groups of nodes: what the one with a"
-        " majority does.",
+        help="Simulate a network partition into these groups, as seen by the majority.",
     )(function)
     function = click.option(
         "--op-fail",
         multiple=True,
         metavar="RESULT",
-        help="If the transition does this operation, it ends so (as for --op): what"
-        " is done until then, and what the cluster would do next.",
+        help="Make this operation of the transition fail (syntax as for --op); show"
+        " the steps up to the failure and the next transition.",
     )(function)
     return click.option(
         "--op",
         multiple=True,
         metavar="RESULT",
-        help="An operation ended: RESOURCE_TASK_MILLISECONDS@NODE=CODE, such as"
-        " db_monitor_10000@node1=7 or db_start_0@node1=generic_error.",
+        help="Simulate an operation result: RESOURCE_TASK_MILLISECONDS@NODE=CODE,"
+        " such as db_monitor_10000@node1=7 or db_start_0@node1=generic_error.",
     )(function)
 
 
-def events_of(given: EventOptions) -> tuple[Event, ...]:
-    """Return the events in the order in which they count. Raises UsageFault."""
-    quorum = given["quorum"]
+def events_of(options: EventOptions) -> tuple[Event, ...]:
+    """Return the events in the order they are applied. Raises CommandLineError."""
+    quorum = options["quorum"]
     return (
         *([] if quorum is None else [QuorumEvent(quorate=quorum == "yes")]),
-        *_tickets(TicketChange.GRANT, given["ticket_grant"]),
-        *_tickets(TicketChange.REVOKE, given["ticket_revoke"]),
-        *_tickets(TicketChange.STANDBY, given["ticket_standby"]),
-        *_nodes(NodeChange.UP, given["node_up"]),
-        *_nodes(NodeChange.DOWN, given["node_down"]),
-        *_nodes(NodeChange.FAIL, given["node_fail"]),
-        *_nodes(NodeChange.DRAIN, given["node_drain"]),
-        *_parted(given["partition"]),
-        *map(result_of, given["op"]),
+        *_tickets(TicketChange.GRANT, options["ticket_grant"]),
+        *_tickets(TicketChange.REVOKE, options["ticket_revoke"]),
+        *_tickets(TicketChange.STANDBY, options["ticket_standby"]),
+        *_nodes(NodeChange.UP, options["node_up"]),
+        *_nodes(NodeChange.DOWN, options["node_down"]),
+        *_nodes(NodeChange.FAIL, options["node_fail"]),
+        *_nodes(NodeChange.DRAIN, options["node_drain"]),
+        *_parted(options["partition"]),
+        *map(result_of, options["op"]),
     )
 
 
@@ -111,13 +112,13 @@ def _nodes(change: NodeChange, names: Sequence[str]) -> Iterator[Event]:
 
 
 def _parted(text: str | None) -> Iterator[Event]:
-    """Yield what a partition is to its majority; without one nobody has quorum."""
+    """Yield the node failures that the majority sees, or else a loss of quorum."""
     if text is None:
         return
     groups = [each.split(",") for each in text.split("/")]
     names = [name for group in groups for name in group]
     if len(groups) < 2 or not all(names) or len({*names}) < len(names):
-        raise UsageFault(f"`{text}` is no partition; write node1,node2/node3")
+        raise UsageFault(f"invalid partition `{text}`; example: node1,node2/node3")
     majority = next((each for each in groups if 2 * len(each) > len(names)), None)
     if majority is None:
         yield QuorumEvent(quorate=False)
@@ -127,19 +128,19 @@ def _parted(text: str | None) -> Iterator[Event]:
 
 
 def result_of(text: str) -> OperationEvent:
-    """Return the result that `db_monitor_10000@node1=7` says. Raises UsageFault."""
-    found = _RESULT.fullmatch(text)
-    if found is None:
+    """Parse a result such as `db_monitor_10000@node1=7`. Raises CommandLineError."""
+    match = _RESULT.fullmatch(text)
+    if match is None:
         raise UsageFault(
-            f"`{text}` is no result; write RESOURCE_TASK_MILLISECONDS@NODE=CODE,"
-            " such as db_monitor_10000@node1=7"
+            f"invalid operation result `{text}`; expected"
+            " RESOURCE_TASK_MILLISECONDS@NODE=CODE, such as db_monitor_10000@node1=7"
         )
     return OperationEvent(
-        resource=found["resource"],
-        task=found["task"],
-        interval=int(found["interval"]),
-        node=found["node"],
-        code=_code(found["code"]),
+        resource=match["resource"],
+        task=match["task"],
+        interval=int(match["interval"]),
+        node=match["node"],
+        code=_code(match["code"]),
     )
 
 
@@ -151,44 +152,44 @@ def _code(word: str) -> int:
     except KeyError:
         names = ", ".join(each.name.lower() for each in ExitCode)
         raise UsageFault(
-            f"`{word}` is no exit code; use 0 to 255, or {names}"
+            f"invalid exit code `{word}`; use 0 to 255, or {names}"
         ) from None
 
 
 _CHANGED = {
     NodeChange.UP: "joins",
-    NodeChange.DOWN: "is off, and known to be",
-    NodeChange.FAIL: "is lost: nobody knows what it does",
-    NodeChange.DRAIN: "is emptied",
+    NodeChange.DOWN: "is confirmed off",
+    NodeChange.FAIL: "is lost (state unknown)",
+    NodeChange.DRAIN: "is drained",
     TicketChange.GRANT: "is granted",
     TicketChange.REVOKE: "is revoked",
-    TicketChange.STANDBY: "is put into standby",
+    TicketChange.STANDBY: "is put in standby",
 }
 
 
 def event_text(event: Event) -> str:
-    """Return what happens in words."""
+    """Describe an event for the user."""
     match event:
         case NodeEvent(change=change, node=node):
             return f"{node} {_CHANGED[change]}"
         case TicketEvent(change=change, ticket=ticket):
             return f"ticket {ticket} {_CHANGED[change]}"
         case QuorumEvent(quorate=quorate):
-            return "quorum is won" if quorate else "quorum is lost"
+            return "quorum is gained" if quorate else "quorum is lost"
         case OperationEvent(resource=resource, task=task, node=node, code=code):
             return f"{task} of {resource} on {node} ends with exit code {code}"
         case ClearHistoryEvent(scope=memory, resource=resource, node=node):
-            return f"{node} forgets {memory.value} of {resource}"
+            return f"{memory.value} of {resource} is cleared on {node}"
         case _:
             assert_never(event)
 
 
 def instant_of(text: str) -> float:
-    """Return a moment in seconds since 1970. Raises UsageFault."""
+    """Parse an ISO 8601 date into a Unix timestamp. Raises CommandLineError."""
     moment = parse_date(text)
     if moment is None:
         raise UsageFault(
-            f"`{text}` is no moment; write 2026-02-28, 2026-02-28T12:30Z,"
-            " 2026-059 or 2026-W09-6"
+            f"invalid time `{text}`; examples: 2026-02-28, 2026-02-28T12:30Z,"
+            " 2026-059, 2026-W09-6"
         )
     return moment.timestamp()

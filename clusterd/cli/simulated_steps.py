@@ -1,4 +1,4 @@
-"""The steps of a simulation: what is done, when, after what, and why."""
+"""Convert a simulated transition graph into steps with timing and reasons."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -13,7 +13,7 @@ from clusterd.policy.world.action import Action
 
 
 class CauseDocument(TypedDict):
-    """One cause, with its rule in the scheduler's specification."""
+    """One reason for a step, with the ID of its scheduler rule."""
 
     text: str
     rule: str
@@ -21,11 +21,11 @@ class CauseDocument(TypedDict):
 
 
 class StepDocument(TypedDict):
-    """One action. Steps of one wave run side by side; a wave waits for earlier ones.
+    """One action of a transition. Steps of the same `wave` run in parallel.
 
-    `waits_for`: ids of steps, through all that only joins them. `begins` and `ends`:
-    seconds after the event; `measured` false: at the earliest. `fails`: its exit code
-    if it is made to fail.
+    `waits_for`: IDs of the steps that must finish first. `begins` and `ends`: seconds
+    after the event; lower bounds if `measured` is false. `fails`: the exit code if the
+    step was made to fail.
     """
 
     id: int
@@ -47,21 +47,21 @@ class StepDocument(TypedDict):
 def steps_of(
     execution: Execution, times: Timeline, words: Describer, codes: Mapping[Action, int]
 ) -> list[StepDocument]:
-    """Return what is really done, wave by wave. `codes`: of what fails."""
+    """Return the executed steps by wave. `codes` maps failing actions to exit codes."""
     waits = _real_inputs(execution)
-    teller = _Teller(waits=waits, times=times, words=words, codes=codes)
+    builder = _Teller(waits=waits, times=times, words=words, codes=codes)
     real = [each for each in execution.fired if is_step(each.action)]
     real.sort(key=lambda each: execution.waves[each.id])
-    return [teller.step(each, execution.waves[each.id]) for each in real]
+    return [builder.step(each, execution.waves[each.id]) for each in real]
 
 
 def is_step(action: Action) -> bool:
-    """Joints are no steps; guests that end with their host are worth telling."""
+    """Return whether to show an action: a real one, or a guest's implied fencing."""
     return not action.pseudo or action.task == "stonith"
 
 
 def waiting_text(action: Action, words: Describer) -> str:
-    """Return a step that is not done, with its node."""
+    """Describe a step that cannot run, with its node."""
     what = _what(action, words)
     return f"{what} on {action.node.name}" if action.node is not None else what
 
@@ -71,7 +71,7 @@ def _name(action: Action, words: Describer) -> str | None:
 
 
 def _real_inputs(execution: Execution) -> dict[Action, set[int]]:
-    """Return the steps every action waits for directly or through joints."""
+    """Return the steps each action waits for, directly or through pseudo-actions."""
     ids = {each.action: each.id for each in execution.fired if is_step(each.action)}
     waits: dict[Action, set[int]] = {}
     for synapse in execution.fired:
@@ -118,9 +118,9 @@ class _Teller:
 
 _WORDS = {
     "do_shutdown": "shut down",
-    "clear_failcount": "forget failures of",
-    "lrm_delete": "forget",
-    "delete": "forget",
+    "clear_failcount": "clear failures of",
+    "lrm_delete": "clear history of",
+    "delete": "clear history of",
     "migrate_to": "migrate away",
     "migrate_from": "migrate here",
     "reload-agent": "reload",
@@ -128,7 +128,7 @@ _WORDS = {
 
 
 def _what(action: Action, words: Describer) -> str:
-    """Return the step in words, without its node."""
+    """Describe an action without its node."""
     if action.task == "stonith":
         return f"fence ({words.fence_mode(action.fence_mode)})"
     resource = _name(action, words)
@@ -137,8 +137,8 @@ def _what(action: Action, words: Describer) -> str:
         return f"probe{name}"
     every = f" every {action.interval / 1000:g} s" if action.interval else ""
     if action.task == "cancel":
-        return f"end {action.cancel_of or 'monitor'}{name}{every}"
+        return f"cancel {action.cancel_of or 'monitor'}{name}{every}"
     if is_notification(action):
-        told = f"{action.meta['notify_type']} {action.meta['notify_operation']}"
-        return f"notify{name}: {told}"
+        event = f"{action.meta['notify_type']} {action.meta['notify_operation']}"
+        return f"notify{name}: {event}"
     return f"{_WORDS.get(action.task, action.task)}{name}{every}"

@@ -1,4 +1,4 @@
-"""What would happen, decided here: in a file, in the live cluster, in a saved one."""
+"""Run the scheduler on a scenario and build the document for `simulate`."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -8,12 +8,7 @@ from clusterd.cli.render.outlook import BreakDocument
 from clusterd.cli.replay import ReplayDocument
 from clusterd.cli.scene import Scene, View
 from clusterd.cli.simulated_events import event_text
-from clusterd.cli.simulated_steps import (
-    StepDocument,
-    is_step,
-    steps_of,
-    waiting_text,
-)
+from clusterd.cli.simulated_steps import StepDocument, is_step, steps_of, waiting_text
 from clusterd.policy.decide import Decision
 from clusterd.policy.events import Event, OperationEvent
 from clusterd.policy.explain.describer import Describer
@@ -39,7 +34,7 @@ from clusterd.policy.world.world import World
 
 
 class NodeStateDocument(TypedDict):
-    """A node before and after."""
+    """A node's state before and after the transition."""
 
     name: str
     kind: str
@@ -48,7 +43,7 @@ class NodeStateDocument(TypedDict):
 
 
 class PlaceDocument(TypedDict):
-    """Where one primitive or instance is and will be: [role, node] each."""
+    """A primitive's or instance's placement before and after, as [role, node] pairs."""
 
     resource: str
     agent: str
@@ -58,7 +53,7 @@ class PlaceDocument(TypedDict):
 
 
 class VotesDocument(TypedDict):
-    """Who could vote after the events, and how many more may fail."""
+    """The votes left after the events. `to_spare`: how many more may be lost."""
 
     present: int
     expected: int
@@ -66,9 +61,10 @@ class VotesDocument(TypedDict):
 
 
 class SimulationDocument(TypedDict):
-    """What one scene comes to. `stuck`: what would wait for ever, or is held up.
+    """The result of one simulation.
 
-    `replay` only of a saved input.
+    `stuck`: actions that are blocked or would never run. `replay`: present only for a
+    saved input.
     """
 
     file: str
@@ -88,59 +84,61 @@ class SimulationDocument(TypedDict):
 
 
 class Simulation(NamedTuple):
-    """A scene, what happened in it, and what was decided then."""
+    """A scenario, the injected events and the scheduler's decision."""
 
     scene: Scene
     events: tuple[Event, ...]
     view: View
     codes: Mapping[Action, int]
-    """Operations of the transition that fail, with their exit codes."""
+    """The exit codes of the operations that are made to fail."""
 
     @property
     def decision(self) -> Decision:
-        """Return what was decided."""
+        """The scheduler's decision."""
         return self.view.imagined.decision
 
 
 def simulate(
-    scene: Scene, events: Sequence[Event], *, scores: bool = False
+    scenario: Scene, events: Sequence[Event], *, scores: bool = False
 ) -> Simulation:
-    """Decide about `scene` after `events`. Raises NoSuchThing."""
-    return Simulation(scene, tuple(events), scene.after(events, scores=scores), {})
+    """Run the scheduler after injecting `events`. Raises NoSuchThing."""
+    return Simulation(
+        scenario, tuple(events), scenario.after(events, scores=scores), {}
+    )
 
 
 def simulate_failing(
-    scene: Scene, events: Sequence[Event], failures: Sequence[OperationEvent]
+    scenario: Scene, events: Sequence[Event], failures: Sequence[OperationEvent]
 ) -> tuple[Simulation, Simulation]:
-    """Decide after `events`, and again after that plan met `failures`.
+    """Simulate a transition in which `failures` occur, and the next transition.
 
     Raises NoSuchThing.
     """
-    first = simulate(scene, events)
+    first = simulate(scenario, events)
     decision, words = first.decision, first.view.imagined.describer
     codes = failing_actions(decision, words, failures)
     execution = simulate_execution(decision, words, codes.keys())
     fired = [each.action for each in execution.fired]
-    later = scene.after((*events, *result_events(fired, codes)))
-    return first._replace(codes=codes), Simulation(scene, tuple(failures), later, {})
+    later = scenario.after((*events, *result_events(fired, codes)))
+    return first._replace(codes=codes), Simulation(scenario, tuple(failures), later, {})
 
 
 def simulation_document(simulation: Simulation) -> SimulationDocument:
-    """Return what a program needs to know about `simulation`."""
+    """Convert a simulation to its JSON document."""
     decision, words = simulation.decision, simulation.view.imagined.describer
-    w = decision.world
+    world = decision.world
     execution = simulate_execution(decision, words, simulation.codes.keys())
     done = [each.action for each in execution.done]
-    before = current_locations(w)
+    before = current_locations(world)
     after = locations_after(before, done)
     times = timeline(execution, simulation.scene.durations)
     stuck = (each.action for each in execution.stuck if is_step(each.action))
-    nodes = [_node(node, done, after) for node in w.nodes]
+    nodes = [_node(node, done, after) for node in world.nodes]
     return SimulationDocument(
         file=simulation.scene.title,
-        at=w.now,
+        at=world.now,
         events=list(map(event_text, simulation.events)),
-        quorate=w.quorate,
+        quorate=world.quorate,
         votes=_votes(simulation.view.votes),
         nodes=nodes,
         resources=[
@@ -148,13 +146,13 @@ def simulation_document(simulation: Simulation) -> SimulationDocument:
         ],
         summary=texts(
             [
-                _renamed(each, w, words)
+                _renamed(each, world, words)
                 for each in decision.summary
                 if _is_so(each, simulation, done)
             ]
         ),
         steps=steps_of(execution, times, words, simulation.codes),
-        # After a failure it is the next transition that ends them.
+        # After a failure, only the next transition ends the interruptions.
         interruptions=[]
         if execution.failed
         else [
@@ -164,26 +162,26 @@ def simulation_document(simulation: Simulation) -> SimulationDocument:
             *(waiting_text(each, words) for each in stuck),
             *words.blocked_actions(),
         ],
-        recheck_at=w.recheck,
-        warnings=[*simulation.scene.warnings, *w.notices],
+        recheck_at=world.recheck,
+        warnings=[*simulation.scene.warnings, *world.notices],
     )
 
 
-def _is_so(told: Line, simulation: Simulation, done: Sequence[Action]) -> bool:
-    """Tell whether a change happens: in a live cluster nobody acts without quorum."""
+def _is_so(summary: Line, simulation: Simulation, done: Sequence[Action]) -> bool:
+    """Return whether a summary line applies; a live cluster needs quorum to act."""
     if simulation.decision.world.quorate or simulation.view.votes is None:
         return True
     named = {each.resource.id for each in done if each.resource is not None}
-    return isinstance(told, NodeLine) or told.resource in named
+    return isinstance(summary, NodeLine) or summary.resource in named
 
 
-def _renamed(told: Line, w: World, words: Describer) -> Line:
-    """Return a line of the summary with the words people know."""
-    if isinstance(told, NodeLine):
-        return replace(told, mode=told.mode and words.fence_mode(told.mode))
-    if told.resource not in w.by_id:
-        return told
-    return replace(told, resource=words.name(w.by_id[told.resource]))
+def _renamed(summary: Line, world: World, words: Describer) -> Line:
+    """Return a summary line with the user-facing resource name or fence action."""
+    if isinstance(summary, NodeLine):
+        return replace(summary, mode=summary.mode and words.fence_mode(summary.mode))
+    if summary.resource not in world.by_id:
+        return summary
+    return replace(summary, resource=words.name(world.by_id[summary.resource]))
 
 
 def _votes(votes: Votes | None) -> VotesDocument | None:
@@ -205,7 +203,7 @@ def _interruption(found: Interruption, words: Describer) -> BreakDocument:
 
 
 def _told(leaf: Resource) -> bool:
-    """Tell whether people know the resource: what was removed and is gone is not."""
+    """Return False for a resource that is removed and no longer active."""
     return not leaf.removed or bool(leaf.active)
 
 
@@ -222,7 +220,7 @@ def _node(node: Node, done: Sequence[Action], after: Locations) -> NodeStateDocu
 def _state_after(
     node: Node, state: str, done: Sequence[Action], after: Locations
 ) -> str:
-    """Return what it will be: a node behind a connection is as good as that."""
+    """Return the node's final state; a remote node follows its connection resource."""
     if node.connection in after:
         connected = bool(after[node.connection])
         if not connected:

@@ -1,8 +1,8 @@
-"""The agents that `clusterctl agent new` writes: complete, and to be changed."""
+"""Templates for `clusterctl agent new`: complete agents in Python and shell."""
 
 PYTHON = '''\
 #!/usr/bin/env python3
-"""OCF agent `@TYPE@`: a process that is kept running."""
+"""OCF agent `@TYPE@`: keeps a process running."""
 
 from clusterd.ocf.agent import Agent, Operation, offers
 from clusterd.ocf.parameter import Integer, Text
@@ -13,16 +13,16 @@ from clusterd.ocf.service import Service
 class @TYPE@(Agent):
     """Keeps a process running.
 
-    Replace this by what users should know: it becomes the agent's description.
+    This docstring becomes the agent's description in its metadata.
     """
 
     # Parameters: Text, Integer, Flag, Seconds, Choice; each may be required=True,
     # reloadable=True, private=True (a secret), unique_group="name".
-    command = Text("/bin/sleep", help="The program to be run.")
-    argument = Text("1000000", help="What it is called with.")
-    patience = Integer(5, minimum=1, help="Seconds it may take to end.")
+    command = Text("/bin/sleep", help="The program to run.")
+    argument = Text("1000000", help="The argument to pass to the program.")
+    stop_timeout = Integer(5, minimum=1, help="Seconds to wait after SIGTERM.")
 
-    # What it can do, with advice for limits and intervals in seconds.
+    # Supported operations, with recommended timeouts and intervals in seconds.
     operations = offers(
         Operation("start", timeout=20),
         Operation("stop", timeout=20),
@@ -30,19 +30,19 @@ class @TYPE@(Agent):
     )
 
     def start(self) -> None:
-        """Bring it up; return when it serves. Nothing if it runs already."""
+        """Start the process unless it is running; return when it is ready."""
         service = Service(self.call)
         process = service.process() or service.start(
             [self.command, self.argument], is_ready=lambda: ""
         )
-        self.report_process(process.pid)  # Its end is then noticed at once.
+        self.report_process(process.pid)  # Lets the cluster detect an exit at once.
 
     def stop(self) -> None:
-        """Bring it down; return when it is gone. Nothing if it is down already."""
-        Service(self.call).stop(polite=(("TERM", float(self.patience)),))
+        """Stop the process if it is running; return when it has exited."""
+        Service(self.call).stop(polite=(("TERM", float(self.stop_timeout)),))
 
     def monitor(self) -> None:
-        """Look, and change nothing: NotRunning is raised if it is gone."""
+        """Check the process; raises NotRunning if it has exited."""
         self.report_process(Service(self.call).require().pid)
 
 
@@ -52,7 +52,7 @@ if __name__ == "__main__":
 
 SHELL = """\
 #!/bin/sh
-# OCF agent `@TYPE@`: a process that is kept running.
+# OCF agent `@TYPE@`: keeps a process running.
 #
 # Parameters arrive as OCF_RESKEY_name, the resource's name as OCF_RESOURCE_INSTANCE.
 
@@ -61,7 +61,7 @@ SHELL = """\
 : "${OCF_RESKEY_argument:=1000000}"
 pidfile="$HA_RSCTMP/${OCF_RESOURCE_INSTANCE:-default}.pid"
 
-# Users read this line in `clusterctl status`.
+# The exit reason is shown in `clusterctl status`.
 reason() { echo "ocf-exit-reason:$*" >&2; }
 
 metadata() {
@@ -73,13 +73,13 @@ metadata() {
   <shortdesc lang="en">Keeps a process running</shortdesc>
   <parameters>
     <parameter name="command" required="0">
-      <longdesc lang="en">The program to be run.</longdesc>
+      <longdesc lang="en">The program to run.</longdesc>
       <shortdesc lang="en">The program</shortdesc>
       <content type="string" default="/bin/sleep"/>
     </parameter>
     <parameter name="argument" required="0">
-      <longdesc lang="en">What it is called with.</longdesc>
-      <shortdesc lang="en">Its argument</shortdesc>
+      <longdesc lang="en">The argument to pass to the program.</longdesc>
+      <shortdesc lang="en">The argument</shortdesc>
       <content type="string" default="1000000"/>
     </parameter>
   </parameters>
@@ -94,8 +94,8 @@ metadata() {
 END
 }
 
-# A pid may have been given to somebody else meanwhile: the command must be ours.
-runs() {
+# The PID may have been reused, so also compare the command line.
+is_running() {
     pid=$(cat "$pidfile" 2>/dev/null) || return 1
     case "$(tr '\\0' ' ' <"/proc/$pid/cmdline" 2>/dev/null)" in
         "$OCF_RESKEY_command $OCF_RESKEY_argument "*) return 0 ;;
@@ -104,37 +104,37 @@ runs() {
 }
 
 start() {
-    runs && return 0
+    is_running && return 0
     mkdir -p "$HA_RSCTMP"
-    # A session of its own, and none of our pipes: it has to outlive this script.
+    # Use a new session and no inherited pipes, so that it outlives this script.
     setsid "$OCF_RESKEY_command" "$OCF_RESKEY_argument" </dev/null >/dev/null 2>&1 &
     pid=$!
     echo "$pid" >"$pidfile"
     [ -n "$CLUSTERD_WATCH" ] && echo "$pid" >"$CLUSTERD_WATCH"
     for _ in 1 2 3 4 5 6 7 8 9 10; do
-        runs && return 0
+        is_running && return 0
         sleep 0.1
     done
-    reason "$OCF_RESKEY_command ended at once"
+    reason "$OCF_RESKEY_command exited immediately"
     rm -f "$pidfile"
     return 1
 }
 
 stop() {
-    runs && kill "$pid"
-    while runs; do # The time limit of the operation ends this.
+    is_running && kill "$pid"
+    while is_running; do # Bounded by the operation timeout.
         sleep 0.1
     done
     rm -f "$pidfile"
 }
 
 monitor() {
-    runs || return 7
+    is_running || return 7
 }
 
 validate() {
     [ -x "$OCF_RESKEY_command" ] && return 0
-    reason "$OCF_RESKEY_command is no program"
+    reason "$OCF_RESKEY_command is not executable"
     return 5
 }
 
@@ -142,15 +142,15 @@ case "$1" in
     start | stop | monitor) "$1" ;;
     validate-all) validate ;;
     meta-data) metadata ;;
-    *) reason "no action $1"; exit 3 ;;
+    *) reason "unknown action $1"; exit 3 ;;
 esac
 """
 
 
 def skeleton(language: str, name: str) -> str:
-    """Return the text of an agent `name`; `language` is `python` or `shell`.
+    """Return the source of agent `name`; `language` is `python` or `shell`.
 
-    In Python the name is that of the class.
+    In Python, `name` is also the class name.
     """
     text = PYTHON if language == "python" else SHELL
     return text.replace("@TYPE@", name)

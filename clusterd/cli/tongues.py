@@ -1,4 +1,4 @@
-"""What fingers type that have learnt another tool, and what it is called here."""
+"""Map commands of other tools (pcs, crm, kubectl) to their equivalents here."""
 
 WORDS = {
     "acl": "user",
@@ -132,4 +132,4 @@ WORDS = {
     "verify": "config validate",
     "why": "explain",
 }
-"""The words behind `clusterctl`, and those to type instead."""
+"""The words typed after `clusterctl`, and the command to suggest instead."""

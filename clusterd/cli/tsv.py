@@ -1,13 +1,13 @@
-"""Documents as tab-separated lines: for `cut`, `awk` and spreadsheets."""
+"""Format documents as tab-separated values for `cut`, `awk` and spreadsheets."""
 
 from collections.abc import Mapping, Sequence
 
 
 def tsv(documents: Sequence[Mapping[str, object]]) -> str:
-    """Return a line of keys, then one line for each document.
+    """Return a header line and one line per document.
 
-    Lists of words are joined by commas. A key whose values have parts of their
-    own is left out: `-o json` has it.
+    Lists of scalars are joined with commas. Keys with nested values are omitted; `-o
+    json` has them.
     """
     keys = dict.fromkeys(key for each in documents for key in each)
     plain = [key for key in keys if all(_is_plain(e.get(key)) for e in documents)]

@@ -1,4 +1,4 @@
-"""Why nobody answers: what systemd knows of the daemon, if systemd is here."""
+"""Add the daemon's systemd state to an "unreachable" error."""
 
 import dataclasses
 import shutil
@@ -11,33 +11,33 @@ _SECONDS = 0.5
 _PROPERTIES = ("LoadState", "ActiveState", "SubState", "Result")
 
 
-def explained(fault: Fault) -> Fault:
-    """Return the fault with the state of the daemon and its last complaint."""
-    shown = _said("systemctl", "show", _UNIT, "--property", ",".join(_PROPERTIES))
-    pairs = (each.partition("=") for each in shown.splitlines())
-    known = {key: value for key, _, value in pairs}
-    if known.get("LoadState") != "loaded":
-        return fault
-    state = f"{_UNIT} is {known.get('ActiveState')} ({known.get('SubState')})"
-    if known.get("ActiveState") in ("active", "activating"):
-        return dataclasses.replace(fault, text=f"{fault.text}; {state}")
-    if known.get("Result") not in (None, "", "success"):
-        state = f"{state}, last result: {known['Result']}"
+def explained(error: Fault) -> Fault:
+    """Return the error with the unit's state and its last logged error, if any."""
+    output = _said("systemctl", "show", _UNIT, "--property", ",".join(_PROPERTIES))
+    pairs = (each.partition("=") for each in output.splitlines())
+    properties = {key: value for key, _, value in pairs}
+    if properties.get("LoadState") != "loaded":
+        return error
+    state = f"{_UNIT} is {properties.get('ActiveState')} ({properties.get('SubState')})"
+    if properties.get("ActiveState") in ("active", "activating"):
+        return dataclasses.replace(error, text=f"{error.text}; {state}")
+    if properties.get("Result") not in (None, "", "success"):
+        state = f"{state}, last result: {properties['Result']}"
     errors = ("--priority=err", "--lines=1", "--output=cat", "--no-pager")
-    words = _said("journalctl", f"--unit={_UNIT}", *errors).strip()
-    state = f'{state}: "{words}"' if words else state
-    text = f"{fault.text}; {state}"
-    return dataclasses.replace(fault, text=text, hint=f"systemctl start {_UNIT}")
+    last_error = _said("journalctl", f"--unit={_UNIT}", *errors).strip()
+    state = f'{state}: "{last_error}"' if last_error else state
+    text = f"{error.text}; {state}"
+    return dataclasses.replace(error, text=text, hint=f"systemctl start {_UNIT}")
 
 
-def _said(name: str, *words: str) -> str:
-    """Return what a program prints; empty when it is missing, slow or fails."""
+def _said(name: str, *args: str) -> str:
+    """Return a program's stdout, or "" if it is missing, too slow or fails."""
     program = shutil.which(name)
     if program is None:
         return ""
     try:
-        done = subprocess.run(  # noqa: S603  # Fixed words.
-            [program, *words],
+        process = subprocess.run(  # noqa: S603  # Fixed arguments.
+            [program, *args],
             capture_output=True,
             text=True,
             errors="replace",
@@ -46,4 +46,4 @@ def _said(name: str, *words: str) -> str:
         )
     except (OSError, subprocess.SubprocessError):
         return ""
-    return done.stdout
+    return process.stdout

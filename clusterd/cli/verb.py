@@ -1,4 +1,4 @@
-"""Commands whose help ends with examples, printed as they stand."""
+"""click command and group classes with examples in help and lazy subcommands."""
 
 import importlib
 from collections.abc import Iterator
@@ -10,13 +10,14 @@ import click
 
 EXAMPLES = "Examples:\n"
 FIRST_SENTENCE = 200
-"""Characters that no first sentence of a help reaches, so that none is cut."""
+"""A length that no summary reaches, so that click never truncates one."""
 
 
 class Optional(click.Option):
-    """An option whose value may be left out: `--wait`, `--wait=30s`, `-w5`.
+    """An option with an optional value: `--wait`, `--wait=30s`, `-w5`.
 
-    Its value must be attached, so that `standby --wait node1` means what it says.
+    The value must be attached, so that `node1` in `standby --wait node1` is an
+    argument. `bare` is the value used when none is given.
     """
 
     def __init__(self, *args: Any, bare: str, **attributes: Any) -> None:
@@ -24,13 +25,13 @@ class Optional(click.Option):
         self.bare = bare
 
     def attached(self, arg: str) -> str:
-        """Return the argument with its value, if it is this option without one."""
+        """Append the default value if `arg` is this option without a value."""
         if arg not in self.opts:
             return arg
         return f"{arg}={self.bare}" if arg.startswith("--") else f"{arg}{self.bare}"
 
     def get_help_record(self, ctx: click.Context) -> tuple[str, str] | None:
-        """Show that the value may be left out."""
+        """Show the value as optional."""
         record = super().get_help_record(ctx)
         if record is None:
             return None
@@ -39,10 +40,10 @@ class Optional(click.Option):
 
 
 class Verb(click.Command):
-    """A command; the `Examples:` of its docstring keep their line breaks."""
+    """A command whose help prints the docstring's `Examples:` section verbatim."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Give bare optional options their value, then parse as usual."""
+        """Fill in omitted optional values, then parse as usual."""
         optional = [each for each in self.params if isinstance(each, Optional)]
         end = args.index("--") if "--" in args else len(args)
         for each in optional:
@@ -52,36 +53,36 @@ class Verb(click.Command):
     def format_help_text(
         self, ctx: click.Context, formatter: click.HelpFormatter
     ) -> None:
-        """Write the text, then the examples untouched."""
+        """Write the wrapped description, then the examples verbatim."""
         write_help(self.help or "", formatter)
 
 
-def imported(place: str) -> click.Command:
-    """Return the command at `MODULE:NAME`."""
-    module, _, name = place.partition(":")
+def imported(location: str) -> click.Command:
+    """Import and return the command at `MODULE:NAME`."""
+    module, _, name = location.partition(":")
     command = getattr(importlib.import_module(module), name)
-    assert isinstance(command, click.Command), place
+    assert isinstance(command, click.Command), location
     return command
 
 
-def verbs_of(noun: click.Group) -> Iterator[tuple[str, click.Command]]:
-    """Yield the verbs of a noun by name."""
-    context = click.Context(noun)
-    for name in noun.list_commands(context):
-        command = noun.get_command(context, name)
+def verbs_of(group: click.Group) -> Iterator[tuple[str, click.Command]]:
+    """Yield the name and command of each subcommand of a group."""
+    context = click.Context(group)
+    for name in group.list_commands(context):
+        command = group.get_command(context, name)
         assert command is not None, name
         yield name, command
 
 
 def meant_by(typed: str) -> str:
-    """Return what another tool's words are here; empty: nobody knows."""
-    from clusterd.cli.tongues import WORDS  # noqa: PLC0415  # Only on mistakes.
+    """Return the equivalent of another tool's command, or "" if none is known."""
+    from clusterd.cli.tongues import WORDS  # noqa: PLC0415  # Only on errors.
 
     return WORDS.get(typed, "")
 
 
 class NoSuchVerb(click.UsageError):
-    """A word that no noun knows; `hint` is what to type instead."""
+    """An unknown subcommand; `hint` is the command to type instead."""
 
     def __init__(self, text: str, ctx: click.Context, hint: str) -> None:
         super().__init__(text, ctx)
@@ -89,50 +90,50 @@ class NoSuchVerb(click.UsageError):
 
 
 class Noun(click.Group):
-    """A group of verbs about one noun."""
+    """A command group with lazily imported subcommands and typo suggestions."""
 
     command_class: type[click.Command] | None = Verb
 
     def __init__(self, *args: Any, **attributes: Any) -> None:
         super().__init__(*args, **attributes)
-        self._borrowed: dict[str, str] = {}
+        self._lazy_commands: dict[str, str] = {}
 
     def borrow(self, module: str, *names: str, **functions: str) -> None:
-        """Take verbs from a module that is imported only when one is called.
+        """Register subcommands from a module that is imported on first use.
 
-        `functions`: verbs whose function is called otherwise.
+        `functions` maps a command name to its function where the two differ.
         """
         functions |= {each: each.replace("-", "_") for each in names}
-        self._borrowed |= {k: f"{module}:{name}" for k, name in functions.items()}
+        self._lazy_commands |= {k: f"{module}:{name}" for k, name in functions.items()}
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        """Return the names of all verbs."""
-        return sorted({*super().list_commands(ctx), *self._borrowed})
+        """Return the names of all subcommands."""
+        return sorted({*super().list_commands(ctx), *self._lazy_commands})
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        """Return the verb, or None."""
-        place = self._borrowed.get(cmd_name)
-        return imported(place) if place else super().get_command(ctx, cmd_name)
+        """Return the subcommand, importing it if necessary, or None."""
+        location = self._lazy_commands.get(cmd_name)
+        return imported(location) if location else super().get_command(ctx, cmd_name)
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """Find the verb; for an unknown one say which is meant, or near."""
+        """Find the subcommand; for an unknown one, raise an error with a suggestion."""
         if args[0] not in self.list_commands(ctx) and not args[0].startswith("-"):
             raise self.unknown(ctx, args[0])
         return super().resolve_command(ctx, args)
 
     def unknown(self, ctx: click.Context, word: str) -> "NoSuchVerb":
-        """Return the fault of a word that is no verb of this noun."""
-        from clusterd.api.close_match import (  # noqa: PLC0415  # Only on mistakes.
+        """Return the error for an unknown subcommand."""
+        from clusterd.api.close_match import (  # noqa: PLC0415  # Only on errors.
             closest_match,
         )
 
         typed = f"{ctx.command_path.partition(' ')[2]} {word}".strip()
-        text = f'no command "{typed}"'
-        meant = meant_by(typed)
-        if meant:
-            return NoSuchVerb(f"{text} here", ctx, f"clusterctl {meant}")
+        text = f'unknown command "{typed}"'
+        equivalent = meant_by(typed)
+        if equivalent:
+            return NoSuchVerb(text, ctx, f"clusterctl {equivalent}")
         near = closest_match(word, self.list_commands(ctx))
         tail = f". Did you mean {near}?" if near else ""
         return NoSuchVerb(f"{text}{tail}", ctx, f"{ctx.command_path} --help")
@@ -140,13 +141,13 @@ class Noun(click.Group):
     def format_help_text(
         self, ctx: click.Context, formatter: click.HelpFormatter
     ) -> None:
-        """Write the text, then the examples untouched."""
+        """Write the wrapped description, then the examples verbatim."""
         write_help(self.help or "", formatter)
 
     def format_commands(
         self, ctx: click.Context, formatter: click.HelpFormatter
     ) -> None:
-        """List the verbs, each with its whole first sentence."""
+        """List the subcommands with untruncated summaries."""
         with formatter.section("Commands"):
             formatter.write_dl(
                 [
@@ -157,15 +158,15 @@ class Noun(click.Group):
 
 
 class DefaultNoun(Noun):
-    """A noun that may stand alone: what is no verb of it goes to its first one.
+    """A group whose first subcommand is the default.
 
-    So `history vip` is `history list vip`.
+    For example, `history vip` means `history list vip`.
     """
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
-        """Put the first verb in front, unless there is one."""
-        usual = next(iter(self.commands.values()))
-        takes_names = any(isinstance(each, click.Argument) for each in usual.params)
+        """Insert the default subcommand unless one is given."""
+        default = next(iter(self.commands.values()))
+        takes_names = any(isinstance(each, click.Argument) for each in default.params)
         is_word = bool(args) and args[0] not in self.commands and args[0][:1] != "-"
         if is_word and (not takes_names or meant_by(f"{self.name} {args[0]}")):
             raise self.unknown(ctx, args[0])
@@ -177,10 +178,10 @@ class DefaultNoun(Noun):
 def write_help(text: str, formatter: click.HelpFormatter) -> None:
     """Write a docstring: wrapped text, then its examples line by line."""
     # Python 3.13 dedents docstrings itself; earlier ones leave that to us.
-    story, _, examples = cleandoc(text).partition(EXAMPLES)
+    description, _, examples = cleandoc(text).partition(EXAMPLES)
     formatter.write_paragraph()
     with formatter.indentation():
-        formatter.write_text(story.strip())
+        formatter.write_text(description.strip())
     if examples:
         with formatter.section("Examples"):
             for each in dedent(examples).rstrip().splitlines():

@@ -1,4 +1,4 @@
-"""Waiting for the cluster, with what happens meanwhile; Ctrl-C only detaches."""
+"""Wait for the cluster to settle and show progress. Ctrl-C only stops waiting."""
 
 import contextlib
 import time
@@ -15,88 +15,88 @@ from clusterd.cli.session import Session, say
 from clusterd.state.documents import HistoryDocument
 
 WAIT_SECONDS = 600.0
-"""A database may take minutes to stop; nothing here is lost by giving up."""
+"""Default seconds to wait; a database may take minutes to stop."""
 
 
 class Waited:
-    """How a wait ended: the answer, what happened meanwhile, how long it took."""
+    """The final response of a wait, the events during it, and its duration."""
 
     def __init__(
-        self, answer: Reached, events: list[HistoryDocument], seconds: float
+        self, response: Reached, events: list[HistoryDocument], seconds: float
     ) -> None:
-        self.answer = answer
+        self.answer = response
         self.events = events
         self.seconds = seconds
 
     def failures(self) -> list[HistoryDocument]:
-        """Return the operations that failed meanwhile."""
+        """Return the operations that failed during the wait."""
         return [each for each in self.events if each["kind"] == "failed"]
 
     def verdict(self) -> str:
-        """Say how it went, and what to type if something failed."""
+        """Return the outcome, with a command to run if an operation failed."""
         took, failed = short_text(self.seconds), self.failures()
         if not failed:
             return f"Done in {took}."
         name = failed[-1]["resource"].partition(":")[0]
-        text = f"At rest after {took}, but {len(failed)} of its operations failed"
-        return f"{text}: clusterctl explain {name}"
+        text = f"Settled after {took}, but {len(failed)} operation(s) failed"
+        return f"{text}; see: clusterctl explain {name}"
 
 
 def should_wait(session: Session, wait_for: float | None, *, no_wait: bool) -> bool:
-    """Tell whether a changing command waits: on a terminal, or when told to."""
+    """Return whether a command should wait: on a terminal, or with `--wait`."""
     if no_wait:
         return False
     return wait_for is not None or session.is_terminal
 
 
 def wait_settled(session: Session, since_index: int, seconds: float | None) -> Waited:
-    """Wait until nothing is under way. Raises AnswerFault (E-TIMEOUT)."""
+    """Wait until no operation is pending. Raises AnswerFault (E-TIMEOUT)."""
     goal: dict[str, Json] = {"stable": True, "since_index": since_index}
     return wait_goal(session, goal, seconds or WAIT_SECONDS)
 
 
 def wait_goal(session: Session, goal: dict[str, Json], seconds: float) -> Waited:
-    """Wait for what the `wait` verb understands. Raises AnswerFault, click.Abort."""
-    begun = time.monotonic()
+    """Wait for a goal of the `wait` API method. Raises AnswerFault, click.Abort."""
+    started = time.monotonic()
     events: list[HistoryDocument] = []
     while True:
-        left = max(0.0, begun + seconds - time.monotonic())
+        remaining = max(0.0, started + seconds - time.monotonic())
         try:
-            with session.stream("wait", goal, left, endless=False) as stream:
+            with session.stream("wait", goal, remaining, endless=False) as stream:
                 events.extend(_shown(session, stream))
-                answer = cast("Reached", stream.result)
-        except ApiError as fault:
-            # The daemon was replaced meanwhile: its successor can be asked as well.
-            if not (fault.fault.is_unknown and left):
+                response = cast("Reached", stream.result)
+        except ApiError as error:
+            # If the daemon was reloaded or restarted, retry with the new one.
+            if not (error.fault.is_unknown and remaining):
                 raise
         else:
-            return Waited(answer, events, time.monotonic() - begun)
+            return Waited(response, events, time.monotonic() - started)
 
 
 def _shown(session: Session, stream: Stream) -> Iterator[HistoryDocument]:
     with _spinner(session):
         for event in stream:
             entry = cast("HistoryDocument", event)
-            shown = None if session.is_data else progress_line(entry)
-            if shown is not None:
-                picture = (shown,)
-                say(inked(picture) if session.is_coloured else text_of(picture))
+            progress = None if session.is_data else progress_line(entry)
+            if progress is not None:
+                lines = (progress,)
+                say(inked(lines) if session.is_coloured else text_of(lines))
             yield entry
 
 
 @contextlib.contextmanager
 def _spinner(session: Session) -> Iterator[None]:
-    """Turn a wheel on stderr while a person waits."""
+    """Show a spinner on stderr in an interactive session."""
     if not (session.is_terminal and session.is_coloured):
         yield
         return
-    from rich.console import Console  # noqa: PLC0415  # 80 ms, for people who wait.
+    from rich.console import Console  # noqa: PLC0415  # Takes 80 ms to import.
 
-    with Console(stderr=True).status("the cluster is working (Ctrl-C: let it go on)"):
+    with Console(stderr=True).status("waiting for the cluster (Ctrl-C stops waiting)"):
         yield
 
 
 def interrupted() -> int:
-    """Tell a person who gave up waiting that nothing was undone."""
-    say("interrupted: the cluster goes on; to wait again: clusterctl wait")
+    """Tell the user that Ctrl-C undid nothing, and return the exit code."""
+    say("interrupted; cluster operations continue. To wait again: clusterctl wait")
     return int(Exit.INTERRUPTED)

@@ -1,4 +1,4 @@
-"""Command lines of `clusterctl` in the test's own process, as a script types them."""
+"""Run `clusterctl` command lines inside the test process, without a terminal."""
 
 import io
 import os
@@ -13,7 +13,7 @@ from clusterd.cli.main import run
 
 @dataclass(frozen=True, slots=True)
 class Said:
-    """What one command line came to."""
+    """The exit code and output of one command."""
 
     code: int
     stdout: str
@@ -21,7 +21,7 @@ class Said:
 
 
 def console(socket: str, home: Path, *lines: str) -> list[Said]:
-    """Run command lines (without the word `clusterctl`) one after the other."""
+    """Run command lines, given without the leading `clusterctl`, in order."""
     with _environment(CLUSTERD_SOCKET=socket, XDG_STATE_HOME=str(home), USER="alice"):
         return [_said(shlex.split(each)) for each in lines]
 

@@ -1,4 +1,4 @@
-"""`clusterctl agent` without any daemon: run, validate, lint, new, trace."""
+"""`clusterctl agent` without a daemon: run, validate, lint, new and trace."""
 
 import json
 import os
@@ -14,7 +14,7 @@ from scripts.lab.waiting import wait_for_exit, wait_for_text
 
 pytestmark = pytest.mark.process
 
-SECRET = "hunter2"  # noqa: S105  # Nobody's.
+SECRET = "hunter2"  # noqa: S105  # Test value.
 SHOP = """#!/bin/sh
 # A file is the resource.
 state="$HA_RSCTMP/clusterctl-test-$OCF_RESOURCE_INSTANCE"
@@ -59,8 +59,8 @@ esac
 
 
 @dataclass(frozen=True, slots=True)
-class Said:
-    """How a command ended."""
+class CommandResult:
+    """The exit code and output of a command."""
 
     code: int
     out: str
@@ -73,11 +73,11 @@ class Said:
         return found
 
 
-def agent(*words: str | Path) -> Said:
+def agent(*words: str | Path) -> CommandResult:
     """Run `clusterctl agent WORDS`."""
     command = [sys.executable, "-m", "clusterd.cli.main", "agent", *map(str, words)]
     done = subprocess.run(command, check=False, capture_output=True, text=True)
-    return Said(done.returncode, done.stdout, done.stderr)
+    return CommandResult(done.returncode, done.stdout, done.stderr)
 
 
 @pytest.fixture
@@ -89,8 +89,7 @@ def shop(tmp_path: Path) -> Path:
     return file
 
 
-def test_one_operation_at_a_time(shop: Path) -> None:
-    """The exit code says how it went: 2 is "not running"."""
+def test_run_maps_agent_result_to_exit_code(shop: Path) -> None:
     name = ("--instance", f"t{os.getpid()}")
     actions = ("monitor", "start", "monitor", "stop", "monitor", "nonsense")
     codes = [agent("run", shop, each, "port=80", *name).code for each in actions]
@@ -98,17 +97,17 @@ def test_one_operation_at_a_time(shop: Path) -> None:
     assert codes == [2, 0, 0, 0, 2, 1]
 
 
-def test_the_answer_for_a_program_has_everything(shop: Path) -> None:
-    """Code, meaning, reason, output."""
-    told = agent("run", shop, "validate-all", "port=0", "-o", "json").data()
+def test_run_json_has_code_meaning_and_reason(shop: Path) -> None:
+    document = agent("run", shop, "validate-all", "port=0", "-o", "json").data()
 
-    assert (told["code"], told["meaning"]) == (6, "not configured")
-    assert told["reason"] == "no such port"
-    assert told["outcome"] == "done"
+    assert (document["code"], document["meaning"]) == (6, "not configured")
+    assert document["reason"] == "no such port"
+    assert document["outcome"] == "done"
 
 
-def test_a_secret_is_shown_only_when_asked_for(shop: Path, tmp_path: Path) -> None:
-    """It comes from a file, so that `ps` does not show it either."""
+def test_secret_parameter_is_shown_only_with_show_secrets(
+    shop: Path, tmp_path: Path
+) -> None:
     (tmp_path / "secret").write_text(f"{SECRET}\n")
     words = ("run", shop, "stop", "port=1", f"password=@{tmp_path}/secret")
 
@@ -121,8 +120,7 @@ def test_a_secret_is_shown_only_when_asked_for(shop: Path, tmp_path: Path) -> No
     assert environment["OCF_RESKEY_password"] == SECRET
 
 
-def test_a_secret_that_an_agent_prints_is_struck_out(shop: Path) -> None:
-    """Users paste such output into tickets."""
+def test_secret_in_agent_output_is_masked(shop: Path) -> None:
     shop.write_text(SHOP.replace("stop) ", 'stop) echo "<$OCF_RESKEY_password>"; '))
     words = ("run", shop, "stop", "port=1", f"password={SECRET}")
 
@@ -133,8 +131,7 @@ def test_a_secret_that_an_agent_prints_is_struck_out(shop: Path) -> None:
     assert f"<{SECRET}>" in shown.out
 
 
-def test_the_time_limit_is_the_agents_advice(tmp_path: Path, shop: Path) -> None:
-    """Or the user's; a killed action exits as other time-outs do."""
+def test_timeout_comes_from_metadata_or_option(tmp_path: Path, shop: Path) -> None:
     shop.write_text(SHOP.replace("start) ", "start) sleep 30; "))
 
     by_advice = agent("run", shop, "start", "port=1")
@@ -149,10 +146,9 @@ def test_the_time_limit_is_the_agents_advice(tmp_path: Path, shop: Path) -> None
     ("number", "code"),
     [(signal.SIGINT, 130), (signal.SIGTERM, 130), (signal.SIGKILL, -signal.SIGKILL)],
 )
-def test_an_interrupted_run_kills_the_agent(
+def test_interrupted_run_leaves_no_agent_or_runner(
     number: int, code: int, shop: Path, tmp_path: Path
 ) -> None:
-    """However the command ends, neither agent nor runner is left behind."""
     pid_file = tmp_path / "pid"
     body = f"start) echo $$ $PPID >{pid_file}; sleep 300; "
     shop.write_text(SHOP.replace("start) ", body))
@@ -168,56 +164,53 @@ def test_an_interrupted_run_kills_the_agent(
     wait_for_exit(runner)
 
 
-def test_a_recurring_monitor_has_interval_and_level(shop: Path) -> None:
-    """Without an interval it is a probe."""
+def test_recurring_monitor_gets_interval_and_check_level(shop: Path) -> None:
     shop.write_text(
         SHOP.replace("monitor) ", "monitor) env | grep -E 'LEVEL|interval|name'; ")
     )
 
-    told = agent("run", shop, "monitor", "--interval", "10s", "--level", "10")
+    result = agent("run", shop, "monitor", "--interval", "10s", "--level", "10")
 
-    assert "OCF_CHECK_LEVEL=10" in told.out
-    assert "OCF_RESKEY_CRM_meta_interval=10000" in told.out
-    assert "OCF_RESKEY_CRM_meta_name=monitor" in told.out
+    assert "OCF_CHECK_LEVEL=10" in result.out
+    assert "OCF_RESKEY_CRM_meta_interval=10000" in result.out
+    assert "OCF_RESKEY_CRM_meta_name=monitor" in result.out
     assert "CRM_meta" not in agent("run", shop, "monitor").out
 
 
 @pytest.mark.parametrize(
-    ("words", "code", "told"),
+    ("words", "code", "expected"),
     [
         (("port=80",), 0, "valid"),
         (("prt=80",), 64, 'parameter "prt" unknown (did you mean "port"?)'),
         ((), 64, '"port" is required'),
         (("port=many",), 64, "is an integer"),
-        (("port=0",), 64, "validate-all says 6: no such port"),
-        (("port",), 64, "not NAME=VALUE"),
+        (("port=0",), 64, "validate-all returned 6: no such port"),
+        (("port",), 64, "expected NAME=VALUE"),
         (("port=1", "port=2"), 64, "given twice"),
         (("port=@/nowhere",), 64, "no such file"),
         ((f"port={'x' * 70_000}",), 64, "longer than 65536"),
     ],
 )
-def test_parameters_are_checked_before_anything_runs(
-    shop: Path, words: tuple[str, ...], code: int, told: str
+def test_validate_checks_metadata_then_runs_validate_all(
+    shop: Path, words: tuple[str, ...], code: int, expected: str
 ) -> None:
-    """By the description first, then by the agent."""
-    said = agent("validate", shop, *words)
+    result = agent("validate", shop, *words)
 
-    assert said.code == code
-    assert told in said.out + said.err
+    assert result.code == code
+    assert expected in result.out + result.err
 
 
-def test_a_good_agent_has_nothing_to_mend(shop: Path) -> None:
-    """Neither in its words nor in what it does."""
-    said = agent("lint", shop, "port=80", "--lifecycle")
+def test_lint_finds_nothing_in_correct_agent(shop: Path) -> None:
+    result = agent("lint", shop, "port=80", "--lifecycle")
 
-    assert (said.code, said.out.splitlines()[0]) == (
+    assert (result.code, result.out.splitlines()[0]) == (
         0,
         "ocf:local:Shop: 0 errors, 0 hints",
     )
 
 
 @pytest.mark.parametrize(
-    ("old", "new", "told"),
+    ("old", "new", "expected"),
     [
         ("#!/bin/sh", "#!/bin/nowhere", "/bin/nowhere, named in its first line"),
         ("#!/bin/sh\n", "#!/bin/sh\r\n", "CR LF"),
@@ -225,8 +218,10 @@ def test_a_good_agent_has_nothing_to_mend(shop: Path) -> None:
         pytest.param(
             "<version>1.1</version>", "", "no `<version>`", marks=pytest.mark.long
         ),
-        ("rm -f", "rm", "`stop` answers 1"),
-        pytest.param("exit 7", "exit 1", "a probe says 7", marks=pytest.mark.long),
+        ("rm -f", "rm", "`stop` returned 1"),
+        pytest.param(
+            "exit 7", "exit 1", "a probe must return 7", marks=pytest.mark.long
+        ),
         pytest.param("exit 3", "exit 0", "unimplemented", marks=pytest.mark.long),
         pytest.param(
             "rm -f",
@@ -248,37 +243,34 @@ def test_a_good_agent_has_nothing_to_mend(shop: Path) -> None:
         ),
     ],
 )
-def test_what_is_wrong_with_an_agent_is_told(
-    shop: Path, old: str, new: str, told: str
+def test_lint_reports_agent_defect(
+    shop: Path, old: str, new: str, expected: str
 ) -> None:
-    """Each in a sentence."""
     shop.write_text(SHOP.replace(old, new, 1))
 
-    assert told in agent("lint", shop, "port=80", "--lifecycle").out
+    assert expected in agent("lint", shop, "port=80", "--lifecycle").out
 
 
-def test_an_agent_without_its_bit_is_not_run(shop: Path) -> None:
-    """The commonest mistake of all."""
+def test_lint_rejects_non_executable_agent(shop: Path) -> None:
     shop.chmod(0o644)
 
-    said = agent("lint", shop)
+    result = agent("lint", shop)
 
-    assert said.code == 2
-    assert "not executable (chmod 755)" in said.out
+    assert result.code == 2
+    assert "not executable (chmod 755)" in result.out
 
 
 @pytest.mark.parametrize(
     "language", ["python", pytest.param("shell", marks=pytest.mark.long)]
 )
-def test_a_new_agent_works_and_is_not_overwritten(
+def test_new_agent_passes_lint_and_is_not_overwritten(
     language: str, tmp_path: Path
 ) -> None:
-    """It passes our own judgement; a second `new` refuses."""
     file = tmp_path / "My_Shop"
 
     assert agent("new", file, "--language", language).code == 0
-    said = agent("lint", file, "--lifecycle")
-    assert (said.code, said.out.splitlines()[0]) == (
+    result = agent("lint", file, "--lifecycle")
+    assert (result.code, result.out.splitlines()[0]) == (
         0,
         "ocf:local:My_Shop: 0 errors, 0 hints",
     )
@@ -286,25 +278,22 @@ def test_a_new_agent_works_and_is_not_overwritten(
     assert agent("new", tmp_path / "my.shop").code == 64
 
 
-def test_a_trace_has_every_line_and_the_answer_stays(shop: Path) -> None:
-    """The lines on stderr, the result on stdout, the exit code as without."""
-    said = agent("trace", shop, "validate-all", "port=0")
+def test_trace_goes_to_stderr_and_keeps_result(shop: Path) -> None:
+    result = agent("trace", shop, "validate-all", "port=0")
 
-    assert "+ [ 0 -gt 0 ]" in said.err
-    assert "reason: no such port" in said.out
-    assert said.code == 1
-
-
-def test_the_shipped_agents_are_known() -> None:
-    """By their type alone, as the reference shows them."""
-    said = agent("show", "VIP")
-
-    assert (said.code, said.out.splitlines()[0][:16]) == (0, "ocf:clusterd:VIP")
+    assert "+ [ 0 -gt 0 ]" in result.err
+    assert "reason: no such port" in result.out
+    assert result.code == 1
 
 
-def test_an_unknown_agent_has_a_neighbour() -> None:
-    """Exit 5, as for everything that does not exist."""
-    said = agent("show", "./nowhere/Shop")
+def test_shipped_agent_is_found_by_type() -> None:
+    result = agent("show", "VIP")
 
-    assert said.code == 5
-    assert "there is no file" in said.err
+    assert (result.code, result.out.splitlines()[0][:16]) == (0, "ocf:clusterd:VIP")
+
+
+def test_missing_agent_file_exits_5() -> None:
+    result = agent("show", "./nowhere/Shop")
+
+    assert result.code == 5
+    assert "/nowhere/Shop does not exist" in result.err

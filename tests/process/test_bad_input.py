@@ -1,4 +1,4 @@
-"""Bad input and bad luck as a user meets them: the words, the exit codes, the cure."""
+"""Messages and exit codes for invalid configurations and broken agents."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -26,13 +26,13 @@ END
     exit 0
 fi
 """
-TAME = METADATA + '[ "$1" = monitor ] && exit 7\n[ "$1" = stop ] && exit 0\n'
-"""An agent that describes itself, is never found running, and stops; start follows."""
+STUB_AGENT = METADATA + '[ "$1" = monitor ] && exit 7\n[ "$1" = stop ] && exit 0\n'
+"""A stub agent with metadata, monitor (always stopped) and stop; append its start."""
 
 
 @pytest.fixture(scope="module")
 def node() -> Iterator[LocalDaemon]:
-    """Run a cluster of one that keeps one resource alive through everything."""
+    """Run a one-node cluster whose resource `good` must survive every test."""
     with machines("n1") as (lone,):
         lone.found()
         assert lone.apply(GOOD).returncode == 0
@@ -56,7 +56,7 @@ def _with(agent: str, more: str = "") -> str:
 
 
 @pytest.mark.parametrize(
-    ("content", "words"),
+    ("content", "expected"),
     [
         pytest.param(
             b"resources: [a, b", "a bracket or brace is not closed", id="no YAML"
@@ -73,10 +73,9 @@ def _with(agent: str, more: str = "") -> str:
         ),
     ],
 )
-def test_a_wrong_file_changes_nothing_and_names_its_place(
-    node: LocalDaemon, tmp_path: Path, content: bytes, words: str
+def test_invalid_file_is_rejected_with_location(
+    node: LocalDaemon, tmp_path: Path, content: bytes, expected: str
 ) -> None:
-    """Exit 64, file and line; the configuration in force stays in force."""
     file = tmp_path / "wrong.yaml"
     file.write_bytes(content)
     before = node.status()["config"]
@@ -85,13 +84,12 @@ def test_a_wrong_file_changes_nothing_and_names_its_place(
 
     assert done.returncode == 64, done
     assert "wrong.yaml:" in done.stderr
-    assert words in done.stderr
+    assert expected in done.stderr
     assert "nothing was changed" in done.stderr
     assert node.status()["config"] == before
 
 
-def test_every_fault_of_a_file_is_told_at_once(node: LocalDaemon) -> None:
-    """Nobody wants to learn of the second one after mending the first."""
+def test_all_errors_in_file_are_reported_together(node: LocalDaemon) -> None:
     text = """\
 resources:
   a: {agent: "clusterd:Dumy"}
@@ -102,13 +100,16 @@ resources:
     done = node.apply(text)
 
     assert done.returncode == 64
-    for words in ("did you mean `ocf:clusterd:Dummy`", "did you mean `state`", "`ip`"):
-        assert words in done.stderr
+    for expected in (
+        "did you mean `ocf:clusterd:Dummy`",
+        "did you mean `state`",
+        "`ip`",
+    ):
+        assert expected in done.stderr
     assert "nothing was changed" in done.stderr
 
 
-def test_a_file_that_is_not_there_is_a_plain_sentence(node: LocalDaemon) -> None:
-    """No traceback, whatever the user types."""
+def test_missing_file_is_reported_without_traceback(node: LocalDaemon) -> None:
     done = node.ctl("config", "apply", "/nowhere/cluster.yaml", "--yes")
 
     assert done.returncode == 64
@@ -117,7 +118,7 @@ def test_a_file_that_is_not_there_is_a_plain_sentence(node: LocalDaemon) -> None
 
 
 @pytest.mark.parametrize(
-    ("text", "mode", "words"),
+    ("text", "mode", "expected"),
     [
         pytest.param("exit 0", 0o644, "is it executable? try chmod +x", id="no x bit"),
         pytest.param("sleep 1000", 0o755, "did not answer `meta-data`", id="hangs"),
@@ -129,27 +130,25 @@ def test_a_file_that_is_not_there_is_a_plain_sentence(node: LocalDaemon) -> None
         pytest.param("kill -9 $$", 0o755, "interrupted by SIGKILL", id="killed"),
     ],
 )
-def test_an_agent_that_cannot_describe_itself_is_refused_with_the_reason(
-    node: LocalDaemon, text: str, mode: int, words: str
+def test_agent_without_valid_metadata_is_rejected_with_reason(
+    node: LocalDaemon, text: str, mode: int, expected: str
 ) -> None:
-    """Before anything is committed, and within the time the user waits."""
     file = node.agent("Silent", text, mode=mode)
 
     done = node.apply(_with("Silent"))
 
     assert done.returncode == 64, done
     assert "the agent `ocf:test:Silent` cannot be used: " in done.stderr
-    assert words in done.stderr
+    assert expected in done.stderr
     assert str(file) in done.stderr
     assert "cluster.yaml:4:" in done.stderr
 
 
 @pytest.mark.long
-def test_an_agent_that_hangs_at_meta_data_holds_up_no_other(node: LocalDaemon) -> None:
-    """The file is refused for the one agent that cannot be asked, not for all."""
+def test_hanging_meta_data_does_not_block_other_agents(node: LocalDaemon) -> None:
     for number in range(9):
         node.agent(f"Asleep{number}", "sleep 1000")
-    node.agent("Fine", TAME + "exit 0")
+    node.agent("Fine", STUB_AGENT + "exit 0")
     lines = "".join(f'  bad{n}: {{agent: "test:Asleep{n}"}}\n' for n in range(9))
 
     done = node.apply(f'{GOOD}  fine: {{agent: "test:Fine"}}\n{lines}')
@@ -160,7 +159,7 @@ def test_an_agent_that_hangs_at_meta_data_holds_up_no_other(node: LocalDaemon) -
 
 
 @pytest.mark.parametrize(
-    ("text", "words"),
+    ("text", "expected"),
     [
         pytest.param("sleep 1000", "did not complete within 1s", id="hangs"),
         pytest.param("exit 127", "a command in the agent was not found", id="127"),
@@ -174,15 +173,14 @@ def test_an_agent_that_hangs_at_meta_data_holds_up_no_other(node: LocalDaemon) -
         pytest.param("exit 77", "exit status 77", id="no such code"),
     ],
 )
-def test_a_start_that_fails_is_told_with_its_reason(
-    node: LocalDaemon, text: str, words: str
+def test_failed_start_is_shown_in_status_with_reason(
+    node: LocalDaemon, text: str, expected: str
 ) -> None:
-    """In `status`, by name, with what to type; the other resource goes on."""
-    node.agent("Bad", TAME + text)
+    node.agent("Bad", STUB_AGENT + text)
     good = node.resource("good")
 
     applied = node.apply(_with("Bad", ", operations: {start: {timeout: 1s}}"))
-    node.wait("the failure", lambda: words in node.ctl("status").stdout)
+    node.wait("the failure", lambda: expected in node.ctl("status").stdout)
     status = node.must("status")
 
     assert applied.returncode == 0, applied
@@ -195,8 +193,7 @@ def test_a_start_that_fails_is_told_with_its_reason(
     node.wait("its end", lambda: "bad" not in node.ctl("status").stdout)
 
 
-def test_an_agent_mended_and_cleaned_up_runs(node: LocalDaemon) -> None:
-    """The cure the status names is the cure."""
+def test_fixed_agent_runs_after_cleanup(node: LocalDaemon) -> None:
     state = node.folder / "state"
     program = METADATA + (
         f'case "$1" in start) touch {state};; stop) rm -f {state};; '
@@ -210,7 +207,7 @@ def test_an_agent_mended_and_cleaned_up_runs(node: LocalDaemon) -> None:
     file.chmod(0o644)
     node.must("cleanup", "bad")
     node.wait("a failure", lambda: "try chmod +x" in node.ctl("status").stdout)
-    assert state.exists(), "what cannot be stopped is left alone, not forgotten"
+    assert state.exists(), "a resource that cannot be stopped keeps running"
     file.chmod(0o755)
     node.must("cleanup", "bad")
 

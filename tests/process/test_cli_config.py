@@ -1,4 +1,4 @@
-"""`config edit` as people use it: a terminal, an editor, a typo."""
+"""`config edit` with a real terminal and editor."""
 
 import os
 import pty
@@ -14,11 +14,10 @@ from tests.fakes.backend import FakeBackend
 pytestmark = pytest.mark.process
 
 SECONDS = 120.0
-"""A hang fails the test; a busy machine does not."""
+"""Long enough for a busy machine; only a hang exceeds it."""
 
 
-def test_a_faulty_edit_is_offered_again_and_never_lost(tmp_path: Path) -> None:
-    """The first text has a typo; the second time it is mended."""
+def test_invalid_edit_is_reopened_and_then_applied(tmp_path: Path) -> None:
     editor = tmp_path / "editor"
     editor.write_text(
         "#!/bin/sh\n"
@@ -29,16 +28,16 @@ def test_a_faulty_edit_is_offered_again_and_never_lost(tmp_path: Path) -> None:
     door = FakeBackend.with_nodes("n1", "n2", "n3")
 
     with ApiServerThread(door, str(tmp_path / "api.sock")).serving() as server:
-        code, said = _typed(server.path, tmp_path, editor)
+        code, output = _run_edit(server.path, tmp_path, editor)
 
-    assert code == 0, said
-    assert "did you mean `params`?" in said
-    assert "Edit it again?" in said
+    assert code == 0, output
+    assert "did you mean `params`?" in output
+    assert "Edit it again?" in output
     assert "# Kept.\nresources:" in door.replicated.versions[-1].text
     assert not list((tmp_path / "clusterd").glob("edit-*"))
 
 
-def _typed(socket: str, home: Path, editor: Path) -> tuple[int, str]:
+def _run_edit(socket: str, home: Path, editor: Path) -> tuple[int, str]:
     """Run `config edit` on a terminal where every question is answered with yes."""
     main, terminal = pty.openpty()
     with subprocess.Popen(
@@ -59,6 +58,6 @@ def _typed(socket: str, home: Path, editor: Path) -> tuple[int, str]:
         os.close(terminal)
         os.write(main, b"y\ny\n")
         code = process.wait(SECONDS)
-    said = os.read(main, 65536).decode()
+    output = os.read(main, 65536).decode()
     os.close(main)
-    return code, said
+    return code, output

@@ -1,4 +1,4 @@
-"""`clusterctl` as users start it: a real process, a real socket, a fake cluster."""
+"""`clusterctl` as a real process, talking to a fake cluster over a socket."""
 
 import json
 import os
@@ -19,7 +19,7 @@ from tests.fakes.backend import CONFIGURATION, FakeBackend
 pytestmark = pytest.mark.process
 
 SECONDS = 20.0
-"""More than enough on a busy machine; a hang fails the test."""
+"""Long enough for a busy machine; only a hang exceeds it."""
 _START = (
     "import sys; from clusterd.cli.main import main; sys.argv[0] = 'clusterctl'; main()"
 )
@@ -62,8 +62,7 @@ def server(tmp_path: Path) -> Iterator[ApiServerThread]:
     assert serving.faults == []
 
 
-def test_status_answers_first_whether_all_is_well(server: ApiServerThread) -> None:
-    """The first line is the verdict; exit 0; nothing is said on stderr."""
+def test_status_starts_with_health_line(server: ApiServerThread) -> None:
     done = _run(server.path, "status")
 
     assert done.returncode == 0
@@ -72,8 +71,7 @@ def test_status_answers_first_whether_all_is_well(server: ApiServerThread) -> No
     assert "\x1b" not in done.stdout
 
 
-def test_json_is_the_document_and_nothing_else(server: ApiServerThread) -> None:
-    """Every table has a JSON twin with stable keys."""
+def test_json_output_is_only_the_document(server: ApiServerThread) -> None:
     done = _run(server.path, "status", "-o", "json")
 
     document = json.loads(done.stdout)
@@ -82,15 +80,13 @@ def test_json_is_the_document_and_nothing_else(server: ApiServerThread) -> None:
     assert done.stderr == ""
 
 
-def test_the_format_may_stand_before_the_verb(server: ApiServerThread) -> None:
-    """Shared options mean the same on both sides of the verb."""
+def test_output_option_may_precede_command(server: ApiServerThread) -> None:
     done = _run(server.path, "-o", "json", "status")
 
     assert json.loads(done.stdout)["kind"] == "Status"
 
 
-def test_a_closed_pipe_is_no_error(server: ApiServerThread) -> None:
-    """`clusterctl ... | head -0` must not print a stack trace."""
+def test_closed_pipe_exits_0_silently(server: ApiServerThread) -> None:
     reading, writing = os.pipe()
     os.close(reading)
 
@@ -109,8 +105,7 @@ def test_a_closed_pipe_is_no_error(server: ApiServerThread) -> None:
     assert done.stderr == ""
 
 
-def test_no_daemon_is_exit_8_and_names_the_socket(tmp_path: Path) -> None:
-    """CLI.md 6.7: E-UNREACHABLE."""
+def test_missing_daemon_exits_8_and_names_socket(tmp_path: Path) -> None:
     path = tmp_path / "nobody.sock"
 
     done = _run(path, "status")
@@ -120,16 +115,14 @@ def test_no_daemon_is_exit_8_and_names_the_socket(tmp_path: Path) -> None:
     assert done.stdout == ""
 
 
-def test_a_fault_is_data_too_when_data_was_asked_for(tmp_path: Path) -> None:
-    """Programs read the code, not the sentence."""
+def test_error_is_json_when_json_is_requested(tmp_path: Path) -> None:
     done = _run(tmp_path / "nobody.sock", "status", "-o", "json")
 
     error = json.loads(done.stdout)["error"]
     assert (error["code"], error["exit"]) == ("E-UNREACHABLE", 8)
 
 
-def test_a_silent_daemon_is_given_up_within_its_time(tmp_path: Path) -> None:
-    """A daemon that is stopped (SIGSTOP) must not hang its users."""
+def test_unresponsive_daemon_times_out(tmp_path: Path) -> None:
     path = tmp_path / "silent.sock"
     with socket.socket(socket.AF_UNIX) as silent:
         silent.bind(str(path))
@@ -141,8 +134,9 @@ def test_a_silent_daemon_is_given_up_within_its_time(tmp_path: Path) -> None:
     assert "did not answer in 0.2 s" in done.stderr
 
 
-def test_status_answers_while_the_planner_hangs(server: ApiServerThread) -> None:
-    """Reading needs nobody else: not the planner, not a leader, not a majority."""
+def test_status_and_explain_work_without_planner_or_quorum(
+    server: ApiServerThread,
+) -> None:
     server.on_loop(lambda: setattr(server.backend, "is_planning", False))
     server.on_loop(lambda: setattr(server.backend, "has_quorum", False))
 
@@ -155,10 +149,9 @@ def test_status_answers_while_the_planner_hangs(server: ApiServerThread) -> None
     assert "vip (ocf:clusterd:VIP) is started on n1" in explained.stdout
 
 
-def test_a_planner_that_hangs_is_not_waited_for_for_ever(
+def test_move_preview_times_out_when_planner_hangs(
     server: ApiServerThread,
 ) -> None:
-    """Where a move would arrive only the planner can say."""
     server.on_loop(lambda: setattr(server.backend, "is_planning", False))
 
     moved = _run(server.path, "move", "vip", "n2", "--dry-run")
@@ -167,34 +160,31 @@ def test_a_planner_that_hangs_is_not_waited_for_for_ever(
     assert "[E-TIMEOUT]: nothing was planned within" in moved.stderr
 
 
-def test_what_would_happen_is_decided_from_the_live_state(
+def test_simulate_uses_live_state_without_changing_it(
     server: ApiServerThread,
 ) -> None:
-    """The whole state comes over the socket; nothing in the cluster changes."""
     before = _run(server.path, "status", "-o", "json").stdout
 
     lost = _run(server.path, "simulate", "--node-fail", "n1")
     nothing = _run(server.path, "simulate")
 
     assert lost.returncode == 10
-    assert "ONE MORE NODE MAY NOT FAIL" in lost.stdout
+    assert "ONE MORE FAILURE LOSES QUORUM" in lost.stdout
     assert nothing.returncode == 0
     after = _run(server.path, "status", "-o", "json").stdout
     assert json.loads(after)["index"] == json.loads(before)["index"]
 
 
-def test_an_unknown_name_suggests_a_near_one(server: ApiServerThread) -> None:
-    """CLI.md 6.7: E-UNKNOWN-RES, exit 5."""
+def test_unknown_resource_suggests_closest(server: ApiServerThread) -> None:
     done = _run(server.path, "move", "vpi", "n2")
 
     assert done.returncode == 5
     assert 'Error [E-UNKNOWN-RES]: no resource "vpi". Did you mean vip?' in done.stderr
 
 
-def test_without_quorum_nothing_is_changed_and_said_at_once(
+def test_change_without_quorum_exits_7(
     server: ApiServerThread,
 ) -> None:
-    """CLI.md 6.7: E-NO-QUORUM, exit 7; refused before it is proposed."""
     server.on_loop(lambda: setattr(server.backend, "has_quorum", False))
 
     done = _run(server.path, "standby", "n2")
@@ -205,8 +195,7 @@ def test_without_quorum_nothing_is_changed_and_said_at_once(
     )
 
 
-def test_a_move_arrives_and_leaves_nothing_behind(server: ApiServerThread) -> None:
-    """D11: a move is an action; `--wait` returns when it has arrived."""
+def test_move_completes_and_leaves_no_hold(server: ApiServerThread) -> None:
     done = _run(server.path, "move", "vip", "n2", "--wait", "-m", "disk swap")
     status = json.loads(_run(server.path, "status", "-o", "json").stdout)
 
@@ -217,8 +206,7 @@ def test_a_move_arrives_and_leaves_nothing_behind(server: ApiServerThread) -> No
     assert status["holds"] == []
 
 
-def test_a_move_that_would_come_back_is_refused(tmp_path: Path) -> None:
-    """CLI.md 6.5: E-NOT-STAY tells the scores that draw it back."""
+def test_move_is_rejected_if_resource_would_return(tmp_path: Path) -> None:
     text = (
         f"nodes: {{n1: {{}}}}\n{CONFIGURATION}"
         "  location:\n    - {resource: vip, node: n1, score: 1000}\n"
@@ -233,8 +221,7 @@ def test_a_move_that_would_come_back_is_refused(tmp_path: Path) -> None:
     assert door.replicated.status.moves == ()
 
 
-def test_a_dry_run_changes_nothing_and_exits_10(server: ApiServerThread) -> None:
-    """CLI.md 5.4: 10 says that changes would happen."""
+def test_dry_run_changes_nothing_and_exits_10(server: ApiServerThread) -> None:
     before = server.backend.replicated.index
 
     done = _run(server.path, "standby", "n1", "--dry-run")
@@ -244,10 +231,9 @@ def test_a_dry_run_changes_nothing_and_exits_10(server: ApiServerThread) -> None
     assert server.backend.replicated.index == before
 
 
-def test_standby_empties_a_node_and_online_takes_it_back(
+def test_standby_is_idempotent_and_online_ends_it(
     server: ApiServerThread,
 ) -> None:
-    """The daily pair; the second time nothing is left to do (exit 0)."""
     away = _run(server.path, "standby", "n1", "--wait", "-m", "kernel", "--for", "2h")
     held = json.loads(_run(server.path, "status", "-o", "json").stdout)["holds"]
     again = _run(server.path, "standby", "n1")
@@ -262,10 +248,9 @@ def test_standby_empties_a_node_and_online_takes_it_back(
     assert after["nodes"][0]["state"] == "online"
 
 
-def test_a_stale_configuration_is_a_conflict(
+def test_apply_with_wrong_base_version_is_conflict(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """CLI.md 6.7: E-CONFLICT, exit 6, nothing lost."""
     file = tmp_path / "site.yaml"
     file.write_text(CONFIGURATION.replace("203.0.113.10", "203.0.113.11"))
 
@@ -277,10 +262,9 @@ def test_a_stale_configuration_is_a_conflict(
     )
 
 
-def test_a_configuration_is_compared_applied_and_kept(
+def test_config_diff_apply_and_show_round_trip(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Diff 10, apply 0, diff 0, and the text comes back as it was written."""
     file = tmp_path / "site.yaml"
     text = CONFIGURATION.replace("203.0.113.10", "203.0.113.11")
     file.write_text(text)
@@ -294,15 +278,14 @@ def test_a_configuration_is_compared_applied_and_kept(
     assert before.returncode == 10
     assert "params.ip 203.0.113.10 → 203.0.113.11" in before.stdout
     assert applied.returncode == 0, applied.stderr
-    assert "Configuration v2 is in force" in applied.stdout
+    assert "Configuration v2 applied" in applied.stdout
     assert (after.returncode, shown.stdout) == (0, text)
     assert since.returncode == 10
 
 
-def test_a_wrong_configuration_is_told_with_its_place(
+def test_invalid_configuration_is_reported_with_location(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Every error at once, with line, column and caret; nothing is changed."""
     file = tmp_path / "site.yaml"
     file.write_text(CONFIGURATION.replace("resource: vip", "resource: vpi"))
 
@@ -314,8 +297,7 @@ def test_a_wrong_configuration_is_told_with_its_place(
     assert server.backend.replicated.version == 1
 
 
-def test_a_configuration_is_validated_without_a_daemon(tmp_path: Path) -> None:
-    """Help and validation work offline."""
+def test_config_validate_works_without_daemon(tmp_path: Path) -> None:
     good, bad = tmp_path / "good.yaml", tmp_path / "bad.yaml"
     good.write_text(CONFIGURATION)
     bad.write_text("resorces: {}\n")
@@ -328,16 +310,16 @@ def test_a_configuration_is_validated_without_a_daemon(tmp_path: Path) -> None:
     assert "did you mean `resources`?" in wrong.stderr
 
 
-def test_a_usage_error_is_exit_64_with_the_way_to_help(tmp_path: Path) -> None:
-    """CLI.md 5.4: 64 usage; it names the command whose help to read."""
+def test_usage_error_exits_64_with_help_hint(tmp_path: Path) -> None:
     done = _run(tmp_path / "x", "standby")
 
     assert done.returncode == 64
     assert "hint: clusterctl standby --help" in done.stderr
 
 
-def test_followed_events_arrive_line_by_line(server: ApiServerThread) -> None:
-    """`events -f -o json` is a stream of JSON lines; Ctrl-C ends it with 130."""
+def test_events_follow_streams_json_lines_until_interrupted(
+    server: ApiServerThread,
+) -> None:
     with subprocess.Popen(
         _command("events", "-f", "-o", "json", "--since-index", "0"),
         env=_environment(server.path),
@@ -355,14 +337,15 @@ def test_followed_events_arrive_line_by_line(server: ApiServerThread) -> None:
         try:
             following.wait(SECONDS)
         finally:
-            following.kill()  # Or `with` would wait for ever.
+            following.kill()  # Otherwise `with` could block.
 
     assert first["kind"] == "founded"
     assert following.returncode == 130
 
 
-def test_waiting_ends_when_the_state_is_reached(server: ApiServerThread) -> None:
-    """`wait NAME --for STATE` blocks until then; with the time it took."""
+def test_wait_returns_when_state_is_reached_or_times_out(
+    server: ApiServerThread,
+) -> None:
     server.on_loop(lambda: server.backend.lose("n3"))
 
     lost = _run(server.path, "wait", "n3", "--for", "lost")
@@ -373,29 +356,27 @@ def test_waiting_ends_when_the_state_is_reached(server: ApiServerThread) -> None
     assert "the cluster goes on" in never.stderr
 
 
-def test_the_monitoring_check_speaks_nagios(server: ApiServerThread) -> None:
-    """One line, 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN (also without a daemon)."""
+def test_status_check_uses_nagios_exit_codes(server: ApiServerThread) -> None:
     fine = _run(server.path, "status", "--check")
     server.on_loop(lambda: server.backend.lose("n3"))
     warned = _run(server.path, "status", "--check")
-    dark = _run(f"{server.path}.not", "status", "--check")
+    no_daemon = _run(f"{server.path}.not", "status", "--check")
 
-    assert (fine.returncode, warned.returncode, dark.returncode) == (0, 1, 3)
+    assert (fine.returncode, warned.returncode, no_daemon.returncode) == (0, 1, 3)
     assert fine.stdout.startswith("CLUSTER OK: 3 of 3 nodes online")
     assert "node n3 is lost" in warned.stdout
 
 
-def test_completion_knows_the_names_and_is_silent_without_a_daemon(
+def test_completion_offers_names_and_is_silent_without_daemon(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """A key press must never print a complaint."""
     environment = {
         **_environment(server.path),
         "_CLUSTERCTL_COMPLETE": "bash_complete",
         "COMP_WORDS": "clusterctl standby ",
         "COMP_CWORD": "2",
     }
-    dark = {**environment, "CLUSTERD_SOCKET": str(tmp_path / "no.sock")}
+    no_daemon = {**environment, "CLUSTERD_SOCKET": str(tmp_path / "no.sock")}
 
     offered, silent = (
         subprocess.run(
@@ -406,7 +387,7 @@ def test_completion_knows_the_names_and_is_silent_without_a_daemon(
             timeout=SECONDS,
             check=False,
         )
-        for each in (environment, dark)
+        for each in (environment, no_daemon)
     )
 
     assert [line.partition(",")[2] for line in offered.stdout.split()] == [
@@ -418,8 +399,9 @@ def test_completion_knows_the_names_and_is_silent_without_a_daemon(
 
 
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
-def test_completion_scripts_are_printed_offline(shell: str, tmp_path: Path) -> None:
-    """They are loaded by shells that start before any daemon."""
+def test_completion_script_is_printed_without_daemon(
+    shell: str, tmp_path: Path
+) -> None:
     done = _run(tmp_path / "nobody.sock", "completion", shell)
 
     assert done.returncode == 0
@@ -427,12 +409,11 @@ def test_completion_scripts_are_printed_offline(shell: str, tmp_path: Path) -> N
 
 
 @pytest.mark.parametrize(
-    "verb", ["status", "move", "standby", "resource", "node", "cluster", "config"]
+    "command", ["status", "move", "standby", "resource", "node", "cluster", "config"]
 )
-def test_what_is_typed_daily_starts_light(verb: str) -> None:
-    """Start-up time is what users feel most: nothing that the verb does not need."""
+def test_common_command_imports_no_heavy_modules(command: str) -> None:
     probe = (
-        f"import sys; import clusterd.cli.commands.{verb}, clusterd.cli.main;"
+        f"import sys; import clusterd.cli.commands.{command}, clusterd.cli.main;"
         "print(' '.join(sorted(sys.modules)))"
     )
 
@@ -447,13 +428,12 @@ def test_what_is_typed_daily_starts_light(verb: str) -> None:
     heavy = {"rich", "grpc", "lxml", "yaml", "cryptography", "asyncio", "google"}
     heavy |= {"ssl", "tarfile", "subprocess"}
     heavy |= (
-        set() if verb in ("cluster", "config") else {"pathlib"}
+        set() if command in ("cluster", "config") else {"pathlib"}
     )  # These read files.
     assert heavy & {each.partition(".")[0] for each in loaded} == set()
 
 
-def test_founding_and_joining_speak_of_tokens(tmp_path: Path) -> None:
-    """A new node founds or joins once; its secret need not stand in the arguments."""
+def test_cluster_init_token_and_join(tmp_path: Path) -> None:
     fresh = FakeBackend()
     with ApiServerThread(fresh, str(tmp_path / "a.sock")).serving() as server:
         lonely = _run(server.path, "status")
@@ -467,14 +447,14 @@ def test_founding_and_joining_speak_of_tokens(tmp_path: Path) -> None:
 
     assert lonely.returncode == 1
     assert "clusterctl cluster init" in lonely.stderr
-    assert founded.stdout.startswith("cluster prod begins on n1")
+    assert founded.stdout.startswith("cluster prod created on n1")
     assert again.returncode == 6
     assert wrong.returncode == 1
     assert joined.returncode == 0, joined.stderr
 
 
 def _on_terminal(path: str, *args: str, answer: str) -> tuple[int, str]:
-    """Run a command on a pseudo-terminal, answer its question, return what it said."""
+    """Run a command on a pseudo-terminal, answer its prompt and return its output."""
     main, terminal = pty.openpty()
     with subprocess.Popen(
         _command(*args),
@@ -485,10 +465,10 @@ def _on_terminal(path: str, *args: str, answer: str) -> tuple[int, str]:
     ) as running:
         os.close(terminal)
         os.write(main, answer.encode())
-        said = b"".join(iter(lambda: _read(main), b""))
+        output = b"".join(iter(lambda: _read(main), b""))
         running.wait(SECONDS)
     os.close(main)
-    return running.returncode, said.decode()
+    return running.returncode, output.decode()
 
 
 def _read(main: int) -> bytes:
@@ -498,32 +478,29 @@ def _read(main: int) -> bytes:
         return b""
 
 
-def test_a_person_sees_the_plan_is_asked_and_waits(server: ApiServerThread) -> None:
-    """On a terminal: plan, question, progress, result, and how to undo."""
-    code, said = _on_terminal(server.path, "standby", "n1", answer="y\n")
+def test_terminal_shows_plan_prompt_progress_and_undo(server: ApiServerThread) -> None:
+    code, output = _on_terminal(server.path, "standby", "n1", answer="y\n")
 
-    assert code == 0, said
+    assert code == 0, output
     plan, question, result = (
-        said.index("move vip n1 → "),
-        said.index("Proceed?"),
-        said.index("Done in"),
+        output.index("move vip n1 → "),
+        output.index("Proceed?"),
+        output.index("Done in"),
     )
     assert plan < question < result
-    assert "vip started on n" in said
-    assert "To undo: clusterctl online n1" in said
+    assert "vip started on n" in output
+    assert "To undo: clusterctl online n1" in output
 
 
-def test_a_person_who_says_no_changes_nothing(server: ApiServerThread) -> None:
-    """Exit 130 and the same index as before."""
+def test_declined_prompt_changes_nothing(server: ApiServerThread) -> None:
     before = server.backend.replicated.index
 
-    code, said = _on_terminal(server.path, "standby", "n1", answer="n\n")
+    code, output = _on_terminal(server.path, "standby", "n1", answer="n\n")
 
-    assert (code, server.backend.replicated.index) == (130, before), said
+    assert (code, server.backend.replicated.index) == (130, before), output
 
 
-def test_the_live_view_draws_until_it_is_interrupted(server: ApiServerThread) -> None:
-    """`status -w` on a terminal; Ctrl-C (0x03) ends it with 130."""
+def test_status_watch_refreshes_until_interrupted(server: ApiServerThread) -> None:
     main, terminal = pty.openpty()
     with subprocess.Popen(
         _command("status", "-w0.1"),
@@ -548,10 +525,9 @@ def test_the_live_view_draws_until_it_is_interrupted(server: ApiServerThread) ->
     assert watching.returncode == 130
 
 
-def test_a_report_has_the_facts_and_no_names(
+def test_sanitized_report_has_pseudonyms_and_is_not_overwritten(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """What a stranger may read, and what is left to find a fault by."""
     target = tmp_path / "fault.tar.gz"
 
     done = _run(server.path, "report", str(target), "--sanitize")
@@ -567,11 +543,10 @@ def test_a_report_has_the_facts_and_no_names(
     assert [each["name"] for each in status["nodes"]] == ["node1", "node2", "node3"]
     assert "alice" not in files["history.json"]
     assert files["machines/node3/uname-a.txt"] == "Linux node3\n"
-    assert again.returncode == 64, "what is there is not overwritten"
+    assert again.returncode == 64, "an existing file is not overwritten"
 
 
-def test_operations_and_metrics_are_told(server: ApiServerThread) -> None:
-    """Also where nothing is under way, and nobody scrapes."""
+def test_operation_list_and_metrics_on_idle_cluster(server: ApiServerThread) -> None:
     operations = _run(server.path, "operation", "list", "-o", "json")
     metrics = _run(server.path, "metrics")
 

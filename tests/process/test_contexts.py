@@ -1,4 +1,4 @@
-"""From elsewhere, word for word: a user is made, gets a file, and asks."""
+"""Remote access end to end: create a user, add a context, send requests."""
 
 import os
 import subprocess
@@ -31,14 +31,14 @@ def node(shared: LocalDaemon) -> LocalDaemon:
     return shared
 
 
-class Desk:
-    """Another machine, where somebody works: no daemon, a home folder."""
+class Workstation:
+    """A client machine with its own home directory and no daemon."""
 
     def __init__(self, home: Path) -> None:
         self._home = home
 
     def ctl(self, *words: str, stdin: str = "") -> CompletedProcess[str]:
-        """Call `clusterctl` there."""
+        """Run `clusterctl` on this machine."""
         return subprocess.run(
             [sys.executable, "-c", CLUSTERCTL, *words],
             env={"PATH": os.environ["PATH"], "XDG_CONFIG_HOME": str(self._home)},
@@ -50,23 +50,22 @@ class Desk:
         )
 
 
-def test_a_user_asks_from_elsewhere_until_removed(
+def test_remote_user_has_access_until_removed(
     node: LocalDaemon, tmp_path: Path
 ) -> None:
-    """One command there, one here, and `status` answers."""
-    desk = Desk(tmp_path)
+    client = Workstation(tmp_path)
     access = node.must("user", "create", "alice", "--role", "operate").stdout
 
-    added = desk.ctl("context", "add", "-", stdin=access)
-    status = desk.ctl("status")
-    who = desk.ctl("user", "whoami")
-    denied = desk.ctl("user", "list")
+    added = client.ctl("context", "add", "-", stdin=access)
+    status = client.ctl("status")
+    who = client.ctl("user", "whoami")
+    denied = client.ctl("user", "list")
     node.must("user", "remove", "alice")
-    out = desk.ctl("status")
+    out = client.ctl("status")
 
     assert added.stdout == "context demo: demo as alice\n", added
     assert status.stdout.startswith("demo "), status
-    assert who.stdout == "alice may operate (127.0.0.1)\n"
+    assert who.stdout == "alice, role operate (127.0.0.1)\n"
     assert denied.returncode == FORBIDDEN
     assert "for those who may admin" in denied.stderr
     assert out.returncode == FORBIDDEN
@@ -75,31 +74,27 @@ def test_a_user_asks_from_elsewhere_until_removed(
     assert "asked: user-create name=alice" in node.log
 
 
-def test_a_context_is_chosen_listed_and_forgotten(
-    node: LocalDaemon, tmp_path: Path
-) -> None:
-    """Nothing of it is left behind."""
-    desk = Desk(tmp_path)
+def test_context_add_list_use_and_remove(node: LocalDaemon, tmp_path: Path) -> None:
+    client = Workstation(tmp_path)
     access = node.must("user", "create", "bob").stdout
 
-    desk.ctl("context", "add", "-", "--name", "lab", stdin=access)
-    listed = desk.ctl("context", "list")
-    local = desk.ctl("context", "use", "--none")
-    named = desk.ctl("--context", "lab", "status")
-    mistyped = desk.ctl("--context", "lob", "status")
-    desk.ctl("context", "remove", "lab")
+    client.ctl("context", "add", "-", "--name", "lab", stdin=access)
+    listed = client.ctl("context", "list")
+    local = client.ctl("context", "use", "--none")
+    named = client.ctl("--context", "lab", "status")
+    mistyped = client.ctl("--context", "lob", "status")
+    client.ctl("context", "remove", "lab")
 
     assert listed.stdout.splitlines()[1].split() == ["*", "lab", "demo", "bob"]
-    assert local.stdout == "asking the daemon of this machine\n"
+    assert local.stdout == "using the local daemon\n"
     assert named.stdout.startswith("demo ")
     assert mistyped.returncode == USAGE
-    assert 'no context "lob"; there are: lab' in mistyped.stderr
+    assert 'no context "lob"; available: lab' in mistyped.stderr
     assert list((tmp_path / "clusterd").iterdir()) == []
 
 
-def test_what_is_no_access_is_refused_with_the_way_to_one(tmp_path: Path) -> None:
-    """Half a paste, or the wrong file."""
-    done = Desk(tmp_path).ctl("context", "add", "-", stdin="cluster: demo\n")
+def test_invalid_access_file_is_rejected_with_hint(tmp_path: Path) -> None:
+    done = Workstation(tmp_path).ctl("context", "add", "-", stdin="cluster: demo\n")
 
     assert done.returncode == USAGE
     assert "does not say `user:`" in done.stderr

@@ -1,4 +1,4 @@
-"""Nobody answers: the error says what systemd knows. Both programs are scripts."""
+"""The "unreachable" error includes systemd state, read from stub programs."""
 
 import os
 import subprocess
@@ -10,17 +10,17 @@ import pytest
 pytestmark = pytest.mark.process
 
 
-def _complaint(folder: Path, shown: str, words: str) -> str:
-    """Return what `clusterctl status` says where systemd would say this."""
-    for name, said in (("systemctl", shown), ("journalctl", words)):
-        program = folder / name
-        program.write_text(f"#!/bin/sh\ncat <<'END'\n{said}\nEND\n")
+def _status_error(directory: Path, properties: str, journal: str) -> str:
+    """Return the stderr of `clusterctl status` for the given systemd output."""
+    for name, output in (("systemctl", properties), ("journalctl", journal)):
+        program = directory / name
+        program.write_text(f"#!/bin/sh\ncat <<'END'\n{output}\nEND\n")
         program.chmod(0o755)
     done = subprocess.run(
         [sys.executable, "-m", "clusterd.cli.main", "status"],
         env={
-            "PATH": f"{folder}:{os.environ['PATH']}",
-            "CLUSTERD_SOCKET": str(folder / "none.sock"),
+            "PATH": f"{directory}:{os.environ['PATH']}",
+            "CLUSTERD_SOCKET": str(directory / "none.sock"),
         },
         capture_output=True,
         text=True,
@@ -31,19 +31,19 @@ def _complaint(folder: Path, shown: str, words: str) -> str:
     return done.stderr
 
 
-def test_a_daemon_that_gave_up_is_quoted(tmp_path: Path) -> None:
-    """The reason is in the first line, not behind two other commands."""
-    shown = "LoadState=loaded\nActiveState=failed\nSubState=failed\nResult=exit-code"
+def test_failed_unit_state_and_last_error_are_shown(tmp_path: Path) -> None:
+    properties = (
+        "LoadState=loaded\nActiveState=failed\nSubState=failed\nResult=exit-code"
+    )
 
-    said = _complaint(tmp_path, shown, "cannot-run: no space left on device")
+    output = _status_error(tmp_path, properties, "cannot-run: no space left on device")
 
-    assert "clusterd.service is failed (failed), last result: exit-code" in said
-    assert '"cannot-run: no space left on device"' in said
-    assert "hint: systemctl start clusterd.service" in said
+    assert "clusterd.service is failed (failed), last result: exit-code" in output
+    assert '"cannot-run: no space left on device"' in output
+    assert "hint: systemctl start clusterd.service" in output
 
 
-def test_without_such_a_unit_nothing_is_made_up(tmp_path: Path) -> None:
-    """The daemon may be run by something else."""
-    said = _complaint(tmp_path, "LoadState=not-found\nActiveState=inactive", "")
+def test_missing_unit_adds_nothing(tmp_path: Path) -> None:
+    output = _status_error(tmp_path, "LoadState=not-found\nActiveState=inactive", "")
 
-    assert "clusterd.service is" not in said
+    assert "clusterd.service is" not in output

@@ -1,4 +1,4 @@
-"""What resources use: asked of any node, and told to a monitoring system."""
+"""Resource usage (processes, CPU, memory) in `resource show` and in metrics."""
 
 import json
 import os
@@ -28,8 +28,8 @@ resources:
 """
 
 
-def test_a_process_belongs_to_the_resource_it_came_from() -> None:
-    """By its agent's word or by an inherited name; an agent at work is no resource."""
+def test_process_is_attributed_by_reported_pid_or_environment() -> None:
+    """A running agent is not counted as part of its resource."""
     parent = "sleep 60 & echo $!; wait"
     with (
         _shell("exec sleep 60", CLUSTERD_RESOURCE="measured:1") as marked,
@@ -62,16 +62,16 @@ def _shell(text: str, **environment: str) -> Iterator[subprocess.Popen[bytes]]:
             os.killpg(process.pid, signal.SIGKILL)
 
 
-def test_any_node_tells_what_a_resource_uses() -> None:
-    """Each asks the others; these two share a machine, so both see the process."""
+def test_any_node_reports_usage_from_all_nodes() -> None:
+    """Both nodes share a machine, so both see the process."""
     with machines("n1", "n2") as (first, second):
         first.found()
         assert second.join(first.token()).returncode == 0
         _run_job(first)
 
-        told = [_usage(each) for each in (first, second)]
+        usages = [_usage(each) for each in (first, second)]
 
-        for usage in told:
+        for usage in usages:
             assert {(each["instance"], each["node"]) for each in usage} == {
                 ("job", "n1"),
                 ("job", "n2"),
@@ -83,22 +83,21 @@ def test_any_node_tells_what_a_resource_uses() -> None:
 
 
 @pytest.mark.long
-def test_metrics_have_what_resources_use() -> None:
-    """Also of what an earlier daemon started."""
+def test_metrics_include_usage_after_daemon_restart() -> None:
     with machines("n1") as (machine,):
         machine.found()
         _run_job(machine)
-        door = f"127.0.0.1:{reserve_port()}"
+        address = f"127.0.0.1:{reserve_port()}"
         machine.stop()
-        machine.start("--metrics", door)
+        machine.start("--metrics", address)
 
-        def told() -> str:
-            with urlopen(f"http://{door}/metrics") as page:
+        def scrape() -> str:
+            with urlopen(f"http://{address}/metrics") as page:
                 return str(page.read().decode())
 
         wanted = 'clusterd_resource_processes{resource="job"} 1.0\n'
-        machine.wait("the runner tells", lambda: wanted in told())
-        assert 'clusterd_resource_cpu_seconds_total{resource="job"}' in told()
+        machine.wait("the usage metrics", lambda: wanted in scrape())
+        assert 'clusterd_resource_cpu_seconds_total{resource="job"}' in scrape()
         _end_job(machine)
 
 
@@ -113,5 +112,5 @@ def _end_job(machine: LocalDaemon) -> None:
 
 
 def _usage(machine: LocalDaemon) -> list[UsageDocument]:
-    said = machine.must("resource", "show", "job", "-o", "json")
-    return cast("list[UsageDocument]", json.loads(said.stdout)["items"][0]["usage"])
+    result = machine.must("resource", "show", "job", "-o", "json")
+    return cast("list[UsageDocument]", json.loads(result.stdout)["items"][0]["usage"])

@@ -1,1 +1,1 @@
-"""One file per verb; imported only when that verb is called."""
+"""The `clusterctl` commands; each module is imported only when it is needed."""

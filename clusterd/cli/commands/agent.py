@@ -1,4 +1,4 @@
-"""`clusterctl agent`: which agents are here, and what they understand."""
+"""`clusterctl agent list`, `show` and `new`, and the `agent` command group."""
 
 import fnmatch
 from typing import TypedDict
@@ -7,12 +7,7 @@ import click
 
 from clusterd.api.protocol import Exit
 from clusterd.cli.agent_options import local_options
-from clusterd.cli.agents_here import (
-    agent_called,
-    described,
-    folders_of,
-    metadata_of,
-)
+from clusterd.cli.agents_here import agent_called, described, folders_of, metadata_of
 from clusterd.cli.commands.agent_checks import lint, validate
 from clusterd.cli.commands.agent_new import new
 from clusterd.cli.commands.agent_run import run, trace
@@ -37,7 +32,7 @@ class AgentParameterDocument(TypedDict):
 
 
 class AgentOperationDocument(TypedDict):
-    """What an agent recommends for one operation; seconds."""
+    """An agent's recommended timeout and interval for one operation, in seconds."""
 
     name: str
     timeout: float
@@ -59,7 +54,7 @@ class AgentDocument(TypedDict):
 
 @click.group(cls=Noun)
 def agent() -> None:
-    """Look at the agents of this node, try and check them. Needs no cluster.
+    """List, run, check and create resource agents. Needs no cluster.
 
     Examples:
       clusterctl agent list
@@ -75,37 +70,37 @@ for command in (validate, run, trace, lint, new):
 @agent.command("list")
 @click.argument("pattern", default="*")
 @local_options(*FORMATS)
-def list_agents(session: Session, pattern: str, folders: tuple[str, ...]) -> int:
-    """List the agents of this machine, or those whose name fits PATTERN.
+def list_agents(session: Session, pattern: str, directories: tuple[str, ...]) -> int:
+    """List the agents on this machine, or those that match PATTERN.
 
-    A pattern without a colon is one for the last part of the name. All standards are
-    listed; what an agent says of itself costs a run of each, so `-o name` is faster.
+    A pattern without a colon matches the last part of the name. Agents of all standards
+    are listed. Each is run once to read its metadata, so `-o name` is faster.
 
     Examples:
       clusterctl agent list 'ocf:clusterd:*'
       clusterctl agent list '*sql*'
     """
-    places = folders_of(folders)
-    names = [each for each in list_all_agents(places) if _fits(each, pattern)]
+    path = folders_of(directories)
+    names = [each for each in list_all_agents(path) if _fits(each, pattern)]
     if session.output == "name":
         for each in names:
             session.write(str(each))
         return int(Exit.DONE)
-    found = described(names, places)
+    found = described(names, path)
     if session.is_data:
         session.items(AgentDocument, [_document(each) for each in found])
     elif not found:
-        session.say(f"no agent here fits {pattern}")
+        session.say(f"no agent matches {pattern}")
     else:
         rows = [(str(each.name), each.version, each.summary) for each in found]
-        session.tabulate(("AGENT", "VERSION", "WHAT IT DOES"), rows)
+        session.tabulate(("AGENT", "VERSION", "DESCRIPTION"), rows)
     return int(Exit.DONE)
 
 
 @agent.command()
 @click.argument("name", shell_complete=complete_agents)
 @local_options(*FORMATS)
-def show(session: Session, name: str, folders: tuple[str, ...]) -> int:
+def show(session: Session, name: str, directories: tuple[str, ...]) -> int:
     """Show the parameters and operations of one agent.
 
     Examples:
@@ -113,7 +108,7 @@ def show(session: Session, name: str, folders: tuple[str, ...]) -> int:
       clusterctl agent show systemd:nginx
       clusterctl agent show ./MyAgent
     """
-    with agent_called(name, folders_of(folders)) as agent:
+    with agent_called(name, folders_of(directories)) as agent:
         found = _document(metadata_of(agent))
     if session.is_data:
         session.data(AgentDocument, found)
@@ -183,7 +178,7 @@ def _picture(agent: AgentDocument, width: int | None) -> Picture:
         line(agent["summary"]),
         *([line(f"Release class: {release}")] if release else []),
         EMPTY,
-        *table(("PARAMETER", "KIND", "DEFAULT", "MEANING"), parameters, width),
+        *table(("PARAMETER", "KIND", "DEFAULT", "DESCRIPTION"), parameters, width),
         EMPTY,
         *table(("OPERATION", "TIMEOUT", "INTERVAL", "ROLE"), operations, width),
     )

@@ -1,4 +1,4 @@
-"""`clusterctl agent validate` and `lint`: before it matters."""
+"""`clusterctl agent validate` and `agent lint`."""
 
 import socket
 from typing import TypedDict
@@ -27,14 +27,14 @@ _LIMIT = 60.0
 
 
 class AgentValidationDocument(TypedDict):
-    """Parameters an agent accepts; else there is an error."""
+    """Confirms that the parameters are valid; invalid ones produce an Error."""
 
     agent: str
     ok: bool
 
 
 class FindingDocument(TypedDict):
-    """Something `lint` found. `line`: of the agent's description; 0: of none."""
+    """A lint finding. `line`: its line in the agent's metadata, or 0."""
 
     weight: str
     line: int
@@ -42,7 +42,7 @@ class FindingDocument(TypedDict):
 
 
 class AgentLintDocument(TypedDict):
-    """What an agent should mend."""
+    """The lint findings for one agent."""
 
     agent: str
     findings: list[FindingDocument]
@@ -53,30 +53,30 @@ class AgentLintDocument(TypedDict):
 @parameter_options
 @click.option(
     "--level", type=int, default=0,
-    help="10 also asks the agent about this machine; 0 only about the parameters.",
+    help="OCF_CHECK_LEVEL: 0 checks only the parameters, 10 also checks this machine.",
 )  # fmt: skip
 @local_options()
 def validate(
     session: Session,
     name: str,
-    plain: tuple[str, ...],
-    named: tuple[str, ...],
+    param_args: tuple[str, ...],
+    param_options: tuple[str, ...],
     level: int,
-    folders: tuple[str, ...],
+    directories: tuple[str, ...],
 ) -> int:
-    """Check parameters: against the agent's description, then by its validate-all.
+    """Check parameters against the agent's metadata, then run its validate-all.
 
     Examples:
       clusterctl agent validate ocf:clusterd:VIP ip=10.0.0.9
       clusterctl agent validate ocf:heartbeat:IPaddr2 ip=10.0.0.9 --level 10
     """
-    params = pairs((*plain, *named))
-    with agent_called(name, folders_of(folders)) as agent:
+    params = pairs((*param_args, *param_options))
+    with agent_called(name, folders_of(directories)) as agent:
         metadata = metadata_of(agent)
-        wrong = validate_parameters(metadata, params)
-        if wrong:
-            told = "; ".join(each.text for each in wrong)
-            raise ApiError(_fault(agent, told))
+        problems = validate_parameters(metadata, params)
+        if problems:
+            message = "; ".join(each.text for each in problems)
+            raise ApiError(_fault(agent, message))
         if metadata.supports("validate-all"):
             _ask(agent, params, level)
     if session.is_data:
@@ -87,7 +87,7 @@ def validate(
 
 
 def _ask(agent: AgentHere, params: dict[str, str], level: int) -> None:
-    """Let the agent judge; raises AnswerFault with its reason."""
+    """Run `validate-all`; raises AnswerFault with the agent's reason if it fails."""
     operation = Operation(
         operation_id="validate",
         node=NodeName(socket.gethostname()),
@@ -98,17 +98,17 @@ def _ask(agent: AgentHere, params: dict[str, str], level: int) -> None:
         agent=str(agent.name),
         params={**params, CHECK_LEVEL: str(level)},
     )
-    done = run_standalone(operation, RunnerSettings(agent_directories=agent.folders))
-    result = done.result
-    is_mute = result.code is ExitCode.UNIMPLEMENTED
-    if result.outcome is Outcome.DONE and (not result.code or is_mute):
+    run = run_standalone(operation, RunnerSettings(agent_directories=agent.folders))
+    result = run.result
+    is_unimplemented = result.code is ExitCode.UNIMPLEMENTED
+    if result.outcome is Outcome.DONE and (not result.code or is_unimplemented):
         return
-    told = result.reason or _last_words(done) or result.code.name.lower()
-    raise ApiError(_fault(agent, f"validate-all says {int(result.code)}: {told}"))
+    reason = result.reason or _last_words(run) or result.code.name.lower()
+    raise ApiError(_fault(agent, f"validate-all returned {int(result.code)}: {reason}"))
 
 
-def _last_words(done: StandaloneResult) -> str:
-    lines = (done.stderr or done.stdout).strip().splitlines()
+def _last_words(run: StandaloneResult) -> str:
+    lines = (run.stderr or run.stdout).strip().splitlines()
     return lines[-1] if lines else ""
 
 
@@ -126,30 +126,29 @@ def _fault(agent: AgentHere, text: str) -> Fault:
 @parameter_options
 @click.option(
     "--lifecycle", is_flag=True,
-    help="Really start, monitor and stop it with these parameters, each twice.",
+    help="Also start, monitor and stop the resource with these parameters, twice each.",
 )  # fmt: skip
 @local_options()
 def lint(
     session: Session,
     name: str,
-    plain: tuple[str, ...],
-    named: tuple[str, ...],
-    folders: tuple[str, ...],
+    param_args: tuple[str, ...],
+    param_options: tuple[str, ...],
+    directories: tuple[str, ...],
     *,
     lifecycle: bool,
 ) -> int:
-    """Check an agent itself: its file, its description, its exit codes.
+    """Check an agent's file, metadata and exit codes.
 
-    Without --lifecycle nothing is started: the agent is asked for its description,
-    for something it cannot know, and for the state of a resource. Exit 2 if there are
-    errors.
+    Without --lifecycle nothing is started: only meta-data, an unknown action, a probe
+    and validate-all are run. Exits with 2 if there are errors.
 
     Examples:
       clusterctl agent lint ./MyAgent port=8080
       clusterctl agent lint ./MyAgent port=8080 --lifecycle
     """
-    params = pairs((*plain, *named))
-    with agent_called(name, folders_of(folders)) as agent:
+    params = pairs((*param_args, *param_options))
+    with agent_called(name, folders_of(directories)) as agent:
         found = lint_agent(agent, params, lifecycle=lifecycle)
     errors = sum(each.weight is Weight.ERROR for each in found)
     if session.is_data:
@@ -182,6 +181,6 @@ def _count(number: int, what: str) -> str:
 
 
 def _finding_line(finding: Finding) -> Line:
-    ink = Ink.BAD if finding.weight is Weight.ERROR else Ink.WARN
+    style = Ink.BAD if finding.weight is Weight.ERROR else Ink.WARN
     place = f" line {finding.line} of the metadata:" if finding.line else ""
-    return line("  ", Span(finding.weight.value, ink), f"{place} {finding.text}")
+    return line("  ", Span(finding.weight.value, style), f"{place} {finding.text}")

@@ -19,12 +19,13 @@ _NAME = re.compile(r"[A-Za-z][A-Za-z0-9_]*")
 @click.argument("path")
 @click.option(
     "--language", type=click.Choice(("python", "shell")), default="python",
-    help="python: on the kit `clusterd.ocf`; shell: plain sh, without any library.",
+    help="python uses the `clusterd.ocf` SDK; shell is plain sh without libraries.",
 )  # fmt: skip
 def new(path: str, language: str) -> int:
-    """Write an agent that works: it keeps a process. Then make it yours.
+    """Create a working agent from a template that keeps a process running.
 
-    The last part of PATH becomes its name. Nothing is overwritten.
+    The last part of PATH becomes the agent's name. An existing file is never
+    overwritten.
 
     Examples:
       clusterctl agent new ./Shop
@@ -32,14 +33,14 @@ def new(path: str, language: str) -> int:
     """
     file = Path(path)
     if not _NAME.fullmatch(file.name):
-        raise UsageFault(f"`{file.name}` is no name: letters, digits and _")
+        raise UsageFault(f"invalid agent name `{file.name}`: use letters, digits and _")
     try:
         with file.open("x", encoding="utf-8") as stream:
             stream.write(skeleton(language, file.name))
         file.chmod(0o755)
-    except OSError as fault:
-        why = f"{path}: {(fault.strerror or str(fault)).lower()}"
-        raise ApiError(Fault(code="E-AGENT", text=why, exit=Exit.CONFLICT)) from fault
+    except OSError as error:
+        why = f"{path}: {(error.strerror or str(error)).lower()}"
+        raise ApiError(Fault(code="E-AGENT", text=why, exit=Exit.CONFLICT)) from error
     shown = path if "/" in path else f"./{path}"
     Session().say(f"next: clusterctl agent lint {shown} --lifecycle")
     return int(Exit.DONE)

@@ -1,4 +1,4 @@
-"""`clusterctl agent run`: one operation of an agent by hand."""
+"""`clusterctl agent run` and `agent trace`: run one agent action by hand."""
 
 import socket
 from typing import NotRequired, TypedDict, Unpack
@@ -29,13 +29,13 @@ from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import Operation
 
 DEFAULT_LIMIT = 20.0
-"""Seconds, where neither user nor agent says anything. Source: OCF.md section 4."""
+"""Seconds, if neither the user nor the agent's metadata gives a timeout."""
 _ACTIVE = (ExitCode.SUCCESS, ExitCode.DEGRADED)
 _PROMOTED = (ExitCode.PROMOTED, ExitCode.PROMOTED_DEGRADED)
 
 
 class AgentRunDocument(TypedDict):
-    """One run of an agent. `meaning`: of its exit code."""
+    """The result of one agent action. `meaning`: the name of its exit code."""
 
     agent: str
     file: str
@@ -53,14 +53,14 @@ class AgentRunDocument(TypedDict):
 
 
 class RunOptions(TypedDict):
-    """What the command line says."""
+    """The arguments and options of `run` and `trace`."""
 
     name: str
     action: str
-    plain: tuple[str, ...]
-    named: tuple[str, ...]
+    param_args: tuple[str, ...]
+    param_options: tuple[str, ...]
     meta: tuple[str, ...]
-    limit: float | None
+    timeout: float | None
     node: str | None
     instance: str | None
     interval: float | None
@@ -68,26 +68,26 @@ class RunOptions(TypedDict):
     target: str | None
     environment: bool
     show_secrets: bool
-    folders: tuple[str, ...]
+    directories: tuple[str, ...]
 
 
 def run_options(function: "click.decorators.FC") -> "click.decorators.FC":
-    """Add everything that says which operation it is."""
+    """Add the options that describe the operation."""
     for option in (
         click.option("--meta", multiple=True, metavar="NAME=VALUE",
-                     help="A meta attribute, such as clone_max=2."),
+                     help="Meta attribute, such as clone_max=2."),
         limit_option,
-        click.option("--node", metavar="NAME", help="The node's name.  [this host]"),
+        click.option("--node", metavar="NAME", help="Node name.  [default: this host]"),
         click.option("--instance", metavar="NAME",
-                     help="The resource's name.  [default: the agent's]"),
+                     help="Resource name.  [default: the agent's type]"),
         click.option("--interval", type=Duration(),
-                     help="As a recurring monitor; without it a monitor is a probe."),
+                     help="Monitor interval; without it, a monitor is a probe."),
         click.option("--level", type=int, help="OCF_CHECK_LEVEL, such as 10."),
-        click.option("--target", metavar="NODE", help="The node to be fenced."),
+        click.option("--target", metavar="NODE", help="Node to fence."),
         click.option("--environment", is_flag=True,
-                     help="Show what the agent was told, too."),
+                     help="Also print the agent's environment."),
         click.option("--show-secrets", is_flag=True,
-                     help="Private parameters in clear, also in what it printed."),
+                     help="Do not mask private parameters in the output."),
     ):  # fmt: skip
         function = option(function)
     return function
@@ -99,12 +99,12 @@ def run_options(function: "click.decorators.FC") -> "click.decorators.FC":
 @parameter_options
 @run_options
 @local_options()
-def run(session: Session, **given: Unpack[RunOptions]) -> int:
-    """Run ACTION of an agent once, exactly as the cluster would, without one.
+def run(session: Session, **options: Unpack[RunOptions]) -> int:
+    """Run one ACTION of an agent as the cluster would. Needs no cluster.
 
-    AGENT is a name, or the path of a file that need not be installed. The exit code is
-    0 if it did what it should, 2 for "not running", 124 if it was killed at its time
-    limit, and else 1.
+    AGENT is a name, or the path of a file that need not be installed. Exits with 0 on
+    success, 2 for "not running", 124 if the agent was killed at its timeout, and 1
+    otherwise.
 
     Examples:
       clusterctl agent run ocf:clusterd:Dummy start
@@ -112,10 +112,10 @@ def run(session: Session, **given: Unpack[RunOptions]) -> int:
       clusterctl agent run mysql monitor test_passwd=@secret --timeout 2min
       clusterctl agent run fence:fence_ipmilan status ip=10.0.0.9 --target node2
     """
-    with agent_called(given["name"], folders_of(given["folders"])) as agent:
-        done = _carried_out(agent, given)
-        _tell(session, agent, given, done)
-    return exit_of(done)
+    with agent_called(options["name"], folders_of(options["directories"])) as agent:
+        agent_run = _carried_out(agent, options)
+        _tell(session, agent, options, agent_run)
+    return exit_of(agent_run)
 
 
 @click.command(cls=Verb)
@@ -124,29 +124,29 @@ def run(session: Session, **given: Unpack[RunOptions]) -> int:
 @parameter_options
 @run_options
 @local_options()
-def trace(session: Session, **given: Unpack[RunOptions]) -> int:
-    """Run ACTION of an agent and show every line it executes, on stderr.
+def trace(session: Session, **options: Unpack[RunOptions]) -> int:
+    """Run one ACTION of an agent and print each executed line on stderr.
 
-    For agents in sh, bash, dash, ksh and Python. The trace shows what the agent does
-    with its parameters, so with secrets, too.
+    Works for agents in sh, bash, dash, ksh and Python. The trace can contain parameter
+    values, including secrets.
 
     Examples:
       clusterctl agent trace ocf:heartbeat:IPaddr2 monitor ip=10.0.0.9
       clusterctl agent trace ./MyAgent start port=8080 2>trace
     """
     with (
-        agent_called(given["name"], folders_of(given["folders"])) as agent,
+        agent_called(options["name"], folders_of(options["directories"])) as agent,
         tracing(agent) as traced,
     ):
-        done = _carried_out(traced.agent, given)
+        agent_run = _carried_out(traced.agent, options)
         session.say(traced.text())
-        _tell(session, agent, given, done)
-    return exit_of(done)
+        _tell(session, agent, options, agent_run)
+    return exit_of(agent_run)
 
 
-def exit_of(done: StandaloneResult) -> int:
-    """Return how a command that ran an agent ends."""
-    result = done.result
+def exit_of(agent_run: StandaloneResult) -> int:
+    """Map the agent's result to the exit code of the command."""
+    result = agent_run.result
     if result.outcome is Outcome.TIMEOUT:
         return int(Exit.TIMEOUT)
     if result.outcome is not Outcome.DONE:
@@ -159,25 +159,25 @@ def exit_of(done: StandaloneResult) -> int:
     return int(Exit.DONE if is_good else Exit.REFUSED)
 
 
-def operation_of(agent: AgentHere, given: RunOptions) -> Operation:
-    """Return what was asked for as the coordinator would order it."""
-    params = pairs((*given["plain"], *given["named"]))
-    if given["level"] is not None:
-        params[CHECK_LEVEL] = str(given["level"])
-    meta = pairs(given["meta"])
-    if given["target"] is not None:
-        meta[TARGET] = given["target"]
-    if given["action"] != "monitor" or given["interval"]:
-        meta.setdefault("name", given["action"])
-    limit = given["limit"] or _advised(agent, given["action"])
+def operation_of(agent: AgentHere, options: RunOptions) -> Operation:
+    """Build the operation that the coordinator would send for these options."""
+    params = pairs((*options["param_args"], *options["param_options"]))
+    if options["level"] is not None:
+        params[CHECK_LEVEL] = str(options["level"])
+    meta = pairs(options["meta"])
+    if options["target"] is not None:
+        meta[TARGET] = options["target"]
+    if options["action"] != "monitor" or options["interval"]:
+        meta.setdefault("name", options["action"])
+    timeout = options["timeout"] or _advised(agent, options["action"])
     return Operation(
         operation_id="by-hand",
-        node=NodeName(given["node"] or socket.gethostname()),
+        node=NodeName(options["node"] or socket.gethostname()),
         session=0,
-        instance=InstanceName(given["instance"] or agent.name.type),
-        operation=given["action"],
-        interval=given["interval"] or 0.0,
-        timeout=limit,
+        instance=InstanceName(options["instance"] or agent.name.type),
+        operation=options["action"],
+        interval=options["interval"] or 0.0,
+        timeout=timeout,
         agent=str(agent.name),
         params=params,
         meta=meta,
@@ -185,40 +185,44 @@ def operation_of(agent: AgentHere, given: RunOptions) -> Operation:
 
 
 def _advised(agent: AgentHere, action: str) -> float:
-    """Return the limit the agent advises for an action; the default if it is mute."""
+    """Return the action's timeout from the metadata, or else the default."""
     if action == "meta-data":
         return DEFAULT_LIMIT
     try:
         metadata = metadata_of(agent)
     except ApiError:
         return DEFAULT_LIMIT
-    advised = [e.timeout for e in metadata.operations if e.name == action and e.timeout]
-    return max(advised, default=DEFAULT_LIMIT)
+    timeouts = [
+        e.timeout for e in metadata.operations if e.name == action and e.timeout
+    ]
+    return max(timeouts, default=DEFAULT_LIMIT)
 
 
-def _carried_out(agent: AgentHere, given: RunOptions) -> StandaloneResult:
+def _carried_out(agent: AgentHere, options: RunOptions) -> StandaloneResult:
     settings = RunnerSettings(agent_directories=agent.folders)
-    return run_standalone(operation_of(agent, given), settings)
+    return run_standalone(operation_of(agent, options), settings)
 
 
 def _tell(
-    session: Session, agent: AgentHere, given: RunOptions, done: StandaloneResult
+    session: Session, agent: AgentHere, options: RunOptions, agent_run: StandaloneResult
 ) -> None:
-    params = pairs((*given["plain"], *given["named"]))
-    if params and not given["show_secrets"]:
-        done = veiled(done, params, secret_names(agent, params))
-    told = dict(sorted(done.environment.items())) if given["environment"] else {}
+    params = pairs((*options["param_args"], *options["param_options"]))
+    if params and not options["show_secrets"]:
+        agent_run = veiled(agent_run, params, secret_names(agent, params))
+    environment = (
+        dict(sorted(agent_run.environment.items())) if options["environment"] else {}
+    )
     if session.is_data:
-        session.data(AgentRunDocument, _document(agent, done, told))
+        session.data(AgentRunDocument, _document(agent, agent_run, environment))
     else:
-        session.draw(_picture(agent, done, told))
+        session.draw(_picture(agent, agent_run, environment))
 
 
 def _document(
-    agent: AgentHere, done: StandaloneResult, told: dict[str, str]
+    agent: AgentHere, agent_run: StandaloneResult, environment: dict[str, str]
 ) -> AgentRunDocument:
-    result = done.result
-    shown: AgentRunDocument = {
+    result = agent_run.result
+    document: AgentRunDocument = {
         "agent": str(agent.name),
         "file": str(agent.file),
         "instance": result.instance,
@@ -228,32 +232,34 @@ def _document(
         "code": int(result.code),
         "meaning": result.code.name.lower().replace("_", " "),
         "reason": result.reason,
-        "stdout": done.stdout,
-        "stderr": done.stderr,
+        "stdout": agent_run.stdout,
+        "stderr": agent_run.stderr,
         "seconds": round(result.duration, 4),
     }
-    if told:
-        shown["environment"] = told
-    return shown
+    if environment:
+        document["environment"] = environment
+    return document
 
 
-def _picture(agent: AgentHere, done: StandaloneResult, told: dict[str, str]) -> Picture:
-    result = done.result
-    ink = Ink.GOOD if exit_of(done) == Exit.DONE else Ink.BAD
+def _picture(
+    agent: AgentHere, agent_run: StandaloneResult, environment: dict[str, str]
+) -> Picture:
+    result = agent_run.result
+    style = Ink.GOOD if exit_of(agent_run) == Exit.DONE else Ink.BAD
     meaning = result.code.name.lower().replace("_", " ")
-    said = f"{result.outcome.value}, {int(result.code)} ({meaning})"
+    outcome = f"{result.outcome.value}, {int(result.code)} ({meaning})"
     head = line(
         f"{agent.name} {result.operation}: ",
-        Span(said, ink),
+        Span(outcome, style),
         f" after {result.duration:.3f} s",
     )
     reason = (line(f"reason: {result.reason}"),) if result.reason else ()
     return (
         head,
         *reason,
-        *_block("environment", "\n".join(f"{k}={v}" for k, v in told.items())),
-        *_block("stdout", done.stdout),
-        *_block("stderr", done.stderr),
+        *_block("environment", "\n".join(f"{k}={v}" for k, v in environment.items())),
+        *_block("stdout", agent_run.stdout),
+        *_block("stderr", agent_run.stderr),
     )
 
 

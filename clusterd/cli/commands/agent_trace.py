@@ -1,4 +1,4 @@
-"""How an agent is made to tell every line it executes."""
+"""Run a shell or Python agent with line-by-line tracing, for `agent trace`."""
 
 import shlex
 import tempfile
@@ -14,59 +14,59 @@ from clusterd.host.agent_files import command_line
 
 _SHELLS = frozenset({"sh", "bash", "dash", "ksh", "mksh", "zsh", "busybox"})
 _TEXT_MAX = 8 << 20
-"""Bytes of a trace that are shown: its last ones."""
+"""Only the end of a longer trace is shown."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Traced:
-    """The agent as it is run now, and where its trace goes."""
+    """The wrapped agent and the file that receives its trace."""
 
     agent: AgentHere
     _file: Path
 
     def text(self) -> str:
-        """Return the trace up to now, or its end if it is endless."""
+        """Return the trace so far, truncated at the start if it is too long."""
         data = self._file.read_bytes() if self._file.exists() else b""
         return data[-_TEXT_MAX:].decode(errors="replace").rstrip("\n")
 
 
 @contextmanager
 def tracing(agent: AgentHere) -> Iterator[Traced]:
-    """Put a script in front of the agent that traces it. Raises AnswerFault."""
-    words = _command(agent)
-    with tempfile.TemporaryDirectory(prefix="clusterd-trace-") as folder:
-        trace = Path(folder, "trace")
-        provider = Path(folder, agent.name.provider)
+    """Wrap the agent in a temporary script that traces it. Raises AnswerFault."""
+    command_args = _command(agent)
+    with tempfile.TemporaryDirectory(prefix="clusterd-trace-") as directory:
+        trace = Path(directory, "trace")
+        provider = Path(directory, agent.name.provider)
         provider.mkdir()
         script = provider / agent.name.type
-        script.write_text(_script(words, trace), encoding="utf-8")
+        script.write_text(_script(command_args, trace), encoding="utf-8")
         script.chmod(0o755)
-        yield Traced(agent=replace(agent, folders=(Path(folder),)), _file=trace)
+        yield Traced(agent=replace(agent, folders=(Path(directory),)), _file=trace)
 
 
 def _command(agent: AgentHere) -> tuple[str, ...]:
     if agent.name.standard != "ocf":
-        raise ApiError(_refused(f"`{agent.name}` is no ocf agent"))
+        raise ApiError(_refused(f"`{agent.name}` is not an OCF agent"))
     with agent.file.open("rb") as stream:
         first = stream.readline(256).decode(errors="replace")
-    words = first.removeprefix("#!").split() if first.startswith("#!") else []
-    if words and Path(words[0]).name == "env":
-        words = words[1:]
-    program = Path(words[0]).name if words else ""
+    command_args = first.removeprefix("#!").split() if first.startswith("#!") else []
+    if command_args and Path(command_args[0]).name == "env":
+        command_args = command_args[1:]
+    program = Path(command_args[0]).name if command_args else ""
     if program in _SHELLS:
-        return (*words, "-x", str(agent.file))
+        return (*command_args, "-x", str(agent.file))
     if program.startswith("python"):
         python = command_line(agent.file, "")[0]
-        python = words[0] if python == str(agent.file) else python
+        python = command_args[0] if python == str(agent.file) else python
         ignore = "--ignore-dir=/usr/lib:/usr/local/lib"
         return (python, "-m", "trace", "--trace", ignore, str(agent.file))
     raise ApiError(_refused(f"{agent.file} is neither a shell nor a Python program"))
 
 
-def _script(words: tuple[str, ...], trace: Path) -> str:
-    """Return a script that runs the agent, its trace aside, its reason on stderr."""
-    command, file = shlex.join(words), shlex.quote(str(trace))
-    stdout = f">{file} 2>&1" if "trace" in words else f"2>{file}"
+def _script(command_args: tuple[str, ...], trace: Path) -> str:
+    """Return a script that writes the trace to a file and the exit reason to stderr."""
+    command, file = shlex.join(command_args), shlex.quote(str(trace))
+    stdout = f">{file} 2>&1" if "trace" in command_args else f"2>{file}"
     return (
         "#!/bin/sh\n"
         f'{command} "$@" {stdout}\n'
@@ -77,4 +77,4 @@ def _script(words: tuple[str, ...], trace: Path) -> str:
 
 
 def _refused(text: str) -> Fault:
-    return Fault(code="E-AGENT", text=f"{text}: no trace", exit=Exit.USAGE)
+    return Fault(code="E-AGENT", text=f"cannot trace: {text}", exit=Exit.USAGE)

@@ -1,4 +1,4 @@
-"""`clusterctl resource ban`, `pin` and what ends them: where a resource may run."""
+"""`clusterctl resource ban`, `unban`, `pin` and `unpin`."""
 
 from typing import Unpack
 
@@ -23,14 +23,14 @@ class HoldOptions(MannerOptions):
     """The options of `ban` and `pin`."""
 
     message: str
-    lasting: float | None
+    duration: float | None
     until: str | None
 
 
-def _holding(verb: str, story: str) -> click.Command:
-    """Return the command that sets a hold of a resource and a node."""
+def _holding(command_name: str, help_text: str) -> click.Command:
+    """Build the command that sets a ban or a pin."""
 
-    @click.command(cls=Verb, name=verb, help=story)
+    @click.command(cls=Verb, name=command_name, help=help_text)
     @click.argument("name", shell_complete=complete_resources)
     @click.argument("node", shell_complete=complete_nodes)
     @until_options
@@ -44,18 +44,18 @@ def _holding(verb: str, story: str) -> click.Command:
             "resource": name,
             "node": node,
             "message": options["message"],
-            "until_wall": end_of(options["lasting"], options["until"]),
+            "until_wall": end_of(options["duration"], options["until"]),
         }
-        undo = f"clusterctl resource un{verb} {name} {node}"
-        return carry_out(session, verb, args, manner_of(options), undo=undo)
+        undo = f"clusterctl resource un{command_name} {name} {node}"
+        return carry_out(session, command_name, args, manner_of(options), undo=undo)
 
     return command
 
 
-def _releasing(verb: str, story: str) -> click.Command:
-    """Return the command that ends such holds."""
+def _releasing(command_name: str, help_text: str) -> click.Command:
+    """Build the command that removes a ban or a pin."""
 
-    @click.command(cls=Verb, name=verb, help=story)
+    @click.command(cls=Verb, name=command_name, help=help_text)
     @click.argument("name", shell_complete=complete_resources)
     @click.argument("node", required=False, shell_complete=complete_nodes)
     @changing_options
@@ -64,19 +64,19 @@ def _releasing(verb: str, story: str) -> click.Command:
         session: Session,
         name: str,
         node: str | None,
-        **manner: Unpack[MannerOptions],
+        **mode: Unpack[MannerOptions],
     ) -> int:
         args: dict[str, Json] = {"resource": name, "node": node}
-        return carry_out(session, verb, args, Manner(**manner))
+        return carry_out(session, command_name, args, Manner(**mode))
 
     return command
 
 
 ban = _holding(
     "ban",
-    """Keep the resource NAME off NODE until that is taken back, or ends by itself.
+    """Ban resource NAME from NODE until the ban is removed or expires.
 
-    Agents can ask for it, too: `status` lists every ban with its author.
+    Agents can also set bans. `status` lists each ban with its author.
 
     Examples:
       clusterctl resource ban db node1 -m "disk is failing"
@@ -85,7 +85,7 @@ ban = _holding(
 )
 unban = _releasing(
     "unban",
-    """Let the resource NAME go again to NODE, or to all it was banned from.
+    """Remove the ban of resource NAME from NODE, or from all nodes.
 
     Examples:
       clusterctl resource unban db node1
@@ -93,9 +93,9 @@ unban = _releasing(
 )
 pin = _holding(
     "pin",
-    """Keep the resource NAME on NODE as long as it can run there.
+    """Keep resource NAME on NODE for as long as it can run there.
 
-    To move it once and leave nothing behind: clusterctl move.
+    To move it once without pinning it, use `clusterctl move`.
 
     Examples:
       clusterctl resource pin db node1 --until 06:00 -m "import runs there"
@@ -103,7 +103,7 @@ pin = _holding(
 )
 unpin = _releasing(
     "unpin",
-    """Let the resource NAME run wherever is best again.
+    """Remove the pin of resource NAME, so that it is placed normally.
 
     Examples:
       clusterctl resource unpin db

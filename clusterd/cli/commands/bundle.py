@@ -1,4 +1,4 @@
-"""`clusterctl bundle`: a container image in several copies."""
+"""`clusterctl bundle`: manage replicas of a container image."""
 
 from collections.abc import Iterator
 from typing import Unpack
@@ -37,7 +37,7 @@ class CreateOptions(WritingOptions):
 
 @click.group(cls=Noun)
 def bundle() -> None:
-    """Run copies of a container image.
+    """Manage bundles, which run replicas of a container image.
 
     Examples:
       clusterctl bundle create web localhost/httpd replicas=2 --port 8080:80
@@ -64,16 +64,18 @@ def list_bundles(session: Session) -> int:
 @click.argument("image")
 @_FIELDS
 @click.option(
-    "--port", metavar="OUTSIDE[:INSIDE]", multiple=True, help="A port of the host."
+    "--port", metavar="OUTSIDE[:INSIDE]", multiple=True, help="Publish a host port."
 )
 @click.option(
     "--storage", metavar="HOST:INSIDE[:OPTIONS]", multiple=True,
-    help="A folder of the host.",
+    help="Mount a host directory.",
 )  # fmt: skip
-@click.option("--run", metavar="COMMAND", default="", help="What runs in the image.")
+@click.option(
+    "--run", metavar="COMMAND", default="", help="Command to run in the container."
+)
 @click.option(
     "--options", "engine_options", metavar="TEXT", default="",
-    help="More for `podman run`, or that of another engine.",
+    help="Extra options for `podman run` or another container engine.",
 )  # fmt: skip
 @writing_options
 @session_options()
@@ -84,53 +86,60 @@ def create(
     fields: tuple[str, ...],
     **options: Unpack[CreateOptions],
 ) -> int:
-    """Run IMAGE in copies, one unless `replicas` says otherwise.
+    """Create bundle NAME from IMAGE; `replicas` defaults to 1.
 
     Examples:
       clusterctl bundle create web localhost/httpd replicas=2 --port 8080:80
       clusterctl bundle create lb haproxy:3.0 --storage /etc/haproxy:/etc/haproxy:ro
       clusterctl bundle create lb haproxy:3.0 --options --network=host --dry-run
     """
-    made = table(SHAPES["bundle"], {"image": image, **pairs(fields)})
-    assert isinstance(made, Block), "it is not to be short"
-    made = Block((*made.entries, *_further(options)))
+    definition = table(SHAPES["bundle"], {"image": image, **pairs(fields)})
+    assert isinstance(definition, Block), "the short form was not requested"
+    definition = Block((*definition.entries, *_further(options)))
 
     def edit(text: str) -> Iterator[Edit]:
-        if not exists_unchanged(text, ("bundles", name), plain_of(made)):
-            yield Put(("bundles", name), made)
+        if not exists_unchanged(text, ("bundles", name), plain_of(definition)):
+            yield Put(("bundles", name), definition)
 
     return rewrite(session, edit, options)
 
 
 def _further(options: CreateOptions) -> Iterator[tuple[str, Tree]]:
-    """Yield the fields that have options of their own."""
+    """Yield the bundle fields that are set by dedicated options."""
     container = {"run-command": options["run"], "options": options["engine_options"]}
-    said = [(key, quoted(value)) for key, value in container.items() if value]
-    if said:
-        yield "container", Block(tuple(said))
+    fields = [(key, quoted(value)) for key, value in container.items() if value]
+    if fields:
+        yield "container", Block(tuple(fields))
     if options["port"]:
         yield "ports", _items(options["port"], ("port", "internal-port"))
     if options["storage"]:
         names = ("source-dir", "target-dir", "options")
-        yield "storage", _items(options["storage"], names, least=2)
+        yield "storage", _items(options["storage"], names, required=2)
 
 
-def _items(given: tuple[str, ...], names: tuple[str, ...], least: int = 1) -> Items:
-    found = []
-    for each in given:
+def _items(specs: tuple[str, ...], names: tuple[str, ...], required: int = 1) -> Items:
+    items = []
+    for each in specs:
         parts = each.split(":", len(names) - 1)
-        if len(parts) < least or not all(parts):
-            raise UsageFault(f"`{each}` is not {':'.join(names[:least])}")
-        found.append(
+        if len(parts) < required or not all(parts):
+            raise UsageFault(
+                f"invalid value `{each}`: expected {':'.join(names[:required])}"
+            )
+        items.append(
             Flow(tuple((n, quoted(p)) for n, p in zip(names, parts, strict=False)))
         )
-    return Items(tuple(found))
+    return Items(tuple(items))
 
 
 @bundle.command()
 @click.argument("name", shell_complete=complete_resources)
 @_FIELDS
-@click.option("--meta", multiple=True, metavar="FIELD=VALUE", help="For all copies.")
+@click.option(
+    "--meta",
+    multiple=True,
+    metavar="FIELD=VALUE",
+    help="Meta attribute for all replicas.",
+)
 @writing_options
 @session_options()
 def update(
@@ -140,7 +149,7 @@ def update(
     meta: tuple[str, ...],
     **options: Unpack[WritingOptions],
 ) -> int:
-    """Change the settings of the bundle NAME; an empty value removes one.
+    """Change the settings of bundle NAME; an empty value removes a setting.
 
     Examples:
       clusterctl bundle update web image=localhost/httpd:2 --dry-run
@@ -160,7 +169,7 @@ def update(
 @writing_options
 @session_options()
 def delete(session: Session, name: str, **options: Unpack[WritingOptions]) -> int:
-    """Delete the bundle NAME with the constraints about it.
+    """Delete bundle NAME and the constraints that refer to it.
 
     Examples:
       clusterctl bundle delete web --dry-run

@@ -1,4 +1,4 @@
-"""`clusterctl cleanup`: forget failures, look again, try again."""
+"""`clusterctl cleanup`: clear failures and probe resources again."""
 
 from typing import Unpack
 
@@ -24,13 +24,15 @@ def cleanup(
     session: Session,
     resource: str | None,
     node: str | None,
-    **manner: Unpack[MannerOptions],
+    **options: Unpack[MannerOptions],
 ) -> int:
-    """Forget the failures of RESOURCE (or of all), probe again and try again.
+    """Clear the failures of RESOURCE, or of all resources, and probe again.
+
+    The cluster then retries what had failed.
 
     Examples:
-      clusterctl cleanup                   everything, everywhere
+      clusterctl cleanup                   all resources on all nodes
       clusterctl cleanup haproxy --node node2
     """
     args = {"resource": resource, "node": node}
-    return carry_out(session, "cleanup", args, Manner(**manner))
+    return carry_out(session, "cleanup", args, Manner(**options))

@@ -1,4 +1,4 @@
-"""`clusterctl clone`: copies of a resource or group on several nodes."""
+"""`clusterctl clone`: run a resource or group on several nodes."""
 
 from collections.abc import Iterator
 from typing import Unpack
@@ -22,7 +22,9 @@ _FIELDS = click.argument("fields", nargs=-1, metavar="[FIELD=VALUE]...")
 
 @click.group(cls=Noun)
 def clone() -> None:
-    """Run copies of a resource or group, normally one on every node.
+    """Manage clones, which run a resource or group on several nodes.
+
+    By default a clone has one instance on every node.
 
     Examples:
       clusterctl clone create haproxy
@@ -47,7 +49,7 @@ def list_clones(session: Session) -> int:
 @clone.command()
 @click.argument("resource", shell_complete=complete_resources)
 @_FIELDS
-@click.option("--name", help="Its name.  [default: RESOURCE-clone]")
+@click.option("--name", help="Name of the clone.  [default: RESOURCE-clone]")
 @writing_options
 @session_options()
 def create(
@@ -57,19 +59,19 @@ def create(
     name: str | None,
     **options: Unpack[WritingOptions],
 ) -> int:
-    """Run copies of RESOURCE.
+    """Create a clone of RESOURCE.
 
     Examples:
       clusterctl clone create haproxy
       clusterctl clone create api max=2 --name two-apis
     """
-    made = table(SHAPES["clone"], {"resource": resource, **pairs(fields)})
+    definition = table(SHAPES["clone"], {"resource": resource, **pairs(fields)})
     path = ("clones", name or f"{resource}-clone")
 
     def edit(text: str) -> Iterator[Edit]:
         path_of(text, resource)
-        if not exists_unchanged(text, path, plain_of(made)):
-            yield Put(path, made)
+        if not exists_unchanged(text, path, plain_of(definition)):
+            yield Put(path, definition)
 
     return rewrite(session, edit, options)
 
@@ -77,7 +79,12 @@ def create(
 @clone.command()
 @click.argument("name", shell_complete=complete_resources)
 @_FIELDS
-@click.option("--meta", multiple=True, metavar="FIELD=VALUE", help="For all copies.")
+@click.option(
+    "--meta",
+    multiple=True,
+    metavar="FIELD=VALUE",
+    help="Meta attribute for all instances.",
+)
 @writing_options
 @session_options()
 def update(
@@ -87,7 +94,7 @@ def update(
     meta: tuple[str, ...],
     **options: Unpack[WritingOptions],
 ) -> int:
-    """Change the settings of the clone NAME; an empty value removes one.
+    """Change the settings of clone NAME; an empty value removes a setting.
 
     Examples:
       clusterctl clone update haproxy-clone max=2
@@ -107,9 +114,9 @@ def update(
 @writing_options
 @session_options()
 def delete(session: Session, name: str, **options: Unpack[WritingOptions]) -> int:
-    """Keep a single copy of what the clone NAME copies.
+    """Delete clone NAME, keeping its resource as a single instance.
 
-    With the resource itself: clusterctl resource delete.
+    To delete the resource as well, use `clusterctl resource delete`.
 
     Examples:
       clusterctl clone delete haproxy-clone --dry-run

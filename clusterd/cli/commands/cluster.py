@@ -1,4 +1,4 @@
-"""`clusterctl cluster`: init, join, leave, token; other verbs are borrowed."""
+"""`clusterctl cluster init`, `join`, `leave` and `token`, and the command group."""
 
 import sys
 import time
@@ -15,11 +15,11 @@ from clusterd.cli.session import Session, now_wall
 from clusterd.cli.verb import Noun
 
 JOIN_SECONDS = 30.0
-"""Making keys, fetching certificates and catching up with the log take their time."""
+"""Seconds to generate keys, fetch certificates and catch up with the log."""
 
 
 class MembershipDocument(TypedDict):
-    """The cluster that a node founded or joined."""
+    """The cluster that a node created or joined."""
 
     cluster: str
     node: str
@@ -28,7 +28,7 @@ class MembershipDocument(TypedDict):
 
 
 class LeaveDocument(TypedDict):
-    """The cluster that a node left. `alone`: nobody could be told."""
+    """The cluster that a node left. `alone`: no other member was notified."""
 
     cluster: str
     node: str
@@ -37,7 +37,7 @@ class LeaveDocument(TypedDict):
 
 
 class TokenDocument(TypedDict):
-    """What lets one machine in, once."""
+    """A single-use join token."""
 
     token: str
     expires_wall: float
@@ -45,7 +45,7 @@ class TokenDocument(TypedDict):
 
 @click.group(cls=Noun)
 def cluster() -> None:
-    """Found, join and leave a cluster; examine it.
+    """Create, join, check, stop and upgrade the cluster.
 
     Examples:
       clusterctl cluster health
@@ -71,16 +71,17 @@ cluster.borrow("clusterd.cli.commands.cluster_upgrade", "upgrade")
 
 
 @cluster.command()
-@click.option("--cluster", "cluster_name", help="What the cluster is called.")
-@click.option("--name", help="This node's name; default: the host's.")
+@click.option("--cluster", "cluster_name", help="Name of the cluster.")
+@click.option("--name", help="Name of this node.  [default: the host name]")
 @click.option(
     "--address", metavar="HOST[:PORT]", multiple=True,
-    help="Where the others reach it; again for each further link.",
+    help="Address at which other nodes reach this one; repeat for more links.",
 )  # fmt: skip
 @click.option(
     "--timing",
-    help="How soon a silent node is given up: fastest (0.7 s), fast (1.1 s), default "
-    "(3.2 s) or slow (12 s); without it, fast where the daemon has real-time priority.",
+    help="Timing profile, which sets how soon a silent node is given up: fastest (0.7"
+    " s), fast (1.1 s), default (3.2 s) or slow (12 s). If omitted, fast is used"
+    " when the daemon has real-time priority.",
 )
 @session_options()
 def init(
@@ -90,48 +91,52 @@ def init(
     address: tuple[str, ...],
     timing: str | None,
 ) -> int:
-    """Found a cluster: this node is its first member, and makes its CA.
+    """Create a cluster with this node as its first member, and generate its CA.
 
-    On a terminal it asks for what no option says; Enter takes what is offered.
+    On a terminal, prompts for missing values; press Enter to accept the default.
 
     Examples:
       clusterctl cluster init
       clusterctl cluster init --cluster prod --address 10.0.0.1
       clusterctl cluster init --address 10.0.0.1 --address 10.1.0.1
     """
-    reached_at = ",".join(address)
+    addresses = ",".join(address)
     if session.is_terminal and cluster_name is None:
         cluster_name = click.prompt("Name of the cluster", default="cluster", err=True)
-        reached_at = reached_at or click.prompt(
-            "Address where the other nodes reach this one (empty: choose it)",
+        addresses = addresses or click.prompt(
+            "Address at which other nodes reach this one (empty: automatic)",
             default="", show_default=False, err=True,
         )  # fmt: skip
     args: dict[str, Json] = {
         "cluster": cluster_name,
         "name": name,
-        "address": reached_at,
+        "address": addresses,
         "timing": timing,
     }
-    answer = _slow(session, "cluster-init", args)
-    made = cast("MembershipDocument", answer)
+    response = _slow(session, "cluster-init", args)
+    membership = cast("MembershipDocument", response)
     if session.is_data:
-        session.data(MembershipDocument, made)
+        session.data(MembershipDocument, membership)
         return int(Exit.DONE)
-    session.write(f"cluster {made['cluster']} begins on {made['node']}")
-    if made["fingerprint"]:
-        session.write(f"CA fingerprint {made['fingerprint']}")
-    session.say("To let another node in: clusterctl cluster token")
+    session.write(f"cluster {membership['cluster']} created on {membership['node']}")
+    if membership["fingerprint"]:
+        session.write(f"CA fingerprint {membership['fingerprint']}")
+    session.say("To add another node: clusterctl cluster token")
     return int(Exit.DONE)
 
 
 @cluster.command()
 @click.argument("token")
-@click.option("--name", help="This node's name; default: the host's.")
+@click.option("--name", help="Name of this node.  [default: the host name]")
 @click.option(
     "--address", metavar="HOST[:PORT]", multiple=True,
-    help="Where the others reach it; again for each further link.",
+    help="Address at which other nodes reach this one; repeat for more links.",
 )  # fmt: skip
-@click.option("--witness", is_flag=True, help="Only vote: run no resource, ever.")
+@click.option(
+    "--witness",
+    is_flag=True,
+    help="Join as a witness, which votes but never runs resources.",
+)
 @session_options()
 def join(
     session: Session,
@@ -141,7 +146,7 @@ def join(
     *,
     witness: bool,
 ) -> int:
-    """Join the cluster that made TOKEN (- reads it from stdin, @FILE from a file).
+    """Join the cluster that issued TOKEN (- reads stdin, @FILE reads a file).
 
     Examples:
       clusterctl cluster join TOKEN --address 10.0.0.2
@@ -154,8 +159,8 @@ def join(
         "address": ",".join(address),
         "witness": witness,
     }
-    answer = _slow(session, "cluster-join", args)
-    joined = cast("MembershipDocument", answer)
+    response = _slow(session, "cluster-join", args)
+    joined = cast("MembershipDocument", response)
     if session.is_data:
         session.data(MembershipDocument, joined)
         return int(Exit.DONE)
@@ -167,79 +172,91 @@ def join(
 @cluster.command()
 @click.option(
     "--override", type=click.Choice(["quorum", "last-home"]), multiple=True,
-    help="Leave although that would be lost.",
+    help="Leave even if quorum is lost (quorum) or a resource loses its last eligible"
+    " node (last-home).",
 )  # fmt: skip
-@click.option("-y", "--yes", is_flag=True, help="Do not ask.")
+@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 @session_options()
 def leave(session: Session, override: tuple[str, ...], *, yes: bool) -> int:
-    """Leave the cluster for good: what runs here stops or moves.
+    """Remove this node from the cluster; its resources move or stop.
 
-    Where most members are lost for ever, `--override quorum` leaves without them, so
-    that a new cluster can begin here. On a node that was removed, this only deletes
-    the local data.
+    If a majority is permanently lost, `--override quorum` leaves without it, so that a
+    new cluster can be created here. On a node that was already removed, this only
+    deletes the local data.
 
     Examples:
-      clusterctl standby node3             empty it first, then
+      clusterctl standby node3             drain the node first
       clusterctl cluster leave --yes
     """
     if not yes:
         if not session.is_terminal:
-            raise UsageFault("this node would leave for good; say --yes if you mean it")
-        click.confirm("This node leaves for good. Proceed?", abort=True, err=True)
-    answer = _slow(session, "cluster-leave", {"override": list(override)})
-    left = cast("LeaveDocument", answer)
+            raise UsageFault(
+                "this node would leave the cluster permanently; pass --yes to confirm"
+            )
+        click.confirm(
+            "This node will leave the cluster permanently. Proceed?",
+            abort=True,
+            err=True,
+        )
+    response = _slow(session, "cluster-leave", {"override": list(override)})
+    left = cast("LeaveDocument", response)
     if session.is_data:
         session.data(LeaveDocument, left)
     else:
         session.write(f"{left['node']} left cluster {left['cluster']}")
         if left["alone"]:
             hint = f"clusterctl node remove {left['node']}"
-            session.say(f"nobody was told; if others are left, there: {hint}")
+            session.say(
+                f"no other member was notified; if any remain, run there: {hint}"
+            )
     return int(Exit.DONE)
 
 
 @cluster.command()
 @click.option(
     "--valid-for", type=Duration(), default=3600.0, show_default="1h",
-    help="How long it may be used.",
+    help="Lifetime of the token.",
 )  # fmt: skip
 @click.option(
-    "--count", type=click.IntRange(1, 16), default=1, help="How many, one each line."
+    "--count",
+    type=click.IntRange(1, 16),
+    default=1,
+    help="Number of tokens, printed one per line.",
 )
 @session_options()
 def token(session: Session, valid_for: float, count: int) -> int:
-    """Make a token that lets one machine in, once.
+    """Create a single-use token with which a machine can join.
 
     Examples:
       clusterctl cluster token
       clusterctl cluster token --valid-for 10min --count 2
     """
     args: dict[str, Json] = {"valid_for": valid_for}
-    made = [
+    tokens = [
         cast("TokenDocument", session.change("cluster-token", args))
         for _ in range(count)
     ]
     if session.is_data and count == 1:
-        session.data(TokenDocument, made[0])
+        session.data(TokenDocument, tokens[0])
         return int(Exit.DONE)
     if session.is_data:
-        session.items(TokenDocument, made)
+        session.items(TokenDocument, tokens)
         return int(Exit.DONE)
-    for each in made:
+    for each in tokens:
         session.write(each["token"])
-    end, now = made[0]["expires_wall"], now_wall()
+    end, now = tokens[0]["expires_wall"], now_wall()
     at = clock_text(end, now, time.localtime)
-    session.say(f"valid once, until {at} ({span_text(end - now)})")
+    session.say(f"valid for one join, until {at} ({span_text(end - now)})")
     return int(Exit.DONE)
 
 
-def _slow(session: Session, verb: str, args: dict[str, Json]) -> Json:
+def _slow(session: Session, method: str, args: dict[str, Json]) -> Json:
     limit = session.timeout or JOIN_SECONDS
-    return session.client().request(verb, args, limit)
+    return session.client().request(method, args, limit)
 
 
 def _secret(text: str) -> str:
-    """Return a secret that need not stand in the list of processes."""
+    """Read the token from stdin or a file if requested, which keeps it out of `ps`."""
     if text == "-":
         return sys.stdin.readline().strip()
     if not text.startswith("@"):

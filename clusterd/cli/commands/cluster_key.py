@@ -1,4 +1,4 @@
-"""`clusterctl cluster key`: the keys that members and users trust each other by."""
+"""`clusterctl cluster key`: rotate the cluster CA."""
 
 from typing import TypedDict, cast
 
@@ -13,7 +13,7 @@ ROTATE_SECONDS = 20.0
 
 
 class AuthorityDocument(TypedDict):
-    """A new authority, and the `users` who need new access files."""
+    """The new CA's fingerprint, and the `users` who need new access files."""
 
     fingerprint: str
     users: list[str]
@@ -21,9 +21,9 @@ class AuthorityDocument(TypedDict):
 
 @click.group(cls=Noun)
 def key() -> None:
-    """Exchange the authority that all certificates come from.
+    """Rotate the cluster CA.
 
-    Certificates of nodes need no care: each is renewed in the middle of its life.
+    Node certificates need no maintenance: each is renewed halfway through its lifetime.
 
     Examples:
       clusterctl cluster key rotate
@@ -31,32 +31,36 @@ def key() -> None:
 
 
 @key.command()
-@click.option("-y", "--yes", is_flag=True, help="Do not ask.")
+@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 @session_options()
 def rotate(session: Session, *, yes: bool) -> int:
-    """Make a new authority, and let nobody in any more by the old one.
+    """Create a new CA and stop trusting the old one.
 
-    After a machine was stolen or given away, say: every member has the authority's
-    key. All members must be up; the services go on. Users need new access files, and
-    tokens that were not used yet are void.
+    Use this after a machine was stolen or given away, because every member holds the CA
+    key. All members must be online; resources keep running. Users need new access
+    files, and unused join tokens become invalid.
 
     Examples:
-      clusterctl node remove node3         the machine that is gone, then
+      clusterctl node remove node3         remove the lost machine first
       clusterctl cluster key rotate --yes
     """
     if not yes:
         if not session.is_terminal:
-            raise UsageFault("users elsewhere would need new access files: say --yes")
-        question = "Users elsewhere will need new access files. Proceed?"
+            raise UsageFault(
+                "remote users would need new access files; pass --yes to confirm"
+            )
+        question = "Remote users will need new access files. Proceed?"
         click.confirm(question, abort=True, err=True)
     limit = session.timeout or ROTATE_SECONDS
-    answer = cast(
+    response = cast(
         "AuthorityDocument", session.client().request("rotate-keys", {}, limit)
     )
     if session.is_data:
-        session.data(AuthorityDocument, answer)
+        session.data(AuthorityDocument, response)
     else:
-        session.write(f"new authority, CA fingerprint {answer['fingerprint']}")
-        for each in answer["users"]:
-            session.say(f"{each} needs new access: clusterctl user create {each}")
+        session.write(f"new CA, fingerprint {response['fingerprint']}")
+        for each in response["users"]:
+            session.say(
+                f"{each} needs a new access file: clusterctl user create {each}"
+            )
     return int(Exit.DONE)

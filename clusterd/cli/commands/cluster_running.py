@@ -1,4 +1,4 @@
-"""`clusterctl cluster stop`, `start`, `hand-over`, `recover`: how it goes on."""
+"""`clusterctl cluster stop`, `start`, `rename`, `hand-over`, `recover`, `destroy`."""
 
 from typing import TypedDict, Unpack, cast
 
@@ -23,7 +23,7 @@ _STOP_ALL: Path = ("cluster", "properties", "stop-all")
 
 
 class HandOverDocument(TypedDict):
-    """Who coordinates now, and who did before."""
+    """The current coordinator and the previous one (`before`)."""
 
     index: int
     changed: bool
@@ -32,14 +32,14 @@ class HandOverDocument(TypedDict):
 
 
 class DestructionDocument(TypedDict):
-    """The cluster there was, and members that were not reached."""
+    """The destroyed cluster, and the members that were unreachable (`missed`)."""
 
     cluster: str
     missed: list[str]
 
 
 class RecoveryDocument(TypedDict):
-    """The node that goes on alone, and those it removed."""
+    """The node that continues alone, and the members it removed."""
 
     index: int
     node: str
@@ -50,10 +50,10 @@ class RecoveryDocument(TypedDict):
 @writing_options
 @session_options()
 def stop(session: Session, **options: Unpack[WritingOptions]) -> int:
-    """Stop every resource on every node, in order; the nodes stay members.
+    """Stop all resources on all nodes, in order. The nodes remain members.
 
-    Before a power cut, say. It lasts until `cluster start`, whatever is booted
-    meanwhile: it is the property `stop-all`.
+    Use this before a planned power cut, for example. It sets the property `stop-all`,
+    so it stays in effect across reboots until `cluster start`.
 
     Examples:
       clusterctl cluster stop --dry-run
@@ -66,7 +66,7 @@ def stop(session: Session, **options: Unpack[WritingOptions]) -> int:
 @writing_options
 @session_options()
 def start(session: Session, **options: Unpack[WritingOptions]) -> int:
-    """Let the resources run again after `cluster stop`.
+    """Start the resources again after `cluster stop`.
 
     Examples:
       clusterctl cluster start --wait
@@ -79,7 +79,7 @@ def start(session: Session, **options: Unpack[WritingOptions]) -> int:
 @writing_options
 @session_options()
 def rename(session: Session, name: str, **options: Unpack[WritingOptions]) -> int:
-    """Give the cluster another name; nothing else changes.
+    """Rename the cluster; nothing else changes.
 
     Examples:
       clusterctl cluster rename prod
@@ -91,32 +91,33 @@ def rename(session: Session, name: str, **options: Unpack[WritingOptions]) -> in
 @click.argument("node", required=False, shell_complete=complete_nodes)
 @session_options()
 def hand_over(session: Session, node: str | None) -> int:
-    """Let NODE coordinate, or whichever other node is fit. No resource moves.
+    """Transfer the coordinator role to NODE, or to any eligible node.
 
-    Not needed before a reboot: another node takes over by itself.
+    No resource moves. This is not needed before a reboot: another node takes over
+    automatically.
 
     Examples:
       clusterctl cluster hand-over
       clusterctl cluster hand-over node2
     """
-    answer = cast("HandOverDocument", session.change("hand-over", {"node": node}))
+    response = cast("HandOverDocument", session.change("hand-over", {"node": node}))
     if session.is_data:
-        session.data(HandOverDocument, answer)
+        session.data(HandOverDocument, response)
     else:
-        already = "" if answer["changed"] else " already"
-        session.write(f"{answer['coordinator']} coordinates{already}")
+        already = "" if response["changed"] else " already"
+        session.write(f"{response['coordinator']} is{already} the coordinator")
     return int(Exit.DONE)
 
 
 @click.command(cls=Verb)
-@click.option("-y", "--yes", is_flag=True, help="Do not ask.")
+@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 @session_options()
 def recover(session: Session, *, yes: bool) -> int:
-    """Go on with this node alone, after a majority was lost for good.
+    """Continue with this node alone after a majority is permanently lost.
 
-    Configuration, users and holds stay. Changes of the last moment may be lost if
-    this node had not heard of them. The others are removed, and must never come back
-    as they were: two of them would be a majority, and run everything a second time.
+    The configuration, users and holds are kept. Recent changes that had not reached
+    this node are lost. The other nodes are removed and must never return with their old
+    state: two of them could form a majority and start every resource a second time.
 
     Examples:
       clusterctl cluster recover
@@ -126,31 +127,32 @@ def recover(session: Session, *, yes: bool) -> int:
     others = [each["name"] for each in status["nodes"] if each["name"] != own]
     if not yes:
         if not session.is_terminal:
-            text = f"say --yes if {', '.join(others)} are off and gone for good"
+            text = f"pass --yes to confirm that {', '.join(others)} are permanently off"
             raise UsageFault(text)
         session.say(
-            f"{', '.join(others)} must be off, and never come back as they were."
+            f"{', '.join(others)} must be off and must never return with their old"
+            " state."
         )
-        question = f"Type {own} to go on with it alone"
+        question = f"Type {own} to continue with this node alone"
         if click.prompt(question, err=True) != own:
             raise click.Abort
-    answer = session.change("cluster-recover", {})
+    response = session.change("cluster-recover", {})
     if session.is_data:
-        session.data(RecoveryDocument, cast("RecoveryDocument", answer))
+        session.data(RecoveryDocument, cast("RecoveryDocument", response))
     else:
-        session.write(f"{own} goes on alone; removed: {', '.join(others)}")
-        session.say("To let another machine in: clusterctl cluster token")
+        session.write(f"{own} continues alone; removed: {', '.join(others)}")
+        session.say("To add another node: clusterctl cluster token")
     return int(Exit.DONE)
 
 
 @click.command(cls=Verb)
-@click.option("-y", "--yes", is_flag=True, help="Do not ask.")
+@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
 @session_options()
 def destroy(session: Session, *, yes: bool) -> int:
-    """Dissolve the cluster: all nodes forget it, with its configuration.
+    """Delete the cluster and its configuration on all nodes.
 
-    Needs quorum, and everything must have been stopped. Each node also deletes its
-    secrets and saved transitions. To keep the configuration: config export.
+    Requires quorum, and all resources must be stopped. Each node also deletes its
+    secrets and saved transitions. To keep the configuration, run `config export` first.
 
     Examples:
       clusterctl cluster stop --wait
@@ -159,20 +161,22 @@ def destroy(session: Session, *, yes: bool) -> int:
     name = cast("StatusDocument", session.ask("status"))["cluster"]
     if not yes:
         if not session.is_terminal:
-            raise UsageFault(f"say --yes if all nodes shall forget {name}")
-        question = f"All nodes forget it. Type {name} to confirm"
+            raise UsageFault(
+                f"cluster {name} would be deleted on all nodes; pass --yes to confirm"
+            )
+        question = f"The cluster will be deleted on all nodes. Type {name} to confirm"
         if click.prompt(question, err=True) != name:
             raise click.Abort
     limit = session.timeout or DESTROY_SECONDS
-    answer = session.client().request("cluster-destroy", {}, limit)
-    document = cast("DestructionDocument", answer)
+    response = session.client().request("cluster-destroy", {}, limit)
+    document = cast("DestructionDocument", response)
     if session.is_data:
         session.data(DestructionDocument, document)
     else:
-        session.write(f"cluster {name} is no more")
+        session.write(f"cluster {name} destroyed")
         for each in document["missed"]:
             hint = "clusterctl cluster leave --override quorum"
-            session.say(f"{each} was not reached; there: {hint}")
+            session.say(f"{each} was unreachable; run there: {hint}")
         if document["missed"]:
             session.say("Then delete the secrets there (/etc/clusterd/secrets).")
     return int(Exit.DONE)

@@ -1,4 +1,4 @@
-"""`clusterctl cluster upgrade`: the end of a change to a new version."""
+"""`clusterctl cluster upgrade`: check and finalize a rolling upgrade."""
 
 from typing import TypedDict, cast
 
@@ -12,16 +12,17 @@ from clusterd.cli.verb import DefaultNoun
 
 
 class VersionOfNodeDocument(TypedDict):
-    """The version that a node ran when it was last heard."""
+    """The version that a node last reported."""
 
     name: str
     version: str
 
 
 class UpgradeDocument(TypedDict):
-    """Who runs which version; `behind`: not the one of the node that was asked.
+    """The state of a rolling upgrade.
 
-    `finalized`: older versions may take part no more.
+    `behind`: nodes whose version differs from that of the responding node. `finalized`:
+    older versions can no longer take part.
     """
 
     version: str
@@ -31,7 +32,7 @@ class UpgradeDocument(TypedDict):
 
 
 class FinalizedDocument(TypedDict):
-    """The oldest version that may take part; `changed`: that is new."""
+    """The oldest version now allowed. `changed`: false if it was already finalized."""
 
     changed: bool
     version: str
@@ -39,10 +40,10 @@ class FinalizedDocument(TypedDict):
 
 @click.group(cls=DefaultNoun)
 def upgrade() -> None:
-    """Bring an upgrade to its end, when every node has the new version.
+    """Check and finalize a rolling upgrade.
 
-    Until then each node can go back to the old one, and what only the new one
-    understands is not used.
+    Until the upgrade is finalized, any node can return to the old version, and features
+    that only the new version supports are not used.
 
     Examples:
       clusterctl cluster upgrade
@@ -53,44 +54,44 @@ def upgrade() -> None:
 @upgrade.command()
 @session_options(*WHOLE)
 def status(session: Session) -> int:
-    """Show which version each node runs; exit 10 while there is something to do.
+    """Show each node's version; exit 10 if the upgrade is incomplete.
 
     Examples:
       clusterctl cluster upgrade status
     """
-    found = cast("UpgradeDocument", session.ask("upgrade"))
+    state = cast("UpgradeDocument", session.ask("upgrade"))
     if session.is_data:
-        session.data(UpgradeDocument, found)
+        session.data(UpgradeDocument, state)
     else:
-        rows = [(each["name"], each["version"] or "?") for each in found["nodes"]]
-        advice = _advice(found)
+        rows = [(each["name"], each["version"] or "?") for each in state["nodes"]]
+        advice = _advice(state)
         session.draw((line(advice), EMPTY, *table(("NODE", "VERSION"), rows)))
-    is_done = found["finalized"] and not found["behind"]
+    is_done = state["finalized"] and not state["behind"]
     return int(Exit.DONE if is_done else Exit.DIFFERS)
 
 
-def _advice(found: UpgradeDocument) -> str:
-    if found["behind"]:
-        return f"not yet {found['version']}: {', '.join(found['behind'])}"
-    if found["finalized"]:
-        return f"all nodes run {found['version']}"
+def _advice(state: UpgradeDocument) -> str:
+    if state["behind"]:
+        return f"not yet upgraded to {state['version']}: {', '.join(state['behind'])}"
+    if state["finalized"]:
+        return f"all nodes run {state['version']}"
     return (
-        "to be finished, when nobody will go back: clusterctl cluster upgrade finalize"
+        "not finalized; once no rollback is needed: clusterctl cluster upgrade finalize"
     )
 
 
 @upgrade.command()
 @session_options()
 def finalize(session: Session) -> int:
-    """Use what only the new version understands. No node can go back then.
+    """Enable the new version's features. No node can be downgraded afterwards.
 
     Examples:
       clusterctl cluster upgrade finalize
     """
-    made = cast("FinalizedDocument", session.change("upgrade-finalize", {}))
+    result = cast("FinalizedDocument", session.change("upgrade-finalize", {}))
     if session.is_data:
-        session.data(FinalizedDocument, made)
+        session.data(FinalizedDocument, result)
     else:
-        already = "" if made["changed"] else " already"
-        session.write(f"the upgrade to {made['version']} is finalized{already}")
+        already = "" if result["changed"] else " already"
+        session.write(f"the upgrade to {result['version']} is{already} finalized")
     return int(Exit.DONE)

@@ -1,4 +1,4 @@
-"""`clusterctl cluster health` and `info`: what the cluster is, and how it is doing."""
+"""`clusterctl cluster health` and `cluster info`."""
 
 from typing import TypedDict, cast
 
@@ -14,11 +14,11 @@ from clusterd.cli.verb import Verb
 from clusterd.state.documents import HealthDocument, StatusDocument
 
 HEALTH_SECONDS = 5.0
-"""Nodes that do not answer take their time."""
+"""Seconds; includes waiting for nodes that do not respond."""
 
 
 class ClusterDocument(TypedDict):
-    """What a cluster is, as `node` knows it."""
+    """A summary of the cluster, as seen by `node`."""
 
     cluster: str
     node: str
@@ -35,10 +35,10 @@ class ClusterDocument(TypedDict):
 @click.command(cls=Verb)
 @session_options(*WHOLE, "tsv")
 def health(session: Session) -> int:
-    """Examine all nodes, whether they would keep your services available.
+    """Check all nodes for problems that put availability at risk.
 
-    Looks at links, full packets, clocks, votes, agents, fencing, versions,
-    certificates, disk and timing. Works before there is a cluster, too. Exit code
+    Checks links, full-size packets, clocks, votes, agents, fencing, versions,
+    certificates, disk and timing. Also works before the cluster is created. Exits with
     2 if there are errors.
 
     Examples:
@@ -46,8 +46,8 @@ def health(session: Session) -> int:
       clusterctl cluster health -o json
     """
     limit = session.timeout or HEALTH_SECONDS
-    answer = session.client().request("health", {}, limit)
-    document = cast("HealthDocument", answer)
+    response = session.client().request("health", {}, limit)
+    document = cast("HealthDocument", response)
     if session.output == "tsv":
         session.rows(document["checks"])
     elif session.is_data:
@@ -61,7 +61,7 @@ def health(session: Session) -> int:
 @click.command(cls=Verb)
 @session_options(*WHOLE)
 def info(session: Session) -> int:
-    """Show what this cluster is: name, members, votes, configuration.
+    """Show the cluster's name, members, votes and configuration version.
 
     Examples:
       clusterctl cluster info
@@ -91,11 +91,11 @@ def info(session: Session) -> int:
             "members",
             ", ".join(f"{e['name']} ({e['address']})" for e in status["nodes"]),
         ),
-        ("votes", f"{quorum['expected']}: {spare} may fail at a time"),
+        ("votes", f"{quorum['expected']}; tolerated failures: {spare}"),
         ("coordinator", f"{status['coordinator'] or 'none'} (term {status['term']})"),
-        ("configuration", f"v{config['version']} by {config['author'] or 'nobody'}"),
+        ("configuration", f"v{config['version']} by {config['author'] or 'unknown'}"),
         ("log", f"entry {status['index']}"),
-        ("unchanged", f"members for {span_text(status['now_wall'] - since)}"),
+        ("membership", f"unchanged for {span_text(status['now_wall'] - since)}"),
         ("version", ", ".join(sorted({e["version"] or "?" for e in status["nodes"]}))),
     ]
     session.draw(table(("", ""), [(Span(a), b) for a, b in rows], session.width)[1:])

@@ -1,4 +1,4 @@
-"""`clusterctl completion SHELL`: prints the script a shell loads."""
+"""`clusterctl completion`: print a shell completion script."""
 
 import click
 from click.shell_completion import get_completion_class
@@ -6,30 +6,26 @@ from click.shell_completion import get_completion_class
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Verb
 
-_HOW = {
-    "bash": "source <(clusterctl completion bash)",
-    "zsh": "source <(clusterctl completion zsh)",
-    "fish": "clusterctl completion fish | source",
-}
+_SHELLS = ("bash", "fish", "zsh")
 _WHOLE_WORDS = "COMP_WORDBREAKS=${COMP_WORDBREAKS//:}\n"
-"""Names such as `clusterd:VIP` and `web:1` are one word, which bash has to be told."""
+"""Stops bash from splitting names such as `clusterd:VIP` at the colon."""
 
 
 @click.command(cls=Verb)
-@click.argument("shell", type=click.Choice(sorted(_HOW)))
+@click.argument("shell", type=click.Choice(_SHELLS))
 @click.pass_context
 def completion(ctx: click.Context, shell: str) -> int:
-    """Print the completion script of SHELL.
+    """Print the completion script for bash, fish or zsh.
 
     Examples:
       source <(clusterctl completion bash)
       clusterctl completion fish | source
     """
     kind = get_completion_class(shell)
-    assert kind is not None, "the choice lists what click has"
+    assert kind is not None, "click supports every shell in _SHELLS"
     root = ctx.find_root().command
     script = kind(root, {}, "clusterctl", "_CLUSTERCTL_COMPLETE")
-    # Not script.source(): it starts a bash to complain about old versions.
+    # script.source() would start bash just to warn about old versions.
     text = script.source_template % script.source_vars()
     if shell == "bash":
         text = _WHOLE_WORDS + text

@@ -1,4 +1,4 @@
-"""`clusterctl config`: show, validate, diff, log, import; other verbs are borrowed."""
+"""`clusterctl config show`, `validate`, `diff`, `log`, `import`, and the group."""
 
 import time
 from pathlib import Path
@@ -33,7 +33,7 @@ from clusterd.cli.verb import Noun
 
 @click.group(cls=Noun)
 def config() -> None:
-    """Read and replace the configuration.
+    """Apply, edit, compare and roll back the configuration.
 
     Examples:
       clusterctl config validate site.yaml
@@ -50,7 +50,7 @@ config.borrow(f"{_HERE}.config_set", "unset", "export", set="set_value")
 
 
 class RemarkDocument(TypedDict):
-    """What became of one part of a CIB, and its line there; 0: it has none."""
+    """How one part of a CIB was imported (`fate`), and its `line` there, or 0."""
 
     fate: str
     line: int
@@ -58,24 +58,26 @@ class RemarkDocument(TypedDict):
 
 
 class ImportDocument(TypedDict):
-    """A configuration as YAML, made of a CIB."""
+    """A YAML configuration converted from a CIB, with the import report."""
 
     configuration: str
     report: list[RemarkDocument]
 
 
 @config.command()
-@click.option("--version", type=int, help="Not the newest, but this one.")
+@click.option(
+    "--version", type=int, help="Show this version instead of the current one."
+)
 @session_options("text", "json", "yaml")
 def show(session: Session, version: int | None) -> int:
-    """Print the configuration as its author wrote it.
+    """Print the configuration as it was written, including comments.
 
     Examples:
       clusterctl config show > site.yaml
       clusterctl config show --version 12
     """
-    answer = session.ask("config-show", {"version": version})
-    shown = cast("ConfigurationAnswer", answer)
+    response = session.ask("config-show", {"version": version})
+    shown = cast("ConfigurationAnswer", response)
     if session.output == "json":
         session.data(ConfigurationAnswer, shown)
     elif shown["text"]:
@@ -87,86 +89,92 @@ def show(session: Session, version: int | None) -> int:
 
 @config.command()
 @file_options
-@click.option("--offline", is_flag=True, help="Do not ask the daemon for its agents.")
+@click.option(
+    "--offline", is_flag=True, help="Do not contact the daemon; agents are not checked."
+)
 @session_options()
 def validate(session: Session, *, offline: bool, **options: Unpack[FileOptions]) -> int:
-    """Check FILE and report every fault at once. Works without a daemon.
+    """Check FILE and report all errors at once. Works without a daemon.
 
     Examples:
       clusterctl config validate site.yaml
       clusterctl config validate site.yaml --offline -o json
     """
     text, name = text_of_file(options)
-    answer = None if offline else _validate_online(session, text, name)
-    if answer is None:
+    response = None if offline else _validate_online(session, text, name)
+    if response is None:
         from clusterd.cli.offline import validate_text  # noqa: PLC0415  # Loads yaml.
 
-        answer = validate_text(text, name)
-        session.say("agents and their parameters were not checked (no daemon asked)")
+        response = validate_text(text, name)
+        session.say(
+            "agents and their parameters were not checked (no daemon was contacted)"
+        )
     if session.is_data:
-        session.data(ValidationAnswer, answer)
+        session.data(ValidationAnswer, response)
     else:
-        told = diagnostics_text(answer["diagnostics"])
-        if told:
-            session.say(told)
-        if answer["ok"]:
+        diagnostics = diagnostics_text(response["diagnostics"])
+        if diagnostics:
+            session.say(diagnostics)
+        if response["ok"]:
             session.write(f"{name}: valid")
-    return int(Exit.DONE if answer["ok"] else Exit.USAGE)
+    return int(Exit.DONE if response["ok"] else Exit.USAGE)
 
 
 def _validate_online(session: Session, text: str, name: str) -> ValidationAnswer | None:
-    """Return the daemon's answer, or None when there is no daemon."""
+    """Return the daemon's result, or None if it is unreachable or denies access."""
     try:
-        answer = session.ask("config-validate", {"text": text, "file": name})
-    except ApiError as fault:
-        if fault.fault.exit in (Exit.UNREACHABLE, Exit.FORBIDDEN):
+        response = session.ask("config-validate", {"text": text, "file": name})
+    except ApiError as error:
+        if error.fault.exit in (Exit.UNREACHABLE, Exit.FORBIDDEN):
             return None
         raise
-    return cast("ValidationAnswer", answer)
+    return cast("ValidationAnswer", response)
 
 
 @config.command()
 @file_options
-@click.option("--version", type=int, help="Compare this version with the newest.")
+@click.option("--version", type=int, help="Compare this version with the current one.")
 @session_options()
 def diff(session: Session, version: int | None, **options: Unpack[FileOptions]) -> int:
-    """Show what FILE would change (exit 10), or that it changes nothing (exit 0).
+    """Show what applying FILE would change; exit 10 if anything, else 0.
 
     Examples:
       clusterctl config diff site.yaml
-      clusterctl config diff --version 12  what changed since
+      clusterctl config diff --version 12  changes since version 12
     """
     args: dict[str, Json] = {"version": version}
     if version is None:
         args["text"], args["file"] = text_of_file(options)
-    answer = cast("ComparisonDocument", session.change("config-diff", args))
+    response = cast("ComparisonDocument", session.change("config-diff", args))
     if session.is_data:
-        session.data(ComparisonDocument, answer)
+        session.data(ComparisonDocument, response)
     else:
-        told = diagnostics_text(answer["diagnostics"])
-        if told:
-            session.say(told)
-        if secret := answer.get("not_compared"):
+        diagnostics = diagnostics_text(response["diagnostics"])
+        if diagnostics:
+            session.say(diagnostics)
+        if secret := response.get("not_compared"):
             session.say(f"not compared for role `read`: {', '.join(secret)}")
-        if answer["ok"]:
+        if response["ok"]:
             session.draw(
-                comparison_picture(answer, session.table_width, is_plan=version is None)
+                comparison_picture(
+                    response, session.table_width, is_plan=version is None
+                )
             )
-    if not answer["ok"]:
+    if not response["ok"]:
         return int(Exit.USAGE)
-    return int(Exit.DIFFERS if answer["changes"] else Exit.DONE)
+    return int(Exit.DIFFERS if response["changes"] else Exit.DONE)
 
 
 @config.command()
 @session_options(*FORMATS)
 def log(session: Session) -> int:
-    """Show who changed the configuration, the newest first.
+    """List the configuration versions with their authors, newest first.
 
     Examples:
       clusterctl config log
     """
-    answer = cast("dict[str, list[ConfigVersionDocument]]", session.ask("config-log"))
-    versions = answer["versions"]
+    response = cast("dict[str, list[ConfigVersionDocument]]", session.ask("config-log"))
+    versions = response["versions"]
     if session.is_data:
         session.items(ConfigVersionDocument, versions)
     elif versions:
@@ -178,50 +186,55 @@ def log(session: Session) -> int:
 
 @config.command(name="import")
 @file_argument
-@click.option("--out", metavar="FILE", help="Write the configuration there.")
-@click.option("--report", is_flag=True, help="Say what became of every part.")
+@click.option(
+    "--out", metavar="FILE", help="Write the configuration to FILE instead of stdout."
+)
+@click.option(
+    "--report", is_flag=True, help="Also report the parts that were imported unchanged."
+)
 @session_options("text", "json", "yaml")
 def import_(
     session: Session,
     file: str | None,
-    named: str | None,
+    file_option: str | None,
     out: str | None,
     *,
     report: bool,
 ) -> int:
-    """Turn a Pacemaker CIB into a configuration that plans the same.
+    """Convert a Pacemaker CIB to an equivalent configuration.
 
-    Works without a daemon and changes nothing. What was changed or left behind is told
-    with its line in the CIB; the rest with --report. Exit code 64: it is no CIB.
+    Works without a daemon and does not change the cluster. Parts that were changed or
+    not imported are reported with their line in the CIB. Exits with 64 if the file is
+    not a valid CIB.
 
     Examples:
       clusterctl config import cib.xml > site.yaml
       clusterctl config import cib.xml --out site.yaml --report
     """
-    # Loads lxml and yaml.
+    # Deferred: these load lxml and yaml.
     from clusterd.cli.importing import import_text  # noqa: PLC0415
     from clusterd.config.cib.document import SIZE_MAX  # noqa: PLC0415
 
-    data, name = data_of_file(file, named, SIZE_MAX)
-    answer = import_text(data, name)
-    if answer.text is None:
-        session.say(answer.trouble)
+    data, name = data_of_file(file, file_option, SIZE_MAX)
+    result = import_text(data, name)
+    if result.text is None:
+        session.say(result.trouble)
         return int(Exit.USAGE)
     if session.is_data:
         remarks = [
             RemarkDocument(fate=each.disposition.value, line=each.line, text=each.text)
-            for each in answer.report
+            for each in result.report
         ]
-        session.data(ImportDocument, {"configuration": answer.text, "report": remarks})
+        session.data(ImportDocument, {"configuration": result.text, "report": remarks})
     elif out is None:
-        session.write(answer.text.rstrip("\n"))
+        session.write(result.text.rstrip("\n"))
     if out is not None:
-        _write(out, answer.text)
-    for line in answer.told(everything=report):
+        _write(out, result.text)
+    for line in result.told(everything=report):
         session.say(line)
-    if answer.trouble:
-        session.say(answer.trouble)
-    return int(Exit.USAGE if answer.trouble else Exit.DONE)
+    if result.trouble:
+        session.say(result.trouble)
+    return int(Exit.USAGE if result.trouble else Exit.DONE)
 
 
 def _write(path: str, text: str) -> None:

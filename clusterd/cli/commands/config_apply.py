@@ -23,10 +23,10 @@ class ApplyOptions(FileOptions, WritingOptions):
 @writing_options
 @session_options()
 def apply(session: Session, **options: Unpack[ApplyOptions]) -> int:
-    """Replace the configuration by FILE.
+    """Replace the configuration with FILE.
 
-    FILE may `include` others and have `variables`: one configuration for several
-    environments.
+    FILE may `include` other files and define `variables`, so that one configuration can
+    serve several environments.
 
     Examples:
       clusterctl config apply site.yaml --dry-run

@@ -1,4 +1,4 @@
-"""`clusterctl config draft`: prepare a configuration in peace."""
+"""`clusterctl config draft`: stage configuration changes before applying them."""
 
 from typing import TypedDict, Unpack
 
@@ -18,7 +18,7 @@ from clusterd.cli.verb import Noun
 
 
 class DraftDocument(TypedDict):
-    """A draft, and the version it was made from."""
+    """A draft and the configuration version it is based on."""
 
     name: str
     base: int
@@ -26,9 +26,10 @@ class DraftDocument(TypedDict):
 
 @click.group(cls=Noun)
 def draft() -> None:
-    """Prepare a configuration that is not in force yet.
+    """Stage configuration changes in a draft and apply them together.
 
-    While a draft is in use, commands such as `resource create` change the draft.
+    While a draft is in use, commands such as `resource create` change the draft instead
+    of the cluster.
 
     Examples:
       clusterctl config draft new spring
@@ -39,20 +40,20 @@ def draft() -> None:
 
 
 def _complete(
-    _: click.Context, __: click.Parameter, begun: str
+    _: click.Context, __: click.Parameter, prefix: str
 ) -> list[CompletionItem]:
-    return [CompletionItem(each) for each in drafts.names() if each.startswith(begun)]
+    return [CompletionItem(each) for each in drafts.names() if each.startswith(prefix)]
 
 
 _NAME = click.argument("name", required=False, shell_complete=_complete)
 
 
 def _meant(name: str | None) -> Draft:
-    """Return the draft of that name, or the one in use. Raises AnswerFault."""
+    """Return the named draft, or else the active one. Raises AnswerFault."""
     chosen = name or in_use()
     if chosen is None:
         raise UsageFault(
-            "no draft is in use; name one, or: clusterctl config draft new"
+            "no draft is in use; specify its name, or run: clusterctl config draft new"
         )
     return draft_of(chosen)
 
@@ -61,20 +62,20 @@ def _meant(name: str | None) -> Draft:
 @click.argument("name")
 @session_options("text", "json", "yaml")
 def new(session: Session, name: str) -> int:
-    """Begin the draft NAME from what is in force, and use it.
+    """Create draft NAME from the current configuration and switch to it.
 
     Examples:
       clusterctl config draft new spring
     """
     if name in drafts.names():
         hint = f"clusterctl config draft use {name}, or drop {name}"
-        text = f"draft {name} is there already"
-        fault = Fault(code="E-EXISTS", text=text, hint=hint, exit=Exit.CONFLICT)
-        raise ApiError(fault)
-    shown = text_of(session)
-    drafts.keep(Draft(name, shown["version"], shown["text"]))
+        text = f"draft {name} already exists"
+        error = Fault(code="E-EXISTS", text=text, hint=hint, exit=Exit.CONFLICT)
+        raise ApiError(error)
+    current = text_of(session)
+    drafts.keep(Draft(name, current["version"], current["text"]))
     drafts.use(name)
-    session.say(f"Commands change draft {name} now, not the cluster.")
+    session.say(f"Commands now change draft {name}, not the cluster.")
     return int(Exit.DONE)
 
 
@@ -82,15 +83,15 @@ def new(session: Session, name: str) -> int:
 @_NAME
 @session_options("text", "json", "yaml")
 def use(session: Session, name: str | None) -> int:
-    """Let commands change the draft NAME; without a name the cluster again.
+    """Switch to draft NAME, or back to the cluster if no name is given.
 
     Examples:
       clusterctl config draft use spring
       clusterctl config draft use
     """
     drafts.use(name)
-    told = f"draft {name} now, not the cluster" if name else "the cluster again"
-    session.say(f"Commands change {told}.")
+    target = f"draft {name}, not the cluster" if name else "the cluster"
+    session.say(f"Commands now change {target}.")
     return int(Exit.DONE)
 
 
@@ -104,11 +105,11 @@ def list_drafts(session: Session) -> int:
     """
     found = [draft_of(each) for each in drafts.names()]
     if session.is_data:
-        told = [DraftDocument(name=e.name, base=e.base) for e in found]
-        session.items(DraftDocument, told)
+        documents = [DraftDocument(name=e.name, base=e.base) for e in found]
+        session.items(DraftDocument, documents)
         return int(Exit.DONE)
     if not found:
-        session.say("there is no draft")
+        session.say("there are no drafts")
     for each in found:
         mark = "  (in use)" if each.name == in_use() else ""
         session.write(f"{each.name}  from v{each.base}{mark}")
@@ -119,18 +120,18 @@ def list_drafts(session: Session) -> int:
 @_NAME
 @session_options()
 def diff(session: Session, name: str | None) -> int:
-    """Show what the draft would change (exit 10), or that it changes nothing.
+    """Show what the draft would change; exit 10 if anything, else 0.
 
     Examples:
       clusterctl config draft diff
     """
-    meant = _meant(name)
-    answer = compare(session, meant.text, f"draft {meant.name}")
+    selected = _meant(name)
+    response = compare(session, selected.text, f"draft {selected.name}")
     if session.is_data:
-        session.data(ComparisonDocument, answer)
-    if not answer["ok"]:
+        session.data(ComparisonDocument, response)
+    if not response["ok"]:
         return int(Exit.USAGE)
-    return int(Exit.DIFFERS if answer["changes"] else Exit.DONE)
+    return int(Exit.DIFFERS if response["changes"] else Exit.DONE)
 
 
 @draft.command()
@@ -140,16 +141,16 @@ def diff(session: Session, name: str | None) -> int:
 def commit(
     session: Session, name: str | None, **options: Unpack[WritingOptions]
 ) -> int:
-    """Put the draft in force, with what others changed meanwhile, and drop it.
+    """Apply the draft, merging concurrent changes, and then delete it.
 
     Examples:
       clusterctl config draft commit --dry-run
       clusterctl config draft commit -m "CHG123"
     """
-    meant = _meant(name)
-    code = submit(session, meant.text, meant.base, options)
+    selected = _meant(name)
+    code = submit(session, selected.text, selected.base, options)
     if code in (Exit.DONE, Exit.INTERRUPTED) and not options["dry_run"]:
-        drafts.drop(meant.name)
+        drafts.drop(selected.name)
     return code
 
 
@@ -162,7 +163,7 @@ def drop(session: Session, name: str | None) -> int:
     Examples:
       clusterctl config draft drop spring
     """
-    meant = _meant(name)
-    drafts.drop(meant.name)
-    session.say(f"Draft {meant.name} is gone. Commands change the cluster.")
+    selected = _meant(name)
+    drafts.drop(selected.name)
+    session.say(f"Draft {selected.name} deleted. Commands now change the cluster.")
     return int(Exit.DONE)

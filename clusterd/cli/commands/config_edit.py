@@ -1,4 +1,4 @@
-"""`clusterctl config edit` and `rollback`."""
+"""`clusterctl config apply`, `edit` and `rollback`."""
 
 from pathlib import Path
 from typing import Unpack
@@ -37,9 +37,10 @@ resources:
 @writing_options
 @session_options()
 def edit(session: Session, **options: Unpack[WritingOptions]) -> int:
-    """Edit the configuration in your editor; then see the plan, and apply it.
+    """Edit the configuration in your editor, review the plan and apply it.
 
-    A faulty text is offered again. One that is not applied is kept in a file.
+    If the text has errors, you can edit it again. A text that is not applied is saved
+    to a file.
 
     Examples:
       clusterctl config edit
@@ -52,8 +53,8 @@ def edit(session: Session, **options: Unpack[WritingOptions]) -> int:
         draft = draft_of(name)
         base, old = draft.base, draft.text
     else:
-        shown = text_of(session, options["if_version"])
-        base, old = shown["version"], shown["text"]
+        current = text_of(session, options["if_version"])
+        base, old = current["version"], current["text"]
     path = folder() / f"edit-v{base}.yaml"
     save(path, old or _FIRST)
     while (text := _edited(path, base)) not in (old, _FIRST):
@@ -74,14 +75,14 @@ def edit(session: Session, **options: Unpack[WritingOptions]) -> int:
 def _tried(
     session: Session, draft: str | None, text: str, base: int, options: WritingOptions
 ) -> int | None:
-    """Apply the text and return the exit code, or None: there is something to mend."""
+    """Apply the text and return the exit code, or None if it needs more editing."""
     try:
         if draft is not None:
             code = revise(session, draft_of(draft), text, options)
         else:
             code = submit(session, text, base, options)
-    except ApiError as refused:
-        session.say(fault_text(refused.fault))
+    except ApiError as error:
+        session.say(fault_text(error.fault))
         return None
     except click.Abort:
         session.say("not applied")
@@ -93,9 +94,9 @@ def _edited(path: Path, base: int) -> str:
     """Let the user edit the file and return its text."""
     try:
         click.edit(filename=str(path))
-    except click.ClickException as fault:
-        told = f"{fault.format_message()}; your text is in {path} (of v{base})"
-        raise UsageFault(told) from None
+    except click.ClickException as error:
+        message = f"{error.format_message()}; your text is in {path} (based on v{base})"
+        raise UsageFault(message) from None
     return path.read_text(encoding="utf-8", errors="surrogateescape")
 
 
@@ -109,12 +110,12 @@ def _tell_kept(session: Session, path: Path, base: int) -> None:
 @writing_options
 @session_options()
 def rollback(session: Session, version: int, **options: Unpack[WritingOptions]) -> int:
-    """Put VERSION in force again, as a new version.
+    """Restore configuration VERSION, as a new version.
 
     Examples:
-      clusterctl config log                     which versions there are
-      clusterctl config rollback 12 --dry-run   what that would change
+      clusterctl config log                     list the versions
+      clusterctl config rollback 12 --dry-run   preview the change
     """
     old = text_of(session, version)["text"]
-    options["message"] = options["message"] or f"back to v{version}"
+    options["message"] = options["message"] or f"rollback to v{version}"
     return rewrite(session, lambda _: old, options)

@@ -21,18 +21,18 @@ from clusterd.config.editing.objects import UnknownObjectError
 def _path(text: str) -> Path:
     parts = text.split("/")
     if not all(parts):
-        raise UsageFault(f"`{text}` is no place; write resources/vip/params/ip")
+        raise UsageFault(f"invalid path `{text}`; example: resources/vip/params/ip")
     return tuple(parts)
 
 
 @click.command("set", cls=Verb)
-@click.argument("given", nargs=-1, required=True, metavar="PLACE=VALUE...")
+@click.argument("assignments", nargs=-1, required=True, metavar="PATH=VALUE...")
 @writing_options
 @session_options()
 def set_value(
-    session: Session, given: tuple[str, ...], **options: Unpack[WritingOptions]
+    session: Session, assignments: tuple[str, ...], **options: Unpack[WritingOptions]
 ) -> int:
-    """Set any value of the configuration by its place; VALUE is YAML on one line.
+    """Set any configuration value by its path; VALUE is one line of YAML.
 
     Examples:
       clusterctl config set defaults/stickiness=strongly
@@ -40,30 +40,30 @@ def set_value(
     """
 
     def edit(_: str) -> Iterator[Edit]:
-        for each in given:
-            place, equals, value = each.partition("=")
+        for each in assignments:
+            key, equals, value = each.partition("=")
             if not equals:
-                raise UsageFault(f"`{each}` is not PLACE=VALUE")
-            yield Put(_path(place), value_of(value))
+                raise UsageFault(f"invalid argument `{each}`: expected PATH=VALUE")
+            yield Put(_path(key), value_of(value))
 
     return rewrite(session, edit, options)
 
 
 @click.command(cls=Verb)
-@click.argument("places", nargs=-1, required=True, metavar="PLACE...")
+@click.argument("paths", nargs=-1, required=True, metavar="PATH...")
 @writing_options
 @session_options()
 def unset(
-    session: Session, places: tuple[str, ...], **options: Unpack[WritingOptions]
+    session: Session, paths: tuple[str, ...], **options: Unpack[WritingOptions]
 ) -> int:
-    """Remove any value of the configuration by its place.
+    """Remove any configuration value by its path.
 
     Examples:
       clusterctl config unset defaults/stickiness
     """
 
     def edit(text: str) -> Iterator[Edit]:
-        for each in places:
+        for each in paths:
             path = _path(each)
             if YamlDocument.of(text).find(path) is None:
                 raise UnknownObjectError("value", each, ())
@@ -75,9 +75,9 @@ def unset(
 @click.command(cls=Verb)
 @session_options("yaml", "json", "commands")
 def export(session: Session) -> int:
-    """Print the configuration for programs: YAML in one form, JSON, or commands.
+    """Print the configuration as canonical YAML, as JSON or as commands.
 
-    `config show` prints it as its author wrote it.
+    To print it as it was written, use `config show`.
 
     Examples:
       clusterctl config export -o json
@@ -86,13 +86,13 @@ def export(session: Session) -> int:
     text = text_in_use(session)
     with in_words():
         if session.output == "commands":
-            told = "\n".join(commands(text))
+            output = "\n".join(commands(text))
         else:
             canonical = canonical_text(text)
-            told = canonical.rstrip("\n")
+            output = canonical.rstrip("\n")
             if session.output == "json":
                 sheet = YamlDocument.of(canonical)
-                # No answer but a configuration: `config apply` takes it back.
-                told = json.dumps(data_of(sheet, sheet.root), indent=2)
-    session.write(told)
+                # No apiVersion or kind, so that `config apply` accepts it.
+                output = json.dumps(data_of(sheet, sheet.root), indent=2)
+    session.write(output)
     return int(Exit.DONE)

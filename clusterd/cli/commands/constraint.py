@@ -1,4 +1,4 @@
-"""`clusterctl constraint`: where resources run, together or apart, in which order."""
+"""`clusterctl constraint`: location, colocation, order and ticket constraints."""
 
 import json
 from collections.abc import Iterator
@@ -43,7 +43,7 @@ from clusterd.config.schema import SHAPES
 
 
 class ConstraintDocument(TypedDict):
-    """A constraint; each of its names is understood. `fields` as in the file."""
+    """A constraint. Any of its `names` identifies it; `fields` are as in the file."""
 
     names: list[str]
     type: str
@@ -51,7 +51,11 @@ class ConstraintDocument(TypedDict):
 
 
 class ConstraintReasonDocument(ConstraintDocument):
-    """Since when it is there; what would happen `without` it, None: unknown."""
+    """A constraint with its origin and effect.
+
+    `since`: the version that added it. `without`: the actions that deleting it would
+    cause, or null if unknown.
+    """
 
     since: str
     without: list[str] | None
@@ -59,7 +63,7 @@ class ConstraintReasonDocument(ConstraintDocument):
 
 @click.group(cls=Noun)
 def constraint() -> None:
-    """Say where resources run, which belong together, and in which order.
+    """Manage location, colocation and order constraints.
 
     Examples:
       clusterctl constraint location vip prefers node1
@@ -69,45 +73,48 @@ def constraint() -> None:
 
 
 def _complete(
-    ctx: click.Context, _: click.Parameter, begun: str
+    ctx: click.Context, _: click.Parameter, prefix: str
 ) -> list[CompletionItem]:
     try:
         found = listed(text_of(completing_session(ctx))["text"])
     except (ApiError, EditError):
         return []
     names = [name for each in found for name in each.names]
-    return [CompletionItem(name) for name in names if name.startswith(begun)]
+    return [CompletionItem(name) for name in names if name.startswith(prefix)]
 
 
 _KINDS = ("order", "colocation", "location", "ticket")
-_MORE = click.argument("more", nargs=-1, metavar="[SCORE] [FIELD=VALUE]...")
+_MORE = click.argument("extra", nargs=-1, metavar="[SCORE] [FIELD=VALUE]...")
 
 
-def _fields(more: tuple[str, ...], bare: str) -> dict[str, str]:
-    """Read further fields; a bare word is the score, or the kind of an order."""
-    words = [each if "=" in each[1:] else f"{bare}={each.lstrip('=')}" for each in more]
+def _fields(extra: tuple[str, ...], bare: str) -> dict[str, str]:
+    """Parse extra fields; a word without `=` is the value of the field `bare`."""
+    words = [
+        each if "=" in each[1:] else f"{bare}={each.lstrip('=')}" for each in extra
+    ]
     return pairs(words)
 
 
-def _behind(filler: str, words: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
-    """Return the other resource and the rest; the word before it may be left out."""
-    rest = words[1:] if words[0] == filler else words
+def _behind(keyword: str, words: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
+    """Return the second resource and the remaining words; `keyword` is optional."""
+    rest = words[1:] if words[0] == keyword else words
     if not rest:
-        raise UsageFault(f"{filler} which resource?")
+        raise UsageFault(f"missing resource name after `{keyword}`")
     return rest[0], rest[1:]
 
 
 def _add(
     session: Session, kind: str, fields: dict[str, str], options: WritingOptions
 ) -> int:
-    """Add a constraint of these fields."""
     return _add_tree(
         session, kind, table_of(SHAPES[kind], fields, is_short=True), options
     )
 
 
-def _add_tree(session: Session, kind: str, made: Tree, options: WritingOptions) -> int:
-    """Add a constraint unless there is the same already."""
+def _add_tree(
+    session: Session, kind: str, definition: Tree, options: WritingOptions
+) -> int:
+    """Add a constraint unless an identical one exists."""
 
     def edit(text: str) -> Iterator[Edit]:
         sheet = YamlDocument.of(text)
@@ -115,8 +122,8 @@ def _add_tree(session: Session, kind: str, made: Tree, options: WritingOptions) 
             yield from listing_nodes(session, text)
         section = sheet.find(("constraints", kind))
         known = section.plain() if section is not None else []
-        if not (isinstance(known, list) and plain_of(made) in known):
-            yield Add(("constraints", kind), made)
+        if not (isinstance(known, list) and plain_of(definition) in known):
+            yield Add(("constraints", kind), definition)
 
     return rewrite(session, edit, options)
 
@@ -124,7 +131,7 @@ def _add_tree(session: Session, kind: str, made: Tree, options: WritingOptions) 
 @constraint.command("list")
 @click.option(
     "--for", "resource", metavar="RESOURCE", shell_complete=complete_resources,
-    help="Only those about this one.",
+    help="Only constraints that refer to this resource.",
 )  # fmt: skip
 @session_options(*FORMATS)
 def list_constraints(session: Session, resource: str | None) -> int:
@@ -143,9 +150,9 @@ def list_constraints(session: Session, resource: str | None) -> int:
         session.items(ConstraintDocument, [_data(each) for each in found])
     elif found:
         rows = [(each.names[0], each.kind, each.text) for each in found]
-        session.tabulate(("CONSTRAINT", "KIND", "WHAT"), rows)
+        session.tabulate(("CONSTRAINT", "KIND", "DESCRIPTION"), rows)
     else:
-        session.say("there is no constraint")
+        session.say("no constraints are configured")
     return int(Exit.DONE)
 
 
@@ -166,12 +173,12 @@ def location(
     resource: str,
     word: str,
     place: str,
-    more: tuple[str, ...],
+    extra: tuple[str, ...],
     **options: Unpack[WritingOptions],
 ) -> int:
-    """Say that RESOURCE prefers, avoids or requires NODE.
+    """Add a location constraint: RESOURCE prefers, avoids or requires NODE.
 
-    `where` ATTRIBUTE=VALUE (or !=) is about all nodes with that label or attribute.
+    `where ATTRIBUTE=VALUE` (or `!=`) selects all nodes with that label or attribute.
 
     Examples:
       clusterctl constraint location vip prefers node1
@@ -187,12 +194,12 @@ def location(
         fields = {"name": named, "when": _condition(name, value)}
     else:
         fields = {word: name, **({"score": value} if value else {})}
-    fields = {"resource": resource, **fields, **_fields(more, "score")}
+    fields = {"resource": resource, **fields, **_fields(extra, "score")}
     return _add(session, "location", fields, options)
 
 
 def _condition(attribute: str, value: str) -> str:
-    """Return `disk=fast` or `rack!=a4` as a mapping on one line."""
+    """Convert `disk=fast` or `rack!=a4` to an inline YAML mapping."""
     name = attribute.removesuffix("!")
     test = "" if name == attribute else "test: ne, "
     return f"{{attribute: {json.dumps(name)}, {test}value: {json.dumps(value)}}}"
@@ -212,14 +219,16 @@ def colocate(
     words: tuple[str, ...],
     **options: Unpack[WritingOptions],
 ) -> int:
-    """Let RESOURCE run only where OTHER runs, or with a score: rather there.
+    """Run RESOURCE only on the node where OTHER runs.
+
+    With a finite score, this is a preference instead of a requirement.
 
     Examples:
       clusterctl constraint colocate vip with haproxy-clone
       clusterctl constraint colocate api with cache 50
     """
-    other, more = _behind("with", words)
-    fields = {"resource": resource, "with": other, **_fields(more, "score")}
+    other, extra = _behind("with", words)
+    fields = {"resource": resource, "with": other, **_fields(extra, "score")}
     return _add(session, "colocation", fields, options)
 
 
@@ -233,16 +242,16 @@ def separate(
     session: Session,
     resource: str,
     other: str,
-    more: tuple[str, ...],
+    extra: tuple[str, ...],
     **options: Unpack[WritingOptions],
 ) -> int:
-    """Keep RESOURCE away from the node where OTHER runs.
+    """Keep RESOURCE off the node where OTHER runs.
 
     Examples:
       clusterctl constraint separate primary standby
-      clusterctl constraint separate vip1 vip2 100   rather than: always
+      clusterctl constraint separate vip1 vip2 100   a preference only
     """
-    fields = {"resource": resource, "apart-from": other, **_fields(more, "score")}
+    fields = {"resource": resource, "apart-from": other, **_fields(extra, "score")}
     return _add(session, "colocation", fields, options)
 
 
@@ -260,15 +269,15 @@ def order(
     words: tuple[str, ...],
     **options: Unpack[WritingOptions],
 ) -> int:
-    """Start FIRST before THEN; stop in reverse.
+    """Start FIRST before THEN, and stop them in reverse order.
 
     Examples:
       clusterctl constraint order database then api
       clusterctl constraint order cache then api optional
       clusterctl constraint order db-clone then api first-action=promote
     """
-    then, more = _behind("then", words)
-    fields = {"first": first, "then": then, **_fields(more, "kind")}
+    then, extra = _behind("then", words)
+    fields = {"first": first, "then": then, **_fields(extra, "kind")}
     return _add(session, "order", fields, options)
 
 
@@ -286,10 +295,10 @@ def set_of_many(
     words: tuple[str, ...],
     **options: Unpack[WritingOptions],
 ) -> int:
-    """Put many resources into one constraint; a `/` begins the next set.
+    """Add a constraint on sets of resources; `/` separates the sets.
 
-    In an order each set waits for the one before it. Fields before the first resource
-    belong to the constraint, those behind resources to their set.
+    In an order constraint, each set waits for the previous one. Fields before the first
+    resource apply to the constraint; later fields apply to their set.
 
     Examples:
       clusterctl constraint set order db cache sequential=false / api worker
@@ -298,9 +307,9 @@ def set_of_many(
     """
     at = next((n for n, each in enumerate(words) if "=" not in each), len(words))
     if at == len(words):
-        raise UsageFault("no resource is named")
+        raise UsageFault("specify at least one resource")
     fields = table_of(SHAPES[kind], pairs(words[:at]))
-    assert isinstance(fields, Block), "it is not to be short"
+    assert isinstance(fields, Block), "the short form was not requested"
     sets = Items(tuple(_sets(words[at:])))
     return _add_tree(session, kind, Block((*fields.entries, ("sets", sets))), options)
 
@@ -312,7 +321,7 @@ def _sets(words: tuple[str, ...]) -> Iterator[Tree]:
         one, rest = rest[:end], rest[end + 1 :]
         members = [each for each in one if "=" not in each]
         if not members:
-            raise UsageFault("a set without a resource; write: db cache / api")
+            raise UsageFault("a set has no resources; example: db cache / api")
         given = pairs([each for each in one if "=" in each])
         yield table_of(SHAPES["set"], {"members": ",".join(members), **given})
 
@@ -322,7 +331,7 @@ def _sets(words: tuple[str, ...]) -> Iterator[Tree]:
 @writing_options
 @session_options()
 def delete(session: Session, name: str, **options: Unpack[WritingOptions]) -> int:
-    """Delete the constraint NAME, as `list` and `explain` call it.
+    """Delete constraint NAME, as shown by `list` and `explain`.
 
     Examples:
       clusterctl constraint delete location-vip-node1
@@ -338,7 +347,7 @@ def delete(session: Session, name: str, **options: Unpack[WritingOptions]) -> in
 @click.argument("name", shell_complete=_complete)
 @session_options(*WHOLE)
 def why(session: Session, name: str) -> int:
-    """Say since when the constraint NAME is there, who wanted it, and what it does.
+    """Show who added constraint NAME, when, and what effect it has.
 
     Examples:
       clusterctl constraint why location-vip-node1
@@ -351,33 +360,37 @@ def why(session: Session, name: str) -> int:
             "file": "configuration",
         }
     since = _since(session, found)
-    answer = session.change("config-diff", args)
-    plan = answer.get("summary") if isinstance(answer, dict) else None
+    response = session.change("config-diff", args)
+    plan = response.get("summary") if isinstance(response, dict) else None
     without = [str(each) for each in plan] if isinstance(plan, list) else None
     if session.is_data:
         data = {**_data(found), "since": since, "without": without}
         session.data(ConstraintReasonDocument, cast("ConstraintReasonDocument", data))
         return int(Exit.DONE)
     session.write(f"{found.names[0]}: {found.text}")
-    session.write(f"  there since {since}")
+    session.write(f"  added in {since}")
     if without is not None:
-        told = "without it the cluster would" if without else "without it nothing moves"
-        session.write("\n    ".join([f"  {told}", *without]))
+        heading = (
+            "without it, the cluster would"
+            if without
+            else "without it, nothing would move"
+        )
+        session.write("\n    ".join([f"  {heading}", *without]))
     return int(Exit.DONE)
 
 
-def _since(session: Session, wanted: ConstraintEntry) -> str:
-    """Return the version that brought a constraint, with its author and message."""
-    answer = session.ask("config-log")
-    log = answer.get("versions") if isinstance(answer, dict) else []
-    told = ""
+def _since(session: Session, target: ConstraintEntry) -> str:
+    """Describe the version that added a constraint, with its author and message."""
+    response = session.ask("config-log")
+    log = response.get("versions") if isinstance(response, dict) else []
+    origin = ""
     for each in cast("list[ConfigVersionDocument]", log):
         section = YamlDocument.of(text_of(session, each["version"])["text"]).find(
-            wanted.path[:2]
+            target.path[:2]
         )
         known = section.plain() if section is not None else None
-        if not (isinstance(known, list) and wanted.data in known):
-            return told
+        if not (isinstance(known, list) and target.data in known):
+            return origin
         reason = f': "{each["message"]}"' if each["message"] else ""
-        told = f"v{each['version']} by {each['author']}{reason}"
-    return f"{told} or earlier"
+        origin = f"v{each['version']} by {each['author']}{reason}"
+    return f"{origin} or earlier"

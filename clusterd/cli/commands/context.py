@@ -1,4 +1,4 @@
-"""`clusterctl context`: which cluster is asked, when it is not this machine's."""
+"""`clusterctl context`: manage access to remote clusters."""
 
 import sys
 from pathlib import Path
@@ -18,7 +18,7 @@ from clusterd.cli.verb import Noun
 
 
 class ContextDocument(TypedDict):
-    """A context, as `context list -o json` prints it."""
+    """A context. `chosen`: it is the current one. `doors`: the API addresses."""
 
     name: str
     cluster: str
@@ -28,29 +28,31 @@ class ContextDocument(TypedDict):
 
 
 def complete_contexts(
-    _: click.Context, __: click.Parameter, begun: str
+    _: click.Context, __: click.Parameter, prefix: str
 ) -> list[CompletionItem]:
-    """Return the names of contexts that begin so."""
-    return [CompletionItem(n) for n in contexts.names() if n.startswith(begun)]
+    """Complete context names."""
+    return [CompletionItem(n) for n in contexts.names() if n.startswith(prefix)]
 
 
 @click.group(cls=Noun)
 def context() -> None:
-    """Ask clusters elsewhere, with an access that `clusterctl user create` made.
+    """Select a remote cluster to work with.
+
+    A context is an access file created by `clusterctl user create`.
 
     Examples:
       clusterctl context add alice.access
       clusterctl context use prod
-      clusterctl --context prod status     this once
+      clusterctl --context prod status     for one command only
     """
 
 
 @context.command()
 @click.argument("file")
-@click.option("--name", help="What to call it; default: the cluster's name.")
+@click.option("--name", help="Name of the context.  [default: the cluster's name]")
 @session_options()
 def add(session: Session, file: str, name: str | None) -> int:
-    """Keep the access in FILE (- reads it from stdin), and use it from now on.
+    """Add a context from access file FILE (- for stdin) and switch to it.
 
     Examples:
       clusterctl context add alice.access
@@ -59,43 +61,45 @@ def add(session: Session, file: str, name: str | None) -> int:
     text = _read(file)
     try:
         access = parse_access_file(text)
-    except AccessFileError as fault:
-        hint = "make one on a node: clusterctl user create NAME"
-        raise UsageFault(f"{file} is no access: {fault}; {hint}") from None
+    except AccessFileError as error:
+        hint = "create one on a node: clusterctl user create NAME"
+        raise UsageFault(
+            f"{file} is not a valid access file: {error}; {hint}"
+        ) from None
     name = name or access.cluster
     if not name.replace("-", "").replace("_", "").replace(".", "").isalnum():
-        raise UsageFault(f'"{name}" is no name for a context')
+        raise UsageFault(f'invalid context name "{name}"')
     contexts.keep(name, text)
     contexts.choose(name)
     session.write(f"context {name}: {access.cluster} as {access.user}")
-    session.say("Back to this machine's daemon: clusterctl context use --none")
+    session.say("To switch back to the local daemon: clusterctl context use --none")
     return int(Exit.DONE)
 
 
 @context.command()
 @click.argument("name", required=False, shell_complete=complete_contexts)
-@click.option("--none", "is_none", is_flag=True, help="The daemon of this machine.")
+@click.option("--none", "is_none", is_flag=True, help="Switch to the local daemon.")
 @session_options()
 def use(session: Session, name: str | None, *, is_none: bool) -> int:
-    """Ask this cluster from now on.
+    """Switch to context NAME.
 
     Examples:
       clusterctl context use prod
       clusterctl context use --none
     """
     if is_none == bool(name):
-        raise UsageFault("say either a NAME or --none")
+        raise UsageFault("specify either NAME or --none")
     if name:
         _known(name)
     contexts.choose(name or "")
-    session.write(f"asking {name or 'the daemon of this machine'}")
+    session.write(f"using {name or 'the local daemon'}")
     return int(Exit.DONE)
 
 
 @context.command("list")
 @session_options(*FORMATS)
 def list_contexts(session: Session) -> int:
-    """List what can be asked.
+    """List the contexts; `*` marks the current one.
 
     Examples:
       clusterctl context list
@@ -111,7 +115,7 @@ def list_contexts(session: Session) -> int:
         ]
         session.tabulate(["", "NAME", "CLUSTER", "USER"], rows)
     else:
-        session.draw((line("none: the daemon of this machine is asked"),))
+        session.draw((line("no contexts; using the local daemon"),))
     return int(Exit.DONE)
 
 
@@ -119,22 +123,22 @@ def list_contexts(session: Session) -> int:
 @click.argument("name", shell_complete=complete_contexts)
 @session_options()
 def remove(session: Session, name: str) -> int:
-    """Forget an access; the user stays one until `clusterctl user remove`.
+    """Delete a context. The user remains valid until `clusterctl user remove`.
 
     Examples:
       clusterctl context remove prod
     """
     _known(name)
     contexts.forget(name)
-    session.write(f"context {name} is gone")
+    session.write(f"context {name} removed")
     return int(Exit.DONE)
 
 
 def _document(name: str, chosen: str) -> ContextDocument:
     try:
         access = parse_access_file(contexts.file_of(name).read_text())
-    except (OSError, AccessFileError) as fault:
-        raise UsageFault(f"{contexts.file_of(name)}: {fault}") from None
+    except (OSError, AccessFileError) as error:
+        raise UsageFault(f"{contexts.file_of(name)}: {error}") from None
     return ContextDocument(
         name=name,
         cluster=access.cluster,
@@ -147,7 +151,7 @@ def _document(name: str, chosen: str) -> ContextDocument:
 def _known(name: str) -> None:
     if name not in contexts.names():
         known = ", ".join(contexts.names()) or "none"
-        raise UsageFault(f'no context "{name}"; there are: {known}')
+        raise UsageFault(f'no context "{name}"; available: {known}')
 
 
 def _read(file: str) -> str:
@@ -156,4 +160,4 @@ def _read(file: str) -> str:
     except OSError as error:
         raise UsageFault(f"{file}: {(error.strerror or '').lower()}") from None
     except UnicodeDecodeError:
-        raise UsageFault(f"{file} is no text") from None
+        raise UsageFault(f"{file} is not a text file") from None

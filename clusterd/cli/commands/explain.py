@@ -1,4 +1,4 @@
-"""`clusterctl explain`: why a resource is where it is, and why not elsewhere."""
+"""`clusterctl explain`: show the reasons for a resource's placement."""
 
 import sys
 import time
@@ -34,11 +34,11 @@ from clusterd.policy.events import UnknownObjectError
 
 
 class ExplainOptions(TypedDict):
-    """What the command line says."""
+    """The arguments and options of `explain`."""
 
     resource: str
     node: str | None
-    asked: str | None
+    why_not_node: str | None
     file: str | None
     transition: str | None
     saved: str | None
@@ -47,62 +47,80 @@ class ExplainOptions(TypedDict):
 
 @click.command(cls=Verb)
 @click.argument("resource", shell_complete=complete_resources)
-@click.option("--node", help="Only this node.", shell_complete=complete_nodes)
 @click.option(
-    "--why-not", "asked", metavar="NODE", shell_complete=complete_nodes,
-    help="Every check of RESOURCE on NODE, up to the one that fails.",
+    "--node", help="Show only this node's scores.", shell_complete=complete_nodes
+)
+@click.option(
+    "--why-not", "why_not_node", metavar="NODE", shell_complete=complete_nodes,
+    help="Show the placement checks for NODE, up to the first that fails.",
 )  # fmt: skip
-@click.option("--cib", "file", metavar="FILE", help="Of a CIB; - is stdin. No daemon.")
-@click.option("--transition", metavar="ID", help="As it was when that was decided.")
-@click.option("--saved", metavar="DIR", help="Where saved inputs are, if elsewhere.")
-@click.option("--at", metavar="TIME", help="As if it were then: 2026-02-28T12:30Z.")
+@click.option(
+    "--cib",
+    "file",
+    metavar="FILE",
+    help="Read a CIB file (- for stdin); needs no daemon.",
+)
+@click.option(
+    "--transition", metavar="ID", help="Use the saved input of this transition."
+)
+@click.option("--saved", metavar="DIR", help="Directory of saved transition inputs.")
+@click.option(
+    "--at", metavar="TIME", help="Evaluate at this time, such as 2026-02-28T12:30Z."
+)
 @session_options()
 def explain(session: Session, **options: Unpack[ExplainOptions]) -> int:
-    """Say why RESOURCE is where it is, and not elsewhere.
+    """Explain why RESOURCE runs where it does, and not elsewhere.
 
-    The parts of each score add up to its total. Copies of a clone are told one by one.
+    Shows each node's score with the components that add up to it, separately for each
+    clone instance. Scheduler rule IDs such as PLC-33 are listed in
+    docs/reference/scheduler-rules.md.
 
     Examples:
       clusterctl explain vip
-      clusterctl explain vip --node node2  why there, or why not
+      clusterctl explain vip --node node2  the scores on one node
       clusterctl explain vip --why-not node2
       clusterctl explain vip --cib cib.xml
       clusterctl explain vip -o json       scores with their components
     """
-    asked, node = options["asked"], options["node"]
-    found = _answer(_scene(session, options), options["resource"], asked, node)
+    why_not_node, node = options["why_not_node"], options["node"]
+    report = _answer(_scene(session, options), options["resource"], why_not_node, node)
     if session.is_data:
-        session.data(ExplanationDocument, answer_document(found))
-    elif asked is not None:
-        session.draw(why_not_picture(found.asked, session.width, is_live=found.is_live))
+        session.data(ExplanationDocument, answer_document(report))
+    elif why_not_node is not None:
+        session.draw(
+            why_not_picture(report.asked, session.width, is_live=report.is_live)
+        )
     else:
-        session.draw(explain_picture(found, node, time.localtime, session.width))
+        session.draw(explain_picture(report, node, time.localtime, session.width))
     return 0
 
 
-def _answer(scene: Scene, resource: str, asked: str | None, node: str | None) -> Answer:
-    """Ask the scene. Raises AnswerFault for names nobody knows."""
+def _answer(
+    scenario: Scene, resource: str, why_not_node: str | None, node: str | None
+) -> Answer:
+    """Build the report. Raises AnswerFault for an unknown resource or node."""
     try:
-        found = answer(scene, resource, asked, curious=asked is None)
+        report = answer(
+            scenario, resource, why_not_node, with_what_if=why_not_node is None
+        )
     except UnknownObjectError as error:
-        members = scene.state.members if isinstance(scene, LiveScene) else ()
+        members = scenario.state.members if isinstance(scenario, LiveScene) else ()
         if error.what != "node" and resource in {each.name for each in members}:
-            text = f"{resource} is a node, no resource"
+            text = f"{resource} is a node, not a resource"
             hint = f"clusterctl node show {resource}"
-            fault = Fault(
+            failure = Fault(
                 code="E-UNKNOWN-RES", text=text, hint=hint, exit=Exit.NOT_FOUND
             )
-            raise ApiError(fault) from None
+            raise ApiError(failure) from None
         unknown = unknown_node if error.what == "node" else unknown_resource
         raise ApiError(unknown(error.name, error.known).fault) from None
-    known = {each.node for i in found.explanation.instances for each in i.nodes}
+    known = {each.node for i in report.explanation.instances for each in i.nodes}
     if node is not None and known and node not in known:
         raise ApiError(unknown_node(node, sorted(known)).fault)
-    return found
+    return report
 
 
 def _scene(session: Session, options: ExplainOptions) -> Scene:
-    """Return what is to be looked at."""
     at = instant_of(options["at"]) if options["at"] is not None else None
     if options["transition"] is not None:
         return replay(options["transition"], options["saved"]).scene

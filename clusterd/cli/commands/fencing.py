@@ -1,4 +1,4 @@
-"""`clusterctl fencing`: status, test, history, device."""
+"""`clusterctl fencing status`, `test`, `history` and `device`."""
 
 from typing import cast
 
@@ -29,12 +29,12 @@ from clusterd.state.fencing_documents import (
 )
 
 TEST_SECONDS = 60.0
-"""Management boards are slow, and each is asked from every node."""
+"""Seconds; management controllers are slow, and each is queried from every node."""
 
 
 @click.group(cls=Noun)
 def fencing() -> None:
-    """See whether lost nodes can be made harmless, and how long that takes.
+    """Inspect, test and configure fencing.
 
     Examples:
       clusterctl fencing status
@@ -49,9 +49,9 @@ fencing.borrow("clusterd.cli.commands.fencing_level", "level")
 @fencing.command()
 @session_options(*WHOLE)
 def status(session: Session) -> int:
-    """Show devices, the chain of timeouts of each node, and the last fencings.
+    """Show the fence devices, each node's timeouts and recent fencing actions.
 
-    Exit code 2 if a node cannot be fenced.
+    Exits with 2 if a node cannot be fenced.
 
     Examples:
       clusterctl fencing status
@@ -68,21 +68,25 @@ def status(session: Session) -> int:
 
 @fencing.command()
 @click.argument("node", shell_complete=complete_nodes)
-@click.option("--dry-run", is_flag=True, help="Call nobody; show what would be done.")
+@click.option(
+    "--dry-run",
+    is_flag=True,
+    help="Show the fencing steps without contacting any device.",
+)
 @session_options()
 def test(session: Session, node: str, dry_run: bool) -> int:  # noqa: FBT001  # click.
-    """Ask every device of a node for its status, from every other node.
+    """Query the status of NODE's fence devices from every other node.
 
-    Nothing is switched. Exit code 2 if a device could not be asked from somewhere.
+    No node is powered off or reset. Exits with 2 if any query fails.
 
     Examples:
       clusterctl fencing test node1
       clusterctl fencing test node1 --dry-run
     """
     limit = session.timeout or TEST_SECONDS
-    asked: dict[str, Json] = {"node": node, "dry_run": dry_run}
-    answer = session.client().request("fencing-test", asked, limit)
-    document = cast("FencingTestDocument", answer)
+    args: dict[str, Json] = {"node": node, "dry_run": dry_run}
+    response = session.client().request("fencing-test", args, limit)
+    document = cast("FencingTestDocument", response)
     if session.is_data:
         session.data(FencingTestDocument, document)
     else:
@@ -96,7 +100,7 @@ def test(session: Session, node: str, dry_run: bool) -> int:  # noqa: FBT001  # 
 @click.argument("node", required=False, shell_complete=complete_nodes)
 @session_options(*FORMATS)
 def history(session: Session, node: str | None) -> int:
-    """Show who was fenced, by what and why; the newest last.
+    """List past fencing actions with their reasons, newest last.
 
     Examples:
       clusterctl fencing history
@@ -109,15 +113,16 @@ def history(session: Session, node: str | None) -> int:
     elif found:
         session.draw(history_picture(found, document["now_wall"], session.width))
     else:
-        session.draw((line("nobody was fenced"),))
+        session.draw((line("no fencing actions recorded"),))
     return int(Exit.DONE)
 
 
 @fencing.group(cls=Noun)
 def device() -> None:
-    """Look at the fence devices.
+    """List and show fence devices.
 
-    They are resources with an agent `fence:...`, made and changed as all others.
+    A fence device is a resource with a `fence:...` agent. Create and change it like any
+    other resource.
 
     Examples:
       clusterctl fencing device list
@@ -139,7 +144,7 @@ def list_devices(session: Session) -> int:
     elif devices:
         session.draw(devices_picture(devices, session.width))
     else:
-        session.draw((line("there is no fence device"),))
+        session.draw((line("no fence devices are configured"),))
     return int(Exit.DONE)
 
 
@@ -147,7 +152,7 @@ def list_devices(session: Session) -> int:
 @click.argument("name")
 @session_options(*FORMATS)
 def show(session: Session, name: str) -> int:
-    """Show one device and which nodes it would fence.
+    """Show one device and the nodes it can fence.
 
     Examples:
       clusterctl fencing device show ipmi1
@@ -156,7 +161,7 @@ def show(session: Session, name: str) -> int:
     devices = [each for each in document["devices"] if each["name"] == name]
     if not devices:
         known = ", ".join(each["name"] for each in document["devices"]) or "none"
-        raise UsageFault(f"{name} is no fence device; there are: {known}")
+        raise UsageFault(f'no fence device "{name}"; available: {known}')
     targets = [
         each["node"]
         for each in document["targets"]
@@ -165,7 +170,7 @@ def show(session: Session, name: str) -> int:
     if session.is_data:
         session.data(FenceDeviceDocument, {**devices[0], "targets": targets})
     else:
-        fences = line(f"fences {', '.join(targets) or 'nobody'}")
+        fences = line(f"fences {', '.join(targets) or 'no nodes'}")
         session.draw((*devices_picture(devices, session.width), fences))
     return int(Exit.DONE)
 

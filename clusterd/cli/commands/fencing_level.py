@@ -1,4 +1,4 @@
-"""`clusterctl fencing level`: which devices fence a node, one level after the other."""
+"""`clusterctl fencing level`: edit the fencing topology."""
 
 from collections.abc import Iterator
 from typing import TypedDict, Unpack
@@ -32,9 +32,9 @@ _LEVEL = click.IntRange(1, 9)
 
 
 class LevelDocument(TypedDict):
-    """The devices that fence a node together, if those of lower levels failed.
+    """A fencing level: devices that are used together if all lower levels fail.
 
-    `target`: a node, or `pattern=...` or `attribute=...` for several.
+    `target`: a node name, or `pattern=...` or `attribute=...` for several nodes.
     """
 
     target: str
@@ -44,9 +44,10 @@ class LevelDocument(TypedDict):
 
 @click.group(cls=Noun)
 def level() -> None:
-    """Say which devices fence a node: all of a level, and the next one if that fails.
+    """Manage fencing levels (the fencing topology).
 
-    A node without levels is fenced by any device that can.
+    All devices of a level must succeed; otherwise the next level is tried. A node
+    without levels is fenced by any device that can fence it.
 
     Examples:
       clusterctl fencing level add node1 ipmi1
@@ -59,7 +60,7 @@ def _levels(text: str) -> list[LevelDocument]:
     known = node.plain() if node is not None else None
     found: list[LevelDocument] = []
     for each in known if isinstance(known, list) else ():
-        assert isinstance(each, dict), "what is in force was read before"
+        assert isinstance(each, dict), "the configuration has been validated"
         devices = each.get("devices")
         key = next(key for key in ("node", "pattern", "attribute") if key in each)
         value = f"{each[key]}={each['value']}" if "value" in each else f"{each[key]}"
@@ -76,7 +77,7 @@ def _levels(text: str) -> list[LevelDocument]:
 @level.command("list")
 @session_options(*FORMATS)
 def list_levels(session: Session) -> int:
-    """List the levels of all nodes.
+    """List the fencing levels of all nodes.
 
     Examples:
       clusterctl fencing level list
@@ -89,14 +90,18 @@ def list_levels(session: Session) -> int:
         rows = [(e["target"], str(e["level"]), ", ".join(e["devices"])) for e in found]
         session.tabulate(("NODE", "LEVEL", "DEVICES"), rows)
     else:
-        session.say("no levels: each node is fenced by any device that can")
+        session.say(
+            "no fencing levels: each node is fenced by any device that can fence it"
+        )
     return int(Exit.DONE)
 
 
 @level.command()
 @click.argument("node", shell_complete=complete_nodes)
 @click.argument("devices", nargs=-1, required=True, shell_complete=complete_resources)
-@click.option("--level", "number", type=_LEVEL, help="Which.  [default: the next]")
+@click.option(
+    "--level", "number", type=_LEVEL, help="Level number.  [default: the next one]"
+)
 @writing_options
 @session_options()
 def add(
@@ -106,9 +111,10 @@ def add(
     number: int | None,
     **options: Unpack[WritingOptions],
 ) -> int:
-    """Fence NODE by all of DEVICES together, if the levels before have failed.
+    """Add a level that fences NODE with all DEVICES if the lower levels fail.
 
-    Two power supplies need two devices on one level: both must be off at once.
+    For redundant power supplies, put both devices on one level so that both are off at
+    the same time.
 
     Examples:
       clusterctl fencing level add node1 ipmi1
@@ -117,17 +123,19 @@ def add(
 
     def edit(text: str) -> Iterator[Edit]:
         known = [each for each in _levels(text) if each["target"] == node]
-        wanted = number or max((each["level"] for each in known), default=0) + 1
-        taken = next((each for each in known if each["level"] == wanted), None)
-        if taken is not None and taken["devices"] == list(devices):
+        index = number or max((each["level"] for each in known), default=0) + 1
+        existing = next((each for each in known if each["level"] == index), None)
+        if existing is not None and existing["devices"] == list(devices):
             return
-        if taken is not None:
-            said = f"level {wanted} of {node} is {', '.join(taken['devices'])}"
-            raise UsageFault(f"{said}; to change it, delete it first")
+        if existing is not None:
+            message = (
+                f"level {index} of {node} already has {', '.join(existing['devices'])}"
+            )
+            raise UsageFault(f"{message}; to change it, delete it first")
         yield from listing_nodes(session, text)
         fields = (
             ("node", quoted(node)),
-            ("level", str(wanted)),
+            ("level", str(index)),
             ("devices", Items(tuple(quoted(each) for each in devices))),
         )
         yield Add((_SECTION,), Block(fields))
@@ -146,22 +154,22 @@ def delete(
     number: int | None,
     **options: Unpack[WritingOptions],
 ) -> int:
-    """Delete a level of NODE, or all of them.
+    """Delete one fencing level of NODE, or all of them.
 
     Examples:
       clusterctl fencing level delete node1 2
     """
 
     def edit(text: str) -> Iterator[Edit]:
-        gone = [
-            place
-            for place, each in enumerate(_levels(text))
+        matches = [
+            index
+            for index, each in enumerate(_levels(text))
             if each["target"] == node and number in (None, each["level"])
         ]
-        if not gone:
+        if not matches:
             known = (f"{e['level']} of {e['target']}" for e in _levels(text))
-            wanted = f"{number} of {node}" if number else f"of {node}"
-            raise UnknownObjectError("fencing level", wanted, tuple(known))
-        yield from (Drop((_SECTION, place)) for place in reversed(gone))
+            label = f"{number} of {node}" if number else f"of {node}"
+            raise UnknownObjectError("fencing level", label, tuple(known))
+        yield from (Drop((_SECTION, index)) for index in reversed(matches))
 
     return rewrite(session, edit, options)

@@ -1,4 +1,4 @@
-"""`clusterctl group`: resources that live on one node and start in order."""
+"""`clusterctl group`: resources that run on one node and start in order."""
 
 from collections.abc import Iterator
 from typing import Unpack
@@ -26,7 +26,7 @@ _MEMBERS = click.argument(
 
 @click.group(cls=Noun)
 def group() -> None:
-    """Keep resources together on one node, started one after the other.
+    """Manage groups, whose members run on one node and start in order.
 
     Examples:
       clusterctl group create office vip scheduler
@@ -59,16 +59,16 @@ def create(
     members: tuple[str, ...],
     **options: Unpack[WritingOptions],
 ) -> int:
-    """Create the group NAME of MEMBERS, first to start first.
+    """Create group NAME from MEMBERS, listed in start order.
 
     Examples:
       clusterctl group create office vip scheduler --dry-run
     """
-    made = Block((("members", Items(tuple(quoted(each) for each in members))),))
+    definition = Block((("members", Items(tuple(quoted(each) for each in members))),))
 
     def edit(text: str) -> Iterator[Edit]:
-        if not exists_unchanged(text, ("groups", name), plain_of(made)):
-            yield Put(("groups", name), made)
+        if not exists_unchanged(text, ("groups", name), plain_of(definition)):
+            yield Put(("groups", name), definition)
 
     return rewrite(session, edit, options)
 
@@ -76,7 +76,7 @@ def create(
 @group.command()
 @click.argument("name", shell_complete=complete_resources)
 @_MEMBERS
-@click.option("--before", metavar="MEMBER", help="Start them before this one.")
+@click.option("--before", metavar="MEMBER", help="Insert before this member.")
 @writing_options
 @session_options()
 def add(
@@ -86,7 +86,7 @@ def add(
     before: str | None,
     **options: Unpack[WritingOptions],
 ) -> int:
-    """Put MEMBERS into the group NAME: last, or before another member.
+    """Add MEMBERS to group NAME, at the end unless --before is given.
 
     Examples:
       clusterctl group add office cache
@@ -123,7 +123,7 @@ def remove(
     members: tuple[str, ...],
     **options: Unpack[WritingOptions],
 ) -> int:
-    """Take MEMBERS out of the group NAME; they go on as resources of their own.
+    """Remove MEMBERS from group NAME; they remain as separate resources.
 
     Examples:
       clusterctl group remove office cache
@@ -131,8 +131,8 @@ def remove(
 
     def edit(text: str) -> Iterator[Edit]:
         path = (*path_of(text, name, "groups"), "members")
-        gone = [n for n, each in enumerate(_members(text, name)) if each in members]
-        yield from (Drop((*path, place)) for place in reversed(gone))
+        matches = [n for n, each in enumerate(_members(text, name)) if each in members]
+        yield from (Drop((*path, index)) for index in reversed(matches))
 
     return rewrite(session, edit, options)
 
@@ -140,7 +140,12 @@ def remove(
 @group.command()
 @click.argument("name", shell_complete=complete_resources)
 @click.argument("fields", nargs=-1, metavar="[FIELD=VALUE]...")
-@click.option("--meta", multiple=True, metavar="FIELD=VALUE", help="For all members.")
+@click.option(
+    "--meta",
+    multiple=True,
+    metavar="FIELD=VALUE",
+    help="Meta attribute for all members.",
+)
 @writing_options
 @session_options()
 def update(
@@ -150,7 +155,7 @@ def update(
     meta: tuple[str, ...],
     **options: Unpack[WritingOptions],
 ) -> int:
-    """Change the settings of the group NAME; an empty value removes one.
+    """Change the settings of group NAME; an empty value removes a setting.
 
     Examples:
       clusterctl group update office ordered=false
@@ -170,9 +175,9 @@ def update(
 @writing_options
 @session_options()
 def delete(session: Session, name: str, **options: Unpack[WritingOptions]) -> int:
-    """Dissolve the group NAME; its members go on as resources of their own.
+    """Delete group NAME; its members remain as separate resources.
 
-    With the members: clusterctl resource delete.
+    To delete the members as well, use `clusterctl resource delete`.
 
     Examples:
       clusterctl group delete office --dry-run

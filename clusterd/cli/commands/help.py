@@ -1,4 +1,4 @@
-"""`clusterctl help`: of a command, of what went wrong; works without a daemon."""
+"""`clusterctl help`: explain a command, error code or exit code, without a daemon."""
 
 import click
 
@@ -32,19 +32,23 @@ def help_(ctx: click.Context, words: tuple[str, ...]) -> int:
 
 
 def _about(context: click.Context, words: tuple[str, ...]) -> str:
-    """Return the help of the command these words name. Raises AnswerFault."""
+    """Return the help of the command that `words` names. Raises AnswerFault."""
     for word in words:
         command = context.command
-        inner = (
+        subcommand = (
             command.get_command(context, word)
             if isinstance(command, click.Group)
             else None
         )
-        if inner is None:
-            text = f'nothing is known of "{word}"'
-            meant = meant_by(" ".join(words))
-            hint = f"clusterctl {meant}" if meant else f"{context.command_path} --help"
-            fault = Fault(code="E-USAGE", text=text, hint=hint, exit=Exit.USAGE)
-            raise ApiError(fault)
-        context = click.Context(inner, info_name=word, parent=context)
+        if subcommand is None:
+            text = f'unknown help topic "{word}"'
+            equivalent = meant_by(" ".join(words))
+            hint = (
+                f"clusterctl {equivalent}"
+                if equivalent
+                else f"{context.command_path} --help"
+            )
+            error = Fault(code="E-USAGE", text=text, hint=hint, exit=Exit.USAGE)
+            raise ApiError(error)
+        context = click.Context(subcommand, info_name=word, parent=context)
     return context.get_help()

@@ -1,4 +1,4 @@
-"""`clusterctl history` and `events`: what happened, and what happens."""
+"""`clusterctl history` and `clusterctl events`."""
 
 import time
 from typing import TypedDict, cast
@@ -32,11 +32,11 @@ from clusterd.state.documents import (
 from clusterd.state.views.incidents import incident_concerns, incidents
 
 ALL = 500
-"""Entries that the cluster keeps."""
+"""The number of history entries that the cluster keeps."""
 
 
 class TransitionDifferenceDocument(TypedDict):
-    """What was different when two transitions were decided."""
+    """The differences between the scheduler inputs of two transitions."""
 
     old: str
     new: str
@@ -44,14 +44,14 @@ class TransitionDifferenceDocument(TypedDict):
 
 
 class EventDocument(TypedDict):
-    """A line of `events`: something that happened."""
+    """One line of `clusterctl events`."""
 
     event: HistoryDocument
 
 
 @click.group(cls=DefaultNoun)
 def history() -> None:
-    """Show what happened: each cause, and what followed from it.
+    """Show past incidents, each with its cause and effects.
 
     `history NAME` is short for `history list NAME`.
 
@@ -65,17 +65,17 @@ def history() -> None:
 @history.command("list")
 @click.argument("names", nargs=-1, shell_complete=complete_names)
 @click.option(
-    "--since", metavar="TIME", help="Only what began after it: 2h (ago) or 06:00."
+    "--since", metavar="TIME", help="Only incidents since this time: 2h (ago) or 06:00."
 )
 @click.option(
     "--limit", type=click.IntRange(1, ALL), default=20, show_default=True,
-    help="How many, the newest.",
+    help="Number of most recent incidents to show.",
 )  # fmt: skip
 @session_options(*FORMATS)
 def list_incidents(
     session: Session, names: tuple[str, ...], since: str | None, limit: int
 ) -> int:
-    """Show the incidents of the cluster, or of some nodes and resources.
+    """List all incidents, or those of the named nodes and resources.
 
     Examples:
       clusterctl history list --since 06:00
@@ -95,7 +95,7 @@ def list_incidents(
             incidents_picture(found, wanted, now_wall(), time.localtime, session.width)
         )
     else:
-        session.say("nothing happened")
+        session.say("no incidents found")
     return int(Exit.DONE)
 
 
@@ -109,7 +109,7 @@ def _begin(since: str | None) -> float:
 
 
 def _names(session: Session, names: tuple[str, ...]) -> frozenset[str]:
-    """Return the names and those of everything inside. Raises AnswerFault."""
+    """Return the names and those of their members. Raises AnswerFault."""
     if not names:
         return frozenset()
     document = cast("StatusDocument", session.ask("status"))
@@ -118,8 +118,8 @@ def _names(session: Session, names: tuple[str, ...]) -> frozenset[str]:
 
 
 def _incidents(session: Session) -> list[IncidentDocument]:
-    answer = session.ask("history", {"limit": ALL})
-    entries = answer.get("entries") if isinstance(answer, dict) else []
+    response = session.ask("history", {"limit": ALL})
+    entries = response.get("entries") if isinstance(response, dict) else []
     return incidents(cast("list[HistoryDocument]", entries))
 
 
@@ -127,7 +127,7 @@ def _incidents(session: Session) -> list[IncidentDocument]:
 @click.argument("name", metavar="ID")
 @session_options(*FORMATS)
 def show(session: Session, name: str) -> int:
-    """Show one incident in full. ID as in the list, or that of a transition.
+    """Show one incident in full. ID is an incident ID or a transition ID.
 
     Examples:
       clusterctl history show 66
@@ -151,7 +151,11 @@ def _is_called(incident: IncidentDocument, name: str) -> bool:
 
 
 def _unknown(name: str, known: list[IncidentDocument]) -> Fault:
-    kept = f"{known[0]['id']} to {known[-1]['id']} are kept" if known else "none is"
+    kept = (
+        f"available: {known[0]['id']} to {known[-1]['id']}"
+        if known
+        else "the history is empty"
+    )
     return Fault(
         code="E-UNKNOWN-INCIDENT",
         text=f"no incident {name}; {kept}",
@@ -163,17 +167,18 @@ def _unknown(name: str, known: list[IncidentDocument]) -> Fault:
 @history.command()
 @click.argument("old")
 @click.argument("new")
-@click.option("--saved", metavar="DIR", help="Where saved inputs are, if elsewhere.")
+@click.option("--saved", metavar="DIR", help="Directory of saved transition inputs.")
 @session_options()
 def diff(session: Session, old: str, new: str, saved: str | None) -> int:
-    """Show what was different when two transitions were decided; exit 10 if any.
+    """Compare the scheduler inputs of two transitions; exit 10 if they differ.
 
-    The node that coordinated then has their inputs. IDs: clusterctl history show.
+    Run this on the node that was coordinator at the time, which saved the inputs.
+    `clusterctl history show` prints transition IDs.
 
     Examples:
       clusterctl history diff 2-16 2-17
     """
-    # The policy's types: only this verb pays for them.
+    # Deferred: these load the scheduler.
     from clusterd.cli.replay import load_saved  # noqa: PLC0415
     from clusterd.state.views.differences import differences  # noqa: PLC0415
 
@@ -183,18 +188,24 @@ def diff(session: Session, old: str, new: str, saved: str | None) -> int:
         data = TransitionDifferenceDocument(old=old, new=new, differences=found)
         session.data(TransitionDifferenceDocument, data)
     else:
-        session.write("\n".join(found) or "no difference")
+        session.write("\n".join(found) or "no differences")
     return int(Exit.DIFFERS if found else Exit.DONE)
 
 
 @click.command(cls=Verb)
-@click.option("-f", "--follow", is_flag=True, help="Go on; Ctrl-C ends.")
 @click.option(
-    "--since", metavar="TIME", help="Only what came after it: 2h (ago) or 06:00."
+    "-f", "--follow", is_flag=True, help="Keep printing new events until Ctrl-C."
 )
-@click.option("--since-index", type=int, help="Only what came after this index.")
-@click.option("--resource", shell_complete=complete_resources, help="Only this one.")
-@click.option("--node", shell_complete=complete_nodes, help="Only this one.")
+@click.option(
+    "--since", metavar="TIME", help="Only events since this time: 2h (ago) or 06:00."
+)
+@click.option("--since-index", type=int, help="Only events after this log index.")
+@click.option(
+    "--resource",
+    shell_complete=complete_resources,
+    help="Only events of this resource.",
+)
+@click.option("--node", shell_complete=complete_nodes, help="Only events of this node.")
 @session_options("table", "json")
 def events(
     session: Session,
@@ -205,7 +216,7 @@ def events(
     *,
     follow: bool,
 ) -> int:
-    """Print what happens as it happens; with -o json one object in each line.
+    """Print or follow cluster events. With -o json, one object per line.
 
     Examples:
       clusterctl events --since 1h
@@ -220,7 +231,7 @@ def events(
         "node": node,
     }
     limit = session.timeout or TIMEOUT
-    width = session.width if session.is_terminal else None  # Pipes: a line an event.
+    width = session.width if session.is_terminal else None  # Do not wrap in a pipe.
     with session.stream("events", args, limit, endless=follow) as stream:
         for event in stream:
             entry = cast("HistoryDocument", event)

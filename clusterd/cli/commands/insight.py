@@ -1,4 +1,4 @@
-"""`clusterctl metrics` and `log`: what else the daemon tells."""
+"""`clusterctl log` and `clusterctl metrics`."""
 
 import os
 import shutil
@@ -16,7 +16,7 @@ UNIT = "clusterd.service"
 
 
 class MetricsDocument(TypedDict):
-    """Metrics in the text format of Prometheus."""
+    """Metrics in the Prometheus text format."""
 
     text: str
 
@@ -24,28 +24,36 @@ class MetricsDocument(TypedDict):
 @click.command(cls=Verb)
 @session_options("table", "json")
 def metrics(session: Session) -> int:
-    """Print the metrics of this node in the text format of Prometheus.
+    """Print this node's metrics in the Prometheus text format.
 
-    To have them scraped, start the daemon with `--metrics HOST:PORT`.
+    To serve them for scraping, start the daemon with `--metrics HOST:PORT`.
 
     Examples:
       clusterctl metrics | grep resource_state
     """
-    answer = cast("MetricsDocument", session.ask("metrics"))
+    response = cast("MetricsDocument", session.ask("metrics"))
     if session.is_data:
-        session.data(MetricsDocument, answer)
+        session.data(MetricsDocument, response)
     else:
-        session.write(answer["text"].rstrip("\n"))
+        session.write(response["text"].rstrip("\n"))
     return int(Exit.DONE)
 
 
 @click.command(cls=Verb)
-@click.option("-f", "--follow", is_flag=True, help="Go on; Ctrl-C ends.")
-@click.option("--since", metavar="TIME", help='Such as "1 hour ago" or 06:00.')
+@click.option(
+    "-f", "--follow", is_flag=True, help="Keep printing new lines until Ctrl-C."
+)
+@click.option(
+    "--since",
+    metavar="TIME",
+    help='Only lines since this time, such as "1 hour ago" or 06:00.',
+)
 @click.option("--grep", "pattern", metavar="PATTERN", help="Only lines that match.")
-@click.option("-n", "--lines", type=int, default=100, show_default=True)
+@click.option(
+    "-n", "--lines", type=int, default=100, show_default=True, help="Number of lines."
+)
 def log(since: str | None, pattern: str | None, lines: int, *, follow: bool) -> int:
-    """Show the log of this node's daemon, from the journal.
+    """Show the local daemon's log from the systemd journal.
 
     Examples:
       clusterctl log -f
@@ -57,11 +65,11 @@ def log(since: str | None, pattern: str | None, lines: int, *, follow: bool) -> 
             Fault(
                 code="E-NO-JOURNAL",
                 text="this machine has no systemd journal",
-                hint="the daemon writes to its standard error: look where that goes",
+                hint="the daemon logs to stderr; check where that is redirected",
             )
         )
-    words = [program, "--unit", UNIT, "--output", "short-iso", "--lines", str(lines)]
-    words += ["--follow"] if follow else ["--no-pager"]
-    words += [f"--since={since}"] if since else []
-    words += [f"--grep={pattern}"] if pattern else []
-    os.execv(program, words)  # noqa: S606  # From here on it is journalctl.
+    command = [program, "--unit", UNIT, "--output", "short-iso", "--lines", str(lines)]
+    command += ["--follow"] if follow else ["--no-pager"]
+    command += [f"--since={since}"] if since else []
+    command += [f"--grep={pattern}"] if pattern else []
+    os.execv(program, command)  # noqa: S606  # Replaces this process.

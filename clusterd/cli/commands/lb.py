@@ -1,4 +1,4 @@
-"""`clusterctl lb`: the load balancers, and the servers behind them."""
+"""`clusterctl lb`: inspect HAProxy load balancers and drain their servers."""
 
 from typing import TypedDict, cast
 
@@ -13,7 +13,7 @@ from clusterd.state.documents import BalancerDocument
 
 
 class ServerStateDocument(TypedDict):
-    """The state a server has from now on, and the `nodes` that obeyed."""
+    """A server's new state, and the `nodes` on which it was set."""
 
     server: str
     state: str
@@ -22,9 +22,9 @@ class ServerStateDocument(TypedDict):
 
 @click.group(cls=Noun)
 def lb() -> None:
-    """Look at what HAProxy balances, on all nodes at once.
+    """Inspect HAProxy and drain its servers, on all nodes at once.
 
-    It knows the resources with the agent `clusterd:HAProxy`.
+    Applies to resources with the agent `clusterd:HAProxy`.
 
     Examples:
       clusterctl lb list
@@ -34,14 +34,14 @@ def lb() -> None:
 
 
 def _ask(session: Session, resource: str | None) -> list[BalancerDocument]:
-    answer = session.ask("balancers", {"resource": resource})
-    return cast("dict[str, list[BalancerDocument]]", answer)["balancers"]
+    response = session.ask("balancers", {"resource": resource})
+    return cast("dict[str, list[BalancerDocument]]", response)["balancers"]
 
 
 @lb.command("list")
 @session_options(*FORMATS)
 def list_balancers(session: Session) -> int:
-    """List the load balancers with how many servers each of them can use.
+    """List the load balancers and how many of their servers are up.
 
     Examples:
       clusterctl lb list
@@ -52,7 +52,7 @@ def list_balancers(session: Session) -> int:
     elif found:
         session.draw(balancers_picture(found, session.width))
     else:
-        session.say("no resource with the agent clusterd:HAProxy runs")
+        session.say("no clusterd:HAProxy resource is running")
     return int(Exit.DONE)
 
 
@@ -60,9 +60,9 @@ def list_balancers(session: Session) -> int:
 @click.argument("resource", shell_complete=complete_resources)
 @session_options(*FORMATS)
 def show(session: Session, resource: str) -> int:
-    """Show the frontends, backends and servers of RESOURCE, and who sees them how.
+    """Show the frontends, backends and servers of RESOURCE as seen by each node.
 
-    Exit code 2 if a backend has no server on some node.
+    Exits with 2 if a backend has no usable server on some node.
 
     Examples:
       clusterctl lb show haproxy
@@ -74,7 +74,7 @@ def show(session: Session, resource: str) -> int:
     elif found:
         session.draw(servers_picture(found, session.width))
     else:
-        session.say(f"{resource} runs nowhere, or is no clusterd:HAProxy")
+        session.say(f"{resource} is not running or is not a clusterd:HAProxy resource")
     lines = [line for each in found for line in each["servers"] if not line["name"]]
     is_down = any(line["status"].startswith("DOWN") for line in lines)
     return int(Exit.NO if is_down else Exit.DONE)
@@ -85,10 +85,10 @@ def show(session: Session, resource: str) -> int:
 @click.argument("server", metavar="BACKEND/SERVER")
 @session_options()
 def drain(session: Session, resource: str, server: str) -> int:
-    """Send no new clients to a server; those it has may finish.
+    """Stop sending new connections to a server; existing ones may finish.
 
-    All copies of RESOURCE are told. It lasts until `enable`, or until HAProxy reads
-    its configuration anew.
+    Applies to all instances of RESOURCE, until `enable` is run or HAProxy reloads its
+    configuration.
 
     Examples:
       clusterctl lb drain haproxy api/node1
@@ -101,7 +101,7 @@ def drain(session: Session, resource: str, server: str) -> int:
 @click.argument("server", metavar="BACKEND/SERVER")
 @session_options()
 def enable(session: Session, resource: str, server: str) -> int:
-    """Send clients to a server again.
+    """Resume sending connections to a server.
 
     Examples:
       clusterctl lb enable haproxy api/node1
@@ -110,12 +110,16 @@ def enable(session: Session, resource: str, server: str) -> int:
 
 
 def _set(session: Session, resource: str, server: str, state: str) -> int:
-    asked = {"resource": resource, "server": server, "state": state}
-    answer = cast("ServerStateDocument", session.change("server-state", asked))
+    args = {"resource": resource, "server": server, "state": state}
+    response = cast("ServerStateDocument", session.change("server-state", args))
     if session.is_data:
-        session.data(ServerStateDocument, answer)
+        session.data(ServerStateDocument, response)
     else:
-        nodes = ", ".join(answer["nodes"])
-        done = "gets clients again" if state == "ready" else "gets no new clients"
-        session.write(f"{server} {done} from {resource} on {nodes}")
+        nodes = ", ".join(response["nodes"])
+        effect = (
+            "receives connections again"
+            if state == "ready"
+            else "receives no new connections"
+        )
+        session.write(f"{server} {effect} from {resource} on {nodes}")
     return int(Exit.DONE)

@@ -1,4 +1,4 @@
-"""`clusterctl maintenance on|off`: hands off, without stopping anything."""
+"""`clusterctl maintenance`: stop managing resources without stopping them."""
 
 from typing import Unpack
 
@@ -34,14 +34,14 @@ def maintenance(
     state: str,
     node: str | None,
     resource: str | None,
-    lasting: float | None,
+    duration: float | None,
     until: str | None,
     message: str,
-    **manner: Unpack[MannerOptions],
+    **options: Unpack[MannerOptions],
 ) -> int:
-    """Take the cluster's hands off everything, a node or a resource; or back on.
+    """Turn maintenance mode on or off for the cluster, a node or a resource.
 
-    Services keep running; the cluster neither monitors nor restarts them.
+    Resources keep running, but the cluster neither monitors nor restarts them.
 
     Examples:
       clusterctl maintenance on --for 1h -m "switch firmware"
@@ -55,7 +55,7 @@ def maintenance(
         "node": node,
         "resource": resource,
         "message": message,
-        "until_wall": end_of(lasting, until),
+        "until_wall": end_of(duration, until),
     }
     undo = f"clusterctl maintenance off{flags}" if state == "on" else ""
-    return carry_out(session, "maintenance", args, Manner(**manner), undo=undo)
+    return carry_out(session, "maintenance", args, Manner(**options), undo=undo)

@@ -1,4 +1,4 @@
-"""`clusterctl move`: an action, not a constraint."""
+"""`clusterctl move`: move a resource once, without adding a constraint."""
 
 from typing import Unpack
 
@@ -27,18 +27,18 @@ def move(
     resource: str,
     node: str | None,
     message: str,
-    **manner: Unpack[MannerOptions],
+    **options: Unpack[MannerOptions],
 ) -> int:
     """Move RESOURCE to NODE, or to the best other node.
 
-    Nothing stays in the configuration. It is refused when the resource would
-    come back at once, and says why. Of a promotable clone the promoted role moves.
+    No constraint is added. If the resource would immediately move back, the move is
+    rejected with the reason. For a promotable clone, the promoted role moves.
 
     Examples:
-      clusterctl move vip                  to wherever is best, but not here
+      clusterctl move vip                  to the best other node
       clusterctl move vip node2 -m "disk swap"
-      clusterctl move vip node2 --dry-run  what would happen
-      clusterctl move db-clone node2       another copy is the primary one
+      clusterctl move vip node2 --dry-run  preview the move
+      clusterctl move db-clone node2       promote the instance on node2
     """
     args = {"resource": resource, "node": node, "message": message}
-    return carry_out(session, "move", args, Manner(**manner))
+    return carry_out(session, "move", args, Manner(**options))

@@ -1,4 +1,4 @@
-"""`clusterctl node`: list, show, attr, link, confirm-off, remove, standby, online."""
+"""`clusterctl node list`, `show`, `confirm-off`, `fence`, `remove`, and the group."""
 
 import time
 from typing import Unpack, cast
@@ -29,7 +29,7 @@ from clusterd.state.documents import HistoryDocument, NodeDocument, StatusDocume
 
 @click.group(cls=Noun)
 def node() -> None:
-    """Look at the nodes, and vouch for lost ones.
+    """Inspect, fence and remove nodes.
 
     Examples:
       clusterctl node list
@@ -48,7 +48,7 @@ node.add_command(online)
 @node.command("list")
 @session_options(*FORMATS)
 def list_nodes(session: Session) -> int:
-    """List the nodes with what is known of them.
+    """List the nodes and their states.
 
     Examples:
       clusterctl node list
@@ -66,19 +66,19 @@ def list_nodes(session: Session) -> int:
 @click.argument("name", shell_complete=complete_nodes)
 @session_options(*FORMATS)
 def show(session: Session, name: str) -> int:
-    """Show one node: its state, what runs there, what happened there.
+    """Show a node's state, resources and recent history.
 
     Examples:
       clusterctl node show node1
     """
     document = cast("StatusDocument", session.ask("status"))
-    narrow = narrowed(document, [name])
-    if not narrow["nodes"]:
-        raise UsageFault(f"{name} is no node; try: clusterctl resource show {name}")
+    selected = narrowed(document, [name])
+    if not selected["nodes"]:
+        raise UsageFault(f"{name} is not a node; try: clusterctl resource show {name}")
     if session.is_data:
-        session.data(NodeDocument, narrow["nodes"][0])
+        session.data(NodeDocument, selected["nodes"][0])
         return int(Exit.DONE)
-    _draw(session, narrow)
+    _draw(session, selected)
     here = [each for each in leaves(document["resources"]) if name in each["nodes"]]
     if here:
         shown = resources_picture({**document, "resources": here}, session.width)
@@ -93,12 +93,12 @@ def _draw(session: Session, document: StatusDocument) -> None:
 
 
 def _recent(session: Session, name: str) -> Picture:
-    answer = session.ask("history", {"node": name, "limit": 10})
-    entries = answer.get("entries") if isinstance(answer, dict) else []
+    response = session.ask("history", {"node": name, "limit": 10})
+    entries = response.get("entries") if isinstance(response, dict) else []
     found = cast("list[HistoryDocument]", entries)
     return (
         EMPTY,
-        line("lately"),
+        line("Recent history"),
         *history_picture(found, time.localtime, session.width),
     )
 
@@ -107,30 +107,37 @@ def _recent(session: Session, name: str) -> Picture:
 @click.argument("name", shell_complete=complete_nodes)
 @changing_options
 @session_options()
-def confirm_off(session: Session, name: str, **manner: Unpack[MannerOptions]) -> int:
-    """Vouch that a lost node is powered off, so that others may take over.
+def confirm_off(session: Session, name: str, **options: Unpack[MannerOptions]) -> int:
+    """Confirm that a lost node is powered off, so that others can take over.
 
-    If it is not, two copies of its resources may run at once.
+    This is manual fencing. If the node is still running, its resources may run on two
+    nodes at once.
 
     Examples:
       clusterctl node confirm-off node1
     """
-    how = Manner(**manner)
-    if not how.yes and not how.dry_run:
+    mode = Manner(**options)
+    if not mode.yes and not mode.dry_run:
         if not session.is_terminal:
-            raise UsageFault(f"say --yes if you are certain that {name} is off")
-        question = f"If {name} still runs, data may be lost. Type its name to confirm"
+            raise UsageFault(f"pass --yes if you are certain that {name} is off")
+        question = (
+            f"If {name} is still running, data may be lost. Type its name to confirm"
+        )
         if click.prompt(question, err=True) != name:
             raise click.Abort
-    return carry_out(session, "confirm-off", {"node": name}, how)
+    return carry_out(session, "confirm-off", {"node": name}, mode)
 
 
 @node.command()
 @click.argument("name", shell_complete=complete_nodes)
-@click.option("--off", is_flag=True, help="Leave it off, whatever is configured.")
+@click.option(
+    "--off",
+    is_flag=True,
+    help="Power the node off, regardless of the configured action.",
+)
 @click.option(
     "--override", type=click.Choice(["quorum"]), multiple=True,
-    help="Do it although no majority would be left.",
+    help="Fence the node even if that loses quorum.",
 )  # fmt: skip
 @message_option
 @changing_options
@@ -138,51 +145,56 @@ def confirm_off(session: Session, name: str, **manner: Unpack[MannerOptions]) ->
 def fence(
     session: Session,
     name: str,
-    off: bool,  # noqa: FBT001  # click passes it so.
+    off: bool,  # noqa: FBT001  # Passed by click.
     override: tuple[str, ...],
     message: str,
-    **manner: Unpack[MannerOptions],
+    **options: Unpack[MannerOptions],
 ) -> int:
-    """Have a node switched off or reset by the fence devices, at once.
+    """Power off or reset a node immediately through its fence devices.
 
-    What it runs starts elsewhere. To empty a healthy node: clusterctl standby.
+    Its resources start on other nodes. To drain a healthy node, use `clusterctl
+    standby`.
 
     Examples:
       clusterctl node fence node1
       clusterctl node fence node1 --off -m "smoke in rack 3"
     """
-    how = Manner(**manner)
-    if not how.yes and not how.dry_run:
+    mode = Manner(**options)
+    if not mode.yes and not mode.dry_run:
         if not session.is_terminal:
-            raise UsageFault(f"say --yes if {name} shall lose its power")
-        question = f"{name} loses its power. Type its name to confirm"
+            raise UsageFault(
+                f"{name} would be powered off or reset; pass --yes to confirm"
+            )
+        question = f"{name} will be powered off or reset. Type its name to confirm"
         if click.prompt(question, err=True) != name:
             raise click.Abort
-    asked: dict[str, Json] = {
+    args: dict[str, Json] = {
         "node": name,
         "off": off,
         "override": list(override),
         "message": message,
     }
-    return carry_out(session, "fence", asked, how)
+    return carry_out(session, "fence", args, mode)
 
 
 @node.command()
 @click.argument("name", shell_complete=complete_nodes)
 @changing_options
 @session_options()
-def remove(session: Session, name: str, **manner: Unpack[MannerOptions]) -> int:
-    """Remove a node that is gone for good from the members.
+def remove(session: Session, name: str, **options: Unpack[MannerOptions]) -> int:
+    """Remove a permanently failed node from the cluster.
 
-    A node that still lives leaves by itself: clusterctl cluster leave. One that is
-    lost must be confirmed off first. Its vote no longer counts afterwards.
+    A lost node must be confirmed off first. Its vote no longer counts afterwards. To
+    remove a running node, run `clusterctl cluster leave` on it.
 
     Examples:
       clusterctl node remove node1
     """
-    how = Manner(**manner)
-    if not how.yes and not how.dry_run:
+    mode = Manner(**options)
+    if not mode.yes and not mode.dry_run:
         if not session.is_terminal:
-            raise UsageFault(f"say --yes if {name} shall not come back")
-        click.confirm(f"Remove {name} for good?", err=True, abort=True)
-    return carry_out(session, "node-remove", {"node": name}, how)
+            raise UsageFault(
+                f"{name} would be removed permanently; pass --yes to confirm"
+            )
+        click.confirm(f"Remove {name} permanently?", err=True, abort=True)
+    return carry_out(session, "node-remove", {"node": name}, mode)

@@ -1,4 +1,4 @@
-"""`clusterctl node attr`: list, set, unset."""
+"""`clusterctl node attr`: list, set and delete node attributes."""
 
 from typing import Unpack, cast
 
@@ -18,17 +18,17 @@ from clusterd.cli.verb import Noun
 from clusterd.state.documents import AttributeDocument
 
 VALUE_SHOWN = 60
-"""Characters of a value that a table shows; `-o json` has all of them."""
+"""Longer values are truncated in the table; `-o json` prints them in full."""
 
 _KINDS = click.Choice(("permanent", "transient", "utilization", "private", "cluster"))
 
 
 @click.group(cls=Noun)
 def attr() -> None:
-    """Look at the attributes of nodes, and set them.
+    """List, set and delete node attributes.
 
-    Rules in the configuration and promotion scores read them. Those of agents
-    are mostly transient: they end when their node goes.
+    Configuration rules and promotion scores read them. Attributes set by agents are
+    usually transient: they are deleted when their node leaves.
 
     Examples:
       clusterctl node attr list
@@ -38,17 +38,17 @@ def attr() -> None:
 
 @attr.command("list")
 @click.argument("name", required=False, shell_complete=complete_nodes)
-@click.option("--kind", type=_KINDS, help="Only of this kind.")
+@click.option("--kind", type=_KINDS, help="Only attributes of this kind.")
 @session_options(*FORMATS)
 def list_attributes(session: Session, name: str | None, kind: str | None) -> int:
-    """List the attributes of the node NAME, or of all.
+    """List the attributes of node NAME, or of all nodes.
 
     Examples:
       clusterctl node attr list
       clusterctl node attr list node1 --kind transient
     """
-    answer = session.ask("attributes", {"node": name, "kind": kind})
-    data = answer["attributes"] if isinstance(answer, dict) else []
+    response = session.ask("attributes", {"node": name, "kind": kind})
+    data = response["attributes"] if isinstance(response, dict) else []
     known = cast("list[AttributeDocument]", data)
     found = [each for each in known if each["kind"] != "cluster" or kind]
     if session.is_data:
@@ -61,19 +61,24 @@ def list_attributes(session: Session, name: str | None, kind: str | None) -> int
     return int(Exit.DONE)
 
 
-def _row(each: AttributeDocument) -> tuple[Cell, ...]:
-    value = each["value"] or ""
+def _row(attribute: AttributeDocument) -> tuple[Cell, ...]:
+    value = attribute["value"] or ""
     if len(value) > VALUE_SHOWN:
         value = value[: VALUE_SHOWN - 1] + "…"
-    waits = Span("waits", Ink.WARN) if each["pending"] else each["author"]
-    return each["node"], each["name"], value, each["kind"], waits
+    author = Span("pending", Ink.WARN) if attribute["pending"] else attribute["author"]
+    return attribute["node"], attribute["name"], value, attribute["kind"], author
 
 
 @attr.command("set")
 @click.argument("name", shell_complete=complete_nodes)
 @click.argument("attribute")
 @click.argument("value")
-@click.option("--kind", type=_KINDS, default="permanent", help="How long it lasts.")
+@click.option(
+    "--kind",
+    type=_KINDS,
+    default="permanent",
+    help="Kind of attribute, which determines its lifetime.",
+)
 @changing_options
 @session_options()
 def set_attribute(
@@ -82,9 +87,9 @@ def set_attribute(
     attribute: str,
     value: str,
     kind: str,
-    **manner: Unpack[MannerOptions],
+    **options: Unpack[MannerOptions],
 ) -> int:
-    """Set an attribute of the node NAME.
+    """Set an attribute of node NAME.
 
     Examples:
       clusterctl node attr set node1 rack a4
@@ -92,13 +97,15 @@ def set_attribute(
     """
     args = {"node": name, "name": attribute, "value": value, "kind": kind}
     undo = f"clusterctl node attr unset {name} {attribute} --kind {kind}"
-    return carry_out(session, "attribute-set", args, Manner(**manner), undo=undo)
+    return carry_out(session, "attribute-set", args, Manner(**options), undo=undo)
 
 
 @attr.command("unset")
 @click.argument("name", shell_complete=complete_nodes)
 @click.argument("attribute")
-@click.option("--kind", type=_KINDS, default="permanent", help="Which of that name.")
+@click.option(
+    "--kind", type=_KINDS, default="permanent", help="Kind of attribute to delete."
+)
 @changing_options
 @session_options()
 def unset_attribute(
@@ -106,12 +113,12 @@ def unset_attribute(
     name: str,
     attribute: str,
     kind: str,
-    **manner: Unpack[MannerOptions],
+    **options: Unpack[MannerOptions],
 ) -> int:
-    """Delete an attribute of the node NAME.
+    """Delete an attribute of node NAME.
 
     Examples:
       clusterctl node attr unset node1 rack
     """
     args = {"node": name, "name": attribute, "value": None, "kind": kind}
-    return carry_out(session, "attribute-set", args, Manner(**manner))
+    return carry_out(session, "attribute-set", args, Manner(**options))

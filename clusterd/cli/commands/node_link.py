@@ -1,4 +1,4 @@
-"""`clusterctl node link`: list, add, remove."""
+"""`clusterctl node link`: list, add and remove network links between nodes."""
 
 from typing import TypedDict, Unpack, cast
 
@@ -18,7 +18,7 @@ from clusterd.cli.verb import Noun
 
 
 class LinkDocument(TypedDict):
-    """One way from the answering node to a peer. `rtt` in seconds."""
+    """A network link from the responding node to a peer. `rtt` is in seconds."""
 
     peer: str
     address: str
@@ -30,9 +30,9 @@ class LinkDocument(TypedDict):
 
 @click.group(cls=Noun)
 def link() -> None:
-    """Look at the links between nodes, add some, remove some.
+    """List, add and remove network links between nodes.
 
-    Heartbeats go over all links of a node, and one that works is enough.
+    Heartbeats are sent over all links of a node; one working link is enough.
 
     Examples:
       clusterctl node link list
@@ -50,27 +50,27 @@ def list_links(session: Session, name: str | None) -> int:
       clusterctl node link list
       clusterctl node link list node2 -o json
     """
-    answer = session.ask("links")
-    data = answer["links"] if isinstance(answer, dict) else []
+    response = session.ask("links")
+    data = response["links"] if isinstance(response, dict) else []
     known = cast("list[LinkDocument]", data)
     found = [each for each in known if name in (None, each["peer"])]
     if session.is_data:
         session.items(LinkDocument, found)
     elif found:
-        header = ("TO", "ADDRESS", "STATE", "LATENCY", "LOSS", "TROUBLE")
+        header = ("TO", "ADDRESS", "STATE", "LATENCY", "LOSS", "PROBLEM")
         session.tabulate(header, [_row(each) for each in found])
     else:
-        session.say("There is no other node.")
+        session.say("No links found.")
     return int(Exit.DONE)
 
 
 def _row(each: LinkDocument) -> tuple[Cell, ...]:
-    ink = {"up": Ink.GOOD, "down": Ink.BAD}.get(each["state"], Ink.WARN)
+    style = {"up": Ink.GOOD, "down": Ink.BAD}.get(each["state"], Ink.WARN)
     latency = "" if each["rtt"] is None else f"{each['rtt'] * 1000:.1f} ms"
     return (
         each["peer"],
         each["address"],
-        Span(each["state"], ink),
+        Span(each["state"], style),
         latency,
         f"{each['loss']:.0%}",
         each["trouble"],
@@ -83,15 +83,15 @@ def _row(each: LinkDocument) -> tuple[Cell, ...]:
 @changing_options
 @session_options()
 def add(
-    session: Session, name: str, address: str, **manner: Unpack[MannerOptions]
+    session: Session, name: str, address: str, **options: Unpack[MannerOptions]
 ) -> int:
-    """Let the others reach the node NAME also at this address.
+    """Add an address at which other nodes can reach node NAME.
 
     Examples:
       clusterctl node link add node1 10.1.0.1
     """
     args: dict[str, Json] = {"node": name, "add": [address]}
-    return carry_out(session, "node-link", args, Manner(**manner))
+    return carry_out(session, "node-link", args, Manner(**options))
 
 
 @link.command()
@@ -100,12 +100,12 @@ def add(
 @changing_options
 @session_options()
 def remove(
-    session: Session, name: str, address: str, **manner: Unpack[MannerOptions]
+    session: Session, name: str, address: str, **options: Unpack[MannerOptions]
 ) -> int:
-    """Use an address of the node NAME no more; its last one cannot go.
+    """Remove an address of node NAME. Its last address cannot be removed.
 
     Examples:
       clusterctl node link remove node1 10.1.0.1
     """
     args: dict[str, Json] = {"node": name, "remove": [address]}
-    return carry_out(session, "node-link", args, Manner(**manner))
+    return carry_out(session, "node-link", args, Manner(**options))

@@ -1,4 +1,4 @@
-"""`clusterctl node label` and `utilization`: what is configured of a node."""
+"""`clusterctl node label` and `node utilization`."""
 
 from typing import Unpack, cast
 
@@ -13,24 +13,24 @@ from clusterd.config.editing.assignments import Edit, text_edits
 from clusterd.config.editing.objects import UnknownObjectError, names_in
 
 
-def _verb(name: str, field: str, story: str) -> click.Command:
-    @click.command(cls=Verb, name=name, help=story)
+def _verb(name: str, field: str, help_text: str) -> click.Command:
+    @click.command(cls=Verb, name=name, help=help_text)
     @click.argument("node", shell_complete=complete_nodes)
-    @click.argument("given", nargs=-1, required=True, metavar="NAME=VALUE...")
+    @click.argument("assignments", nargs=-1, required=True, metavar="NAME=VALUE...")
     @writing_options
     @session_options()
     def command(
         session: Session,
         node: str,
-        given: tuple[str, ...],
+        assignments: tuple[str, ...],
         **options: Unpack[WritingOptions],
     ) -> int:
-        edits = list(text_edits(("nodes", node, field), pairs(given)))
+        edits = list(text_edits(("nodes", node, field), pairs(assignments)))
         members = cast("dict[str, list[str]]", session.ask("names"))["nodes"]
 
         def edit(text: str) -> list[Edit]:
             known = dict.fromkeys((*members, *names_in(text, "nodes")))
-            if node not in known:  # Else a typing error would be a node from now on.
+            if node not in known:  # Otherwise a typo would add a node.
                 raise UnknownObjectError("node", node, tuple(known))
             return edits
 
@@ -42,9 +42,9 @@ def _verb(name: str, field: str, story: str) -> click.Command:
 label = _verb(
     "label",
     "attributes",
-    """Say in the configuration what NODE is; rules of constraints read it.
+    """Set labels of NODE in the configuration, for use in constraint rules.
 
-    What changes by the hour belongs to `node attr`. An empty value removes a label.
+    An empty value removes a label. For values that change often, use `node attr`.
 
     Examples:
       clusterctl node label node1 rack=a4 disk=fast
@@ -54,7 +54,7 @@ label = _verb(
 utilization = _verb(
     "utilization",
     "utilization",
-    """Say how much NODE can take; resources say what they need.
+    """Set the capacity of NODE, which resources consume as their utilization.
 
     Examples:
       clusterctl node utilization node1 cpu=8 memory=64

@@ -1,4 +1,4 @@
-"""`clusterctl operation`: what is being done right now, and an end to it."""
+"""`clusterctl operation`: list, show and cancel running operations."""
 
 from typing import TypedDict, cast
 
@@ -26,21 +26,21 @@ from clusterd.state.views.incidents import entry_concerns
 
 
 class OperationDetailDocument(OperationDocument):
-    """An operation under way: what was decided when it was, and what it uses now."""
+    """A running operation, with the decisions behind it and its resource usage."""
 
     decided: list[str]
     usage: list[UsageDocument]
 
 
 class CancelDocument(TypedDict):
-    """The operations that were ended."""
+    """The operations that were cancelled."""
 
     cancelled: list[str]
 
 
 @click.group(cls=Noun)
 def operation() -> None:
-    """Look at the operations under way, and end one that hangs.
+    """Show running operations, or cancel one that hangs.
 
     Examples:
       clusterctl operation list
@@ -52,7 +52,7 @@ def operation() -> None:
 @operation.command("list")
 @session_options(*FORMATS)
 def list_operations(session: Session) -> int:
-    """List what nodes were told to do and have not answered yet.
+    """List the operations that were sent to nodes and have not finished.
 
     Examples:
       clusterctl operation list
@@ -63,7 +63,7 @@ def list_operations(session: Session) -> int:
     if session.is_data:
         session.items(OperationDocument, found)
     elif not found:
-        session.say("nothing is under way")
+        session.say("no operations are running")
     else:
         now = document["now_wall"]
         rows = [
@@ -76,7 +76,7 @@ def list_operations(session: Session) -> int:
             )
             for each in found
         ]
-        header = ("OPERATION", "ON", "FOR", "AT MOST", "TRANSITION")
+        header = ("OPERATION", "ON", "ELAPSED", "TIMEOUT", "TRANSITION")
         session.draw(table(header, rows, session.width))
     return int(Exit.DONE)
 
@@ -85,9 +85,9 @@ def list_operations(session: Session) -> int:
 @click.argument("resource", shell_complete=complete_resources)
 @session_options(*FORMATS)
 def show(session: Session, resource: str) -> int:
-    """Show what is being done with RESOURCE, why, and which processes do it.
+    """Show the running operations of RESOURCE, their reasons and processes.
 
-    Exit code 2: nothing is.
+    Exits with 2 if there are none.
 
     Examples:
       clusterctl operation show db
@@ -95,7 +95,7 @@ def show(session: Session, resource: str) -> int:
     document = cast("StatusDocument", session.ask("status"))
     known = {each["id"] for each in document["operations"]}
     names = {resource}
-    if resource not in known:  # What `-o json` tells is as good as a name.
+    if resource not in known:  # An operation ID is also accepted.
         names = {e.partition(":")[0] for e in all_names(narrowed(document, [resource]))}
     found = [
         each
@@ -106,7 +106,7 @@ def show(session: Session, resource: str) -> int:
     if session.is_data:
         session.items(OperationDetailDocument, details)
     elif not details:
-        session.say(f"nothing is under way with {resource}")
+        session.say(f"no operations are running for {resource}")
     for each in details if not session.is_data else ():
         session.draw(_detail_picture(each, document["now_wall"], session.width))
     return int(Exit.DONE if details else Exit.NO)
@@ -115,21 +115,23 @@ def show(session: Session, resource: str) -> int:
 def _details(
     session: Session, operations: list[OperationDocument]
 ) -> list[OperationDetailDocument]:
-    told = cast("dict[str, list[HistoryDocument]]", session.ask("history"))["entries"]
-    used = cast("dict[str, list[UsageDocument]]", session.ask("usage"))["usage"]
+    entries = cast("dict[str, list[HistoryDocument]]", session.ask("history"))[
+        "entries"
+    ]
+    usages = cast("dict[str, list[UsageDocument]]", session.ask("usage"))["usage"]
     return [
         {
             **each,
             "decided": [
                 entry["text"]
-                for entry in told
+                for entry in entries
                 if entry["kind"] == "decided"
                 and entry["transition"] == each["transition"]
                 and entry_concerns(entry, frozenset({each["resource"]}))
             ],
             "usage": [
                 usage
-                for usage in used
+                for usage in usages
                 if (usage["node"], usage["instance"])
                 == (each["node"], each["resource"])
             ],
@@ -138,17 +140,18 @@ def _details(
     ]
 
 
-def _detail_picture(each: OperationDetailDocument, now: float, width: int) -> Picture:
-    since = each["since_wall"]
-    under_way = f"{short_text(now - since)}, " if since is not None else ""
+def _detail_picture(detail: OperationDetailDocument, now: float, width: int) -> Picture:
+    since = detail["since_wall"]
+    elapsed = f"{short_text(now - since)}, " if since is not None else ""
     rows = [
-        ("under way", f"{under_way}at most {short_text(each['timeout'])}"),
-        *(("decided", told) for told in each["decided"]),
-        ("transition", each["transition"]),
-        ("processes", ", ".join(str(p) for u in each["usage"] for p in u["pids"])),
+        ("elapsed", f"{elapsed}timeout {short_text(detail['timeout'])}"),
+        *(("decision", decision) for decision in detail["decided"]),
+        ("transition", detail["transition"]),
+        ("processes", ", ".join(str(p) for u in detail["usage"] for p in u["pids"])),
     ]
     head = line(
-        Span(f"{each['operation']} {each['resource']}", Ink.BOLD), f" on {each['node']}"
+        Span(f"{detail['operation']} {detail['resource']}", Ink.BOLD),
+        f" on {detail['node']}",
     )
     shown = [(Span(name), value) for name, value in rows if value]
     return (head, *indented(table(("", ""), shown, width - 2)[1:]))
@@ -159,18 +162,18 @@ def _detail_picture(each: OperationDetailDocument, now: float, width: int) -> Pi
 @click.option("--node", help="Only on this node.", shell_complete=complete_nodes)
 @session_options()
 def cancel(session: Session, resource: str, node: str | None) -> int:
-    """Kill the agents that work on RESOURCE now: the operation has failed.
+    """Kill the agents running an operation of RESOURCE; the operation fails.
 
-    What follows is what follows any failure: after a start another node is tried,
-    after a stop its processes are killed.
+    Normal failure handling follows: after a start, another node is tried; after a stop,
+    the resource's processes are killed.
 
     Examples:
       clusterctl operation cancel db
     """
-    asked = {"resource": resource, "node": node}
-    answer = cast("CancelDocument", session.change("operation-cancel", asked))
+    args = {"resource": resource, "node": node}
+    response = cast("CancelDocument", session.change("operation-cancel", args))
     if session.is_data:
-        session.data(CancelDocument, answer)
+        session.data(CancelDocument, response)
     else:
-        session.write("\n".join(f"cancelled: {each}" for each in answer["cancelled"]))
+        session.write("\n".join(f"cancelled: {each}" for each in response["cancelled"]))
     return int(Exit.DONE)

@@ -1,4 +1,4 @@
-"""`clusterctl property`: options of the whole cluster."""
+"""`clusterctl property`: show and set cluster-wide options."""
 
 from collections.abc import Mapping
 from typing import TypedDict, Unpack
@@ -22,7 +22,7 @@ from clusterd.config.schema_properties import PROPERTIES
 
 
 class PropertyDocument(TypedDict):
-    """An option of the cluster. `unset`: what holds while nobody set a `value`."""
+    """A cluster property. `unset`: the default that applies while `value` is null."""
 
     name: str
     value: str | None
@@ -34,7 +34,7 @@ _PATH: Path = ("cluster", "properties")
 
 @click.group(cls=Noun, name="property")
 def property_() -> None:
-    """Look at the options of the whole cluster, and change them.
+    """Show and set cluster properties.
 
     Examples:
       clusterctl property list --all
@@ -43,22 +43,22 @@ def property_() -> None:
 
 
 def _complete(
-    _: click.Context, __: click.Parameter, begun: str
+    _: click.Context, __: click.Parameter, prefix: str
 ) -> list[CompletionItem]:
     return [
         CompletionItem(each.key, help=each.description)
         for each in PROPERTIES.fields
-        if each.key.startswith(begun)
+        if each.key.startswith(prefix)
     ]
 
 
 def _complete_pairs(
-    _: click.Context, __: click.Parameter, begun: str
+    _: click.Context, __: click.Parameter, prefix: str
 ) -> list[CompletionItem]:
     return [
         CompletionItem(f"{each.key}=")
         for each in PROPERTIES.fields
-        if each.key.startswith(begun)
+        if each.key.startswith(prefix)
     ]
 
 
@@ -81,10 +81,12 @@ def _usual(field: Field) -> str:
 
 
 @property_.command("list")
-@click.option("--all", "everything", is_flag=True, help="Also what nobody has set.")
+@click.option(
+    "--all", "everything", is_flag=True, help="Include properties that are not set."
+)
 @session_options(*FORMATS)
 def list_properties(session: Session, *, everything: bool) -> int:
-    """List what is set, or everything that can be.
+    """List the properties that are set, or all with --all.
 
     Examples:
       clusterctl property list
@@ -96,9 +98,11 @@ def list_properties(session: Session, *, everything: bool) -> int:
     if session.is_data:
         session.items(PropertyDocument, [_document(each, values) for each in fields])
     elif rows:
-        session.tabulate(("PROPERTY", "VALUE", "IF NOT SET", "WHAT"), rows)
+        session.tabulate(("PROPERTY", "VALUE", "DEFAULT", "DESCRIPTION"), rows)
     else:
-        session.say("no property is set; all there are: clusterctl property list --all")
+        session.say(
+            "no properties are set; to list all: clusterctl property list --all"
+        )
     return int(Exit.DONE)
 
 
@@ -106,7 +110,7 @@ def list_properties(session: Session, *, everything: bool) -> int:
 @click.argument("name", shell_complete=_complete)
 @session_options("text", "json", "yaml")
 def show(session: Session, name: str) -> int:
-    """Print the value of the property NAME.
+    """Print the value of property NAME.
 
     Examples:
       clusterctl property show no-quorum-policy
@@ -134,20 +138,20 @@ def show(session: Session, name: str) -> int:
 
 @property_.command("set")
 @click.argument(
-    "given", nargs=-1, required=True, metavar="NAME=VALUE...",
+    "assignments", nargs=-1, required=True, metavar="NAME=VALUE...",
     shell_complete=_complete_pairs,
 )  # fmt: skip
 @writing_options
 @session_options()
 def set_properties(
-    session: Session, given: tuple[str, ...], **options: Unpack[WritingOptions]
+    session: Session, assignments: tuple[str, ...], **options: Unpack[WritingOptions]
 ) -> int:
     """Set properties.
 
     Examples:
       clusterctl property set no-quorum-policy=freeze --dry-run
     """
-    edits = list(field_edits(PROPERTIES, _PATH, pairs(given)))
+    edits = list(field_edits(PROPERTIES, _PATH, pairs(assignments)))
     return rewrite(session, lambda _: edits, options)
 
 
@@ -158,7 +162,7 @@ def set_properties(
 def unset(
     session: Session, names: tuple[str, ...], **options: Unpack[WritingOptions]
 ) -> int:
-    """Let properties have their usual values again.
+    """Reset properties to their defaults.
 
     Examples:
       clusterctl property unset no-quorum-policy

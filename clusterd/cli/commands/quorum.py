@@ -1,4 +1,4 @@
-"""`clusterctl quorum`: who has a vote, who shall, and how many may fail."""
+"""`clusterctl quorum`: show quorum, and grant or remove a node's vote."""
 
 from typing import Unpack, cast
 
@@ -19,7 +19,7 @@ from clusterd.state.documents import NodeDocument, QuorumDocument, StatusDocumen
 
 
 class QuorumStatusDocument(QuorumDocument):
-    """Votes, how many make a majority, and how many more may fail."""
+    """The votes, the number `needed` for quorum, and how many more may fail."""
 
     needed: int
     may_fail: int
@@ -27,9 +27,10 @@ class QuorumStatusDocument(QuorumDocument):
 
 @click.group(cls=DefaultNoun)
 def quorum() -> None:
-    """Look at the votes. A majority of all that there are decides, never fewer.
+    """Show quorum and manage votes.
 
-    More votes: another node, or a witness (`clusterd witness`). Fewer: `quorum vote`.
+    Quorum always requires a majority of all votes. To add a vote, add a node or a
+    witness (`clusterd witness`). To remove one, use `quorum vote`.
 
     Examples:
       clusterctl quorum
@@ -39,7 +40,7 @@ def quorum() -> None:
 @quorum.command()
 @session_options(*WHOLE)
 def status(session: Session) -> int:
-    """Show who votes, and how many may fail; exit 2 without quorum.
+    """Show the voters and how many may fail; exit 2 without quorum.
 
     Examples:
       clusterctl quorum status
@@ -57,9 +58,9 @@ def status(session: Session) -> int:
         }
         session.data(QuorumStatusDocument, votes)
     else:
-        verdict = "quorum" if found["has"] else "NO QUORUM"
+        label = "quorum" if found["has"] else "NO QUORUM"
         rest = f": {spare} more may fail" if found["has"] else ""
-        head = f"{verdict} {found['votes']}/{found['expected']}, {needed} needed{rest}"
+        head = f"{label} {found['votes']}/{found['expected']}, {needed} needed{rest}"
         rows = [_row(each, found["reachable"]) for each in document["nodes"]]
         session.draw((line(head), EMPTY, *table(("NODE", "VOTE", "STATE"), rows)))
     return int(Exit.DONE if found["has"] else Exit.NO)
@@ -71,18 +72,18 @@ def status(session: Session) -> int:
 @changing_options
 @session_options()
 def vote(
-    session: Session, name: str, wanted: str, **manner: Unpack[MannerOptions]
+    session: Session, name: str, wanted: str, **options: Unpack[MannerOptions]
 ) -> int:
-    """Take the vote of a node, or give it back.
+    """Remove or restore a node's vote.
 
-    Without a vote it runs resources as before, but no majority needs it: for the
-    fourth of four nodes, or compute nodes beside three that decide.
+    A node without a vote still runs resources but does not count toward quorum. Use
+    this for the fourth of four nodes, or for compute nodes beside three voters.
 
     Examples:
       clusterctl quorum vote compute1 off
     """
-    asked: dict[str, Json] = {"node": name, "on": wanted == "on"}
-    return carry_out(session, "vote", asked, Manner(**manner))
+    args: dict[str, Json] = {"node": name, "on": wanted == "on"}
+    return carry_out(session, "vote", args, Manner(**options))
 
 
 def _row(node: NodeDocument, reachable: list[str]) -> tuple[str, str, str]:

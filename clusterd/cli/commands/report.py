@@ -1,4 +1,4 @@
-"""`clusterctl report`: everything somebody needs who shall find a fault."""
+"""`clusterctl report`: collect a diagnostic archive."""
 
 import io
 import os
@@ -22,9 +22,9 @@ from clusterd.host.machine_facts import machine_facts
 from clusterd.state.documents import StatusDocument
 
 SECONDS = 10.0
-"""For each question."""
+"""Seconds for each API request."""
 FACTS_SECONDS = 15.0
-"""For all machines, which are asked at once."""
+"""Seconds to collect system information from all nodes, in parallel."""
 _ASKED: dict[str, dict[str, Json]] = {
     "status": {},
     "health": {},
@@ -41,15 +41,15 @@ _ASKED: dict[str, dict[str, Json]] = {
 @click.argument("file", required=False, type=click.Path(path_type=Path))
 @click.option(
     "--sanitize", is_flag=True,
-    help="Other names for nodes, people and addresses, the same in all files.",
+    help="Replace node names, user names and addresses with consistent pseudonyms.",
 )  # fmt: skip
 @session_options("table")
 def report(session: Session, file: Path | None, *, sanitize: bool) -> int:
-    """Pack what the cluster knows into FILE (.tar.gz), for a report of a fault.
+    """Collect a diagnostic archive (FILE, .tar.gz) from all reachable nodes.
 
-    Every machine that answers adds its log, network and disks. Values of passwords,
-    tokens and keys are never in it. Without a daemon it has what this machine tells.
-    Look into it before you send it.
+    It contains the cluster's state and each node's log, network and disk information.
+    Passwords, tokens and keys are masked. Without a daemon, only this machine is
+    covered. Review the archive before you share it.
 
     Examples:
       clusterctl report
@@ -63,7 +63,7 @@ def report(session: Session, file: Path | None, *, sanitize: bool) -> int:
     texts |= dict(_machines(session))
     texts = {name: masker.mask_text(text) for name, text in texts.items()}
     texts |= {
-        f"{verb}.json": masker.mask_answer(each) for verb, each in answers.items()
+        f"{method}.json": masker.mask_answer(each) for method, each in answers.items()
     }
     try:
         with (
@@ -71,10 +71,10 @@ def report(session: Session, file: Path | None, *, sanitize: bool) -> int:
             tarfile.open(target, "w:gz", archive) as bundle,
         ):
             for name, text in texts.items():
-                place, shown = f"{stamp}/{name}", text
+                path, content = f"{stamp}/{name}", text
                 if names is not None:
-                    place, shown = names.apply(place), names.apply(shown)
-                _add(bundle, place, shown)
+                    path, content = names.apply(path), names.apply(content)
+                _add(bundle, path, content)
     except OSError as error:
         why = (error.strerror or str(error)).lower()
         raise UsageFault(f"{target}: {why}") from None
@@ -88,15 +88,15 @@ def _open_private(path: str, flags: int) -> int:
 
 
 def _answers(session: Session) -> tuple[dict[str, Json], dict[str, str]]:
-    """Return the daemon's answers by method, and the other texts by file name."""
+    """Return the API responses by method, and other texts by file name."""
     answers: dict[str, Json] = {}
     texts = {"version.txt": f"clusterctl {__version__}\n"}
-    for verb, args in _ASKED.items():
+    for method, args in _ASKED.items():
         try:
-            answers[verb] = session.client().request(verb, args, SECONDS)
-        except ApiError as fault:
-            texts[f"{verb}.error"] = f"{fault}\n"
-            if fault.fault.code == "E-UNREACHABLE":
+            answers[method] = session.client().request(method, args, SECONDS)
+        except ApiError as error:
+            texts[f"{method}.error"] = f"{error}\n"
+            if error.fault.code == "E-UNREACHABLE":
                 break
     return answers, texts
 
@@ -109,12 +109,12 @@ def _agents(session: Session) -> Json:
 
 
 def _machines(session: Session) -> Iterator[tuple[str, str]]:
-    """Yield what every machine of the cluster says; without a daemon this one."""
+    """Yield the system information of each node, or of this one without a daemon."""
     try:
-        answer = session.client().request("facts", {}, FACTS_SECONDS)
-        found = cast("dict[str, dict[str, dict[str, str]]]", answer)["machines"]
-    except ApiError as fault:
-        yield "facts.error", f"{fault}\n"
+        response = session.client().request("facts", {}, FACTS_SECONDS)
+        found = cast("dict[str, dict[str, dict[str, str]]]", response)["machines"]
+    except ApiError as error:
+        yield "facts.error", f"{error}\n"
         found = {}
     for node, texts in (found or {"this": machine_facts()}).items():
         for name, text in texts.items():
@@ -137,5 +137,5 @@ def _add(bundle: tarfile.TarFile, name: str, text: str) -> None:
     content = text.encode(errors="replace")
     entry = tarfile.TarInfo(name)
     entry.size, entry.mode = len(content), 0o600
-    entry.mtime = int(time.time())  # noqa: TID251  # For people.
+    entry.mtime = int(time.time())  # noqa: TID251  # Archive timestamp.
     bundle.addfile(entry, io.BytesIO(content))

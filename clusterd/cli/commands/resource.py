@@ -1,4 +1,4 @@
-"""`clusterctl resource`: list and show; the other verbs live elsewhere."""
+"""`clusterctl resource list` and `show`, and the `resource` command group."""
 
 from collections.abc import Sequence
 from typing import cast
@@ -23,7 +23,7 @@ from clusterd.state.documents import ResourceDocument, StatusDocument, UsageDocu
 
 @click.group(cls=Noun)
 def resource() -> None:
-    """Look at resources, change, start, stop and move them.
+    """Create, change, start, stop and move resources.
 
     Examples:
       clusterctl resource list
@@ -64,23 +64,23 @@ def list_resources(session: Session) -> int:
 @click.argument("name", shell_complete=complete_resources)
 @session_options("wide", "table", "json", "yaml", "tsv", "name")
 def show(session: Session, name: str) -> int:
-    """Show one resource with everything inside it, and what its processes use.
+    """Show a resource, its members and the usage of its processes.
 
-    CPU is the time they have had since they began.
+    CPU is the total CPU time since the processes started.
 
     Examples:
       clusterctl resource show haproxy
     """
-    narrow = narrowed(cast("StatusDocument", session.ask("status")), [name])
-    resources = narrow["resources"]
+    selected = narrowed(cast("StatusDocument", session.ask("status")), [name])
+    resources = selected["resources"]
     if not resources:
-        raise UsageFault(f"{name} is no resource; try: clusterctl node show {name}")
+        raise UsageFault(f"{name} is not a resource; try: clusterctl node show {name}")
     usage = _usage(session, resources)
     if session.is_data:
         found: list[ResourceDocument] = [{**e, "usage": usage} for e in resources]
         session.items(ResourceDocument, found)
         return int(Exit.DONE)
-    _show(session, narrow)
+    _show(session, selected)
     if usage:
         session.draw((EMPTY, *usage_picture(usage, session.width)))
     return int(Exit.DONE)
@@ -89,10 +89,10 @@ def show(session: Session, name: str) -> int:
 def _usage(
     session: Session, resources: Sequence[ResourceDocument]
 ) -> list[UsageDocument]:
-    """Ask what these resources use; copies of a clone go by its resource's name."""
+    """Fetch the usage of these resources; clone instances match by base name."""
     names = {each["name"].partition(":")[0] for each in leaves(resources)}
-    answer = cast("dict[str, list[UsageDocument]]", session.ask("usage"))
-    return [u for u in answer["usage"] if u["instance"].partition(":")[0] in names]
+    response = cast("dict[str, list[UsageDocument]]", session.ask("usage"))
+    return [u for u in response["usage"] if u["instance"].partition(":")[0] in names]
 
 
 def _show(session: Session, document: StatusDocument) -> None:

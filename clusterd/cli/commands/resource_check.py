@@ -1,4 +1,4 @@
-"""`clusterctl resource check` and `debug`: its agent by hand, on this node."""
+"""`clusterctl resource check` and `debug`: run a resource's agent on this node."""
 
 from typing import cast
 
@@ -20,7 +20,7 @@ from clusterd.model.resource import Primitive
 from clusterd.state.documents import StatusDocument
 
 HARMLESS = ("monitor", "status", "validate-all", "meta-data")
-"""These change nothing, so the cluster need not look away."""
+"""These actions change nothing, so they do not require maintenance mode."""
 
 
 @click.command(cls=Verb)
@@ -28,9 +28,9 @@ HARMLESS = ("monitor", "status", "validate-all", "meta-data")
 @session_options()
 @click.pass_context
 def check(ctx: click.Context, session: Session, name: str) -> int:
-    """Ask the agent of the resource NAME now whether it runs on this node.
+    """Probe resource NAME on this node now.
 
-    Exit code 0: it runs, 2: it does not, 1: it failed.
+    Exits with 0 if it is running, 2 if it is not, and 1 if it has failed.
 
     Examples:
       clusterctl resource check db
@@ -44,9 +44,9 @@ def check(ctx: click.Context, session: Session, name: str) -> int:
 @session_options()
 @click.pass_context
 def debug(ctx: click.Context, session: Session, name: str, action: str) -> int:
-    """Run ACTION of the resource NAME by hand on this node, and show all it says.
+    """Run ACTION of resource NAME on this node and show the agent's output.
 
-    What changes something is refused unless the cluster keeps its hands off.
+    Actions that change the resource are allowed only in maintenance mode.
 
     Examples:
       clusterctl maintenance on --resource db
@@ -60,18 +60,21 @@ def _by_hand(ctx: click.Context, session: Session, name: str, action: str) -> in
     status = cast("StatusDocument", session.ask("status"))
     primitive = _configured(session, name)
     if action not in HARMLESS and not _is_left_alone(status, name):
-        text = f"the cluster looks after {name}; by hand there could be a second copy"
+        text = (
+            f"{name} is managed by the cluster; a manual {action} could make it run"
+            " twice"
+        )
         hint = f"clusterctl maintenance on --resource {name}"
-        fault = Fault(code="E-NOT-SAFE", text=text, hint=hint, exit=Exit.NOT_SAFE)
-        raise ApiError(fault)
+        error = Fault(code="E-NOT-SAFE", text=text, hint=hint, exit=Exit.NOT_SAFE)
+        raise ApiError(error)
     if action in ("start", "promote"):
         _refuse_second_copy(status, name)
-    given = tuple(f"{key}={value}" for key, value in primitive.params.items())
+    params = tuple(f"{key}={value}" for key, value in primitive.params.items())
     code = ctx.invoke(
         run,
         name=str(primitive.agent),
         action=action,
-        named=given,
+        param_options=params,
         node=status["node"],
         instance=name,
         output=session.output,
@@ -80,22 +83,25 @@ def _by_hand(ctx: click.Context, session: Session, name: str, action: str) -> in
 
 
 def _refuse_second_copy(status: StatusDocument, name: str) -> None:
-    """Raise AnswerFault when it runs elsewhere, and may run only once."""
+    """Raise AnswerFault if an exclusive resource is running on another node."""
     top = containing(status, name)
     if top is None:
         return
-    # A copy of a clone may run on every node, unless it has that very name.
+    # A clone may run on every node, but a named instance on only one.
     found = next((each for each in top["members"] if each["name"] == name), top)
     others = [each for each in found["nodes"] if each != status["node"]]
     if others and found["kind"] != "clone":
-        text = f"{name} runs on {', '.join(others)}: a second copy could do harm"
+        text = (
+            f"{name} is running on {', '.join(others)}; a second instance could cause"
+            " damage"
+        )
         hint = f"on {others[0]}: clusterctl resource debug {name} stop"
-        fault = Fault(code="E-NOT-SAFE", text=text, hint=hint, exit=Exit.NOT_SAFE)
-        raise ApiError(fault)
+        error = Fault(code="E-NOT-SAFE", text=text, hint=hint, exit=Exit.NOT_SAFE)
+        raise ApiError(error)
 
 
 def _configured(session: Session, name: str) -> Primitive:
-    """Return the resource as it is configured. Raises AnswerFault."""
+    """Return the resource's configuration. Raises AnswerFault."""
     text = text_of(session)["text"]
     found = load(text, file="configuration", metadata=None).configuration
     primitives = expand_bundles(found).primitives() if found is not None else ()
@@ -107,7 +113,7 @@ def _configured(session: Session, name: str) -> Primitive:
 
 
 def _is_left_alone(status: StatusDocument, name: str) -> bool:
-    """Tell whether a hold keeps the cluster's hands off the resource here."""
+    """Return whether maintenance mode covers the resource on this node."""
     top = containing(status, name)
     return any(
         hold["kind"] == "maintenance"

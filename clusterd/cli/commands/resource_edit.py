@@ -1,4 +1,4 @@
-"""`clusterctl resource create`, `update` ...: they write the configuration."""
+"""`clusterctl resource create`, `update`, `delete` and other configuration edits."""
 
 from collections.abc import Iterable, Iterator
 from typing import Unpack
@@ -39,11 +39,11 @@ from clusterd.config.schema import SHAPES
 _PARAMS = click.argument("params", nargs=-1, metavar="[NAME=VALUE]...")
 _OPERATIONS = click.option(
     "--op", "operations", nargs=2, multiple=True, metavar="OPERATION FIELD=VALUE,...",
-    help="An operation, such as: --op monitor interval=5s,timeout=20s",
+    help="Operation settings, such as: --op monitor interval=5s,timeout=20s",
 )  # fmt: skip
 _META = click.option(
     "--meta", "meta", multiple=True, metavar="FIELD=VALUE",
-    help="How the cluster treats it, such as migration-threshold=5.",
+    help="Meta attribute, such as migration-threshold=5.",
 )  # fmt: skip
 
 
@@ -63,9 +63,11 @@ class CreateOptions(WritingOptions):
 @_PARAMS
 @_OPERATIONS
 @_META
-@click.option("--group", metavar="GROUP", help="Put it last into this group.")
-@click.option("--clone", is_flag=True, help="Run a copy on every node.")
-@click.option("--promotable", is_flag=True, help="Copies, some of them promoted.")
+@click.option("--group", metavar="GROUP", help="Append the resource to this group.")
+@click.option(
+    "--clone", is_flag=True, help="Clone the resource, one instance per node."
+)
+@click.option("--promotable", is_flag=True, help="Create a promotable clone.")
 @writing_options
 @session_options()
 def create(
@@ -75,10 +77,10 @@ def create(
     params: tuple[str, ...],
     **options: Unpack[CreateOptions],
 ) -> int:
-    """Create the resource NAME, handled by AGENT.
+    """Create resource NAME, managed by AGENT.
 
-    Parameters of the agent follow as NAME=VALUE; NAME=@FILE reads a secret. Doing it
-    again changes nothing.
+    Agent parameters follow as NAME=VALUE; NAME=@FILE reads a value, such as a secret,
+    from a file. Repeating the command changes nothing.
 
     Examples:
       clusterctl resource create vip clusterd:VIP ip=203.0.113.10 prefix=24
@@ -87,14 +89,14 @@ def create(
     """
     group, is_cloned = options["group"], options["clone"] or options["promotable"]
     if group is not None and is_cloned:
-        raise UsageFault("--group and --clone exclude each other")
-    thing = _thing(agent, pairs(params), options)
+        raise UsageFault("--group and --clone are mutually exclusive")
+    definition = _thing(agent, pairs(params), options)
 
     def edit(text: str) -> Iterator[Edit]:
         path: Path = ("resources", name)
-        if exists_unchanged(text, path, plain_of(thing)):
+        if exists_unchanged(text, path, plain_of(definition)):
             return
-        yield Put(path, thing)
+        yield Put(path, definition)
         if group is not None:
             yield _joined(text, group, name)
         if is_cloned:
@@ -114,9 +116,9 @@ def _thing(agent: str, params: dict[str, str], options: CreateOptions) -> Block:
     return Block(tuple(parts))
 
 
-def _operations(given: Iterable[tuple[str, str]]) -> Block:
+def _operations(assignments: Iterable[tuple[str, str]]) -> Block:
     by_name: dict[str, list[Tree]] = {}
-    for name, fields in given:
+    for name, fields in assignments:
         found = table(SHAPES["operation"], pairs(fields.split(",")), is_short=True)
         by_name.setdefault(name, []).append(found)
     return Block(
@@ -145,7 +147,7 @@ def _copies(name: str, *, is_promotable: bool) -> Edit:
 @_PARAMS
 @_OPERATIONS
 @_META
-@click.option("--agent", help="Another agent.")
+@click.option("--agent", help="Change the agent.")
 @writing_options
 @session_options()
 def update(
@@ -157,7 +159,7 @@ def update(
     agent: str | None,
     **options: Unpack[WritingOptions],
 ) -> int:
-    """Change the resource NAME; an empty value removes a setting.
+    """Change resource NAME; an empty value removes a setting.
 
     Examples:
       clusterctl resource update vip nic=eth1
@@ -165,7 +167,7 @@ def update(
       clusterctl resource update db --op monitor timeout=60s --dry-run
     """
     if not (params or operations or meta or agent):
-        raise UsageFault("say what to change, such as nic=eth1")
+        raise UsageFault("specify a setting to change, such as nic=eth1")
 
     def edit(text: str) -> Iterator[Edit]:
         path = path_of(text, name)
@@ -181,11 +183,14 @@ def update(
 
 
 def operation_path(text: str, path: Path) -> Path:
-    """Return where an operation stands; of several nobody knows which is meant."""
+    """Return an operation's path; raises CommandLineError if it is ambiguous."""
     node = YamlDocument.of(text).find(path)
     if node is not None and isinstance(node.plain(), list):
         if len(node.entries) > 1:
-            raise UsageFault(f"there are several {path[-1]}s: clusterctl config edit")
+            raise UsageFault(
+                f"the resource has several {path[-1]} operations; use: clusterctl"
+                " config edit"
+            )
         return (*path, 0)
     return path
 
@@ -197,12 +202,12 @@ def operation_path(text: str, path: Path) -> Path:
 def delete(
     session: Session, names: tuple[str, ...], **options: Unpack[WritingOptions]
 ) -> int:
-    """Delete resources with what is in them and the constraints about them.
+    """Delete resources, their members and the constraints that refer to them.
 
-    What runs is stopped first.
+    Running resources are stopped first.
 
     Examples:
-      clusterctl resource delete vip --dry-run   what goes with it
+      clusterctl resource delete vip --dry-run   preview the deletion
       clusterctl resource delete old-api
     """
 
@@ -226,9 +231,9 @@ def delete(
 def rename(
     session: Session, name: str, new: str, **options: Unpack[WritingOptions]
 ) -> int:
-    """Call the resource, group or clone NAME otherwise, also in its constraints.
+    """Rename a resource, group or clone and update its constraints.
 
-    What runs under the old name is stopped, then it starts under the NEW one.
+    A running resource is stopped under the old NAME and started under the NEW one.
 
     Examples:
       clusterctl resource rename vip public-vip --dry-run
@@ -238,18 +243,19 @@ def rename(
 
 @click.command(cls=Verb)
 @click.argument("name", shell_complete=complete_resources)
-@click.argument("given", nargs=-1, required=True, metavar="NAME=VALUE...")
+@click.argument("assignments", nargs=-1, required=True, metavar="NAME=VALUE...")
 @writing_options
 @session_options()
 def utilization(
     session: Session,
     name: str,
-    given: tuple[str, ...],
+    assignments: tuple[str, ...],
     **options: Unpack[WritingOptions],
 ) -> int:
-    """Say how much of a node the resource NAME needs; nodes say what they have.
+    """Set how much node capacity resource NAME needs.
 
-    It counts where the property `placement-strategy` says so.
+    It affects placement according to the property `placement-strategy`. Set node
+    capacities with `node utilization`.
 
     Examples:
       clusterctl resource utilization db cpu=4 memory=16
@@ -258,6 +264,6 @@ def utilization(
 
     def edit(text: str) -> Iterator[Edit]:
         path = (*path_of(text, name, "resources"), "utilization")
-        yield from text_edits(path, pairs(given))
+        yield from text_edits(path, pairs(assignments))
 
     return rewrite(session, edit, options)

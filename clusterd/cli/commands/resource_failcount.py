@@ -1,4 +1,4 @@
-"""`clusterctl resource failcount`."""
+"""`clusterctl resource failcount`: list the fail counts."""
 
 from typing import cast
 
@@ -19,19 +19,19 @@ from clusterd.state.documents import FailureDocument, StatusDocument
 
 @click.command(cls=Verb)
 @click.argument("name", required=False, shell_complete=complete_resources)
-@click.option("--node", help="Only there.", shell_complete=complete_nodes)
+@click.option("--node", help="Only on this node.", shell_complete=complete_nodes)
 @session_options(*FORMATS)
 def failcount(session: Session, name: str | None, node: str | None) -> int:
-    """Show what failed how often, and is not forgotten yet.
+    """Show the current fail counts.
 
-    To forget it: clusterctl cleanup.
+    To reset them, use `clusterctl cleanup`.
 
     Examples:
       clusterctl resource failcount
       clusterctl resource failcount db --node node1
     """
     status = cast("StatusDocument", session.ask("status"))
-    narrowed(status, [each for each in (name, node) if each])  # Else nobody has it.
+    narrowed(status, [each for each in (name, node) if each])  # Rejects unknown names.
     found = [
         each
         for each in status["failures"]
@@ -45,7 +45,7 @@ def failcount(session: Session, name: str | None, node: str | None) -> int:
             (e["resource"], e["node"], str(e["count"]), e["operation"], e["reason"])
             for e in found
         ]
-        session.tabulate(("RESOURCE", "NODE", "FAILED", "LAST", "REASON"), rows)
+        session.tabulate(("RESOURCE", "NODE", "FAILURES", "OPERATION", "REASON"), rows)
     else:
-        session.say("nothing has failed, as far as anybody remembers")
+        session.say("no failures recorded")
     return int(Exit.DONE)

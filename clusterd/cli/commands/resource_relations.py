@@ -1,4 +1,4 @@
-"""`clusterctl resource relations`."""
+"""`clusterctl resource relations`: show a resource's dependencies."""
 
 from collections.abc import Iterator
 from typing import TypedDict
@@ -15,11 +15,11 @@ from clusterd.config.editing.constraints import ConstraintEntry, list_constraint
 from clusterd.config.editing.objects import inner_names, path_of, related_resources
 
 Relation = tuple[str, str, str]
-"""How two resources are related, the other one, and the constraint."""
+"""The kind of relation, the other resource, and the constraint's name."""
 
 
 class RelationDocument(TypedDict):
-    """How a resource is related to another one, and by which constraint."""
+    """A relation to an `other` resource, and the constraint that causes it."""
 
     how: str
     other: str
@@ -27,8 +27,8 @@ class RelationDocument(TypedDict):
 
 
 _WORDS = (
-    ("resource", "with", "runs only where", "draws along"),
-    ("resource", "apart-from", "keeps away from", "is shunned by"),
+    ("resource", "with", "runs with", "is followed by"),
+    ("resource", "apart-from", "avoids", "is avoided by"),
     ("then", "first", "starts after", "starts before"),
 )
 
@@ -37,7 +37,7 @@ _WORDS = (
 @click.argument("name", shell_complete=complete_resources)
 @session_options(*FORMATS)
 def relations(session: Session, name: str) -> int:
-    """Show what the resource NAME depends on, and what depends on it.
+    """Show what resource NAME depends on, and what depends on it.
 
     Examples:
       clusterctl resource relations vip
@@ -52,12 +52,14 @@ def relations(session: Session, name: str) -> int:
         found += [("consists of", each, "") for each in inner_names(text, name)]
         found += [("is part of", e, "") for e in sorted(names) if _has(text, e, name)]
     if session.is_data:
-        told = [RelationDocument(how=h, other=o, constraint=c) for h, o, c in found]
-        session.items(RelationDocument, told)
+        documents = [
+            RelationDocument(how=h, other=o, constraint=c) for h, o, c in found
+        ]
+        session.items(RelationDocument, documents)
     elif found:
         session.tabulate((name.upper(), "OTHER", "CONSTRAINT"), found)
     else:
-        session.say(f"{name} depends on nothing, and nothing on it")
+        session.say(f"{name} has no dependencies or dependents")
     return int(Exit.DONE)
 
 
@@ -69,12 +71,12 @@ def _relations(found: ConstraintEntry, names: frozenset[str]) -> Iterator[Relati
     fields = found.data if isinstance(found.data, dict) else {}
     label = found.names[0] if found.names else ""
     if "sets" in fields and any(found.is_about(each) for each in names):
-        yield "is in a set of", found.text, label
-    for one, other, forth, back in _WORDS:
+        yield "is in a set constraint", found.text, label
+    for one, other, forward, reverse in _WORDS:
         left, right = fields.get(one), fields.get(other)
         if not (isinstance(left, str) and isinstance(right, str)):
             continue
         if left in names:
-            yield forth, right, label
+            yield forward, right, label
         elif right in names:
-            yield back, left, label
+            yield reverse, left, label

@@ -1,4 +1,4 @@
-"""`clusterctl resource start`, `stop`, `promote`, `manage` ...: wishes that stay."""
+"""`clusterctl resource` commands that set `target-role` or `managed`."""
 
 from collections.abc import Callable, Iterator
 from typing import Unpack
@@ -18,11 +18,16 @@ from clusterd.config.editing.objects import match_resources, path_of, related_re
 
 
 def _verb(
-    name: str, field: str, value: str | None, story: str, *, is_of_roles: bool = False
+    name: str,
+    field: str,
+    value: str | None,
+    help_text: str,
+    *,
+    needs_promotable: bool = False,
 ) -> click.Command:
-    """Return the command that sets a meta attribute, None: back to what is usual."""
+    """Build a command that sets a meta attribute, or removes it if `value` is None."""
 
-    @click.command(cls=Verb, name=name, help=story)
+    @click.command(cls=Verb, name=name, help=help_text)
     @click.argument("names", nargs=-1, required=True, shell_complete=complete_resources)
     @writing_options
     @session_options()
@@ -30,7 +35,7 @@ def _verb(
         session: Session, names: tuple[str, ...], **options: Unpack[WritingOptions]
     ) -> int:
         def edit(text: str) -> Iterator[Edit]:
-            if is_of_roles:
+            if needs_promotable:
                 _refuse_without_roles(text, names)
             return _setting(names, field, value)(text)
 
@@ -40,7 +45,7 @@ def _verb(
 
 
 def _refuse_without_roles(text: str, names: tuple[str, ...]) -> None:
-    """Raise UsageFault for what has no promoted copies."""
+    """Raise CommandLineError unless all these resources are promotable."""
     sheet = YamlDocument.of(text)
     for name in (found for each in names for found in match_resources(text, each)):
         path_of(text, name)
@@ -49,7 +54,7 @@ def _refuse_without_roles(text: str, names: tuple[str, ...]) -> None:
             ("bundles", name, "promoted-max"),
         ]
         if not any(sheet.find(each) for each in places):
-            raise UsageFault(f"{name} has no roles: it is no promotable clone")
+            raise UsageFault(f"{name} is not a promotable clone")
 
 
 def _setting(
@@ -67,7 +72,7 @@ start = _verb(
     "start",
     "target-role",
     None,
-    """Let resources run again that were stopped or demoted.
+    """Start resources that were stopped or demoted.
 
     Examples:
       clusterctl resource start api
@@ -77,7 +82,9 @@ start = _verb(
 
 @click.command(cls=Verb)
 @click.argument("names", nargs=-1, required=True, shell_complete=complete_resources)
-@click.option("--safe", is_flag=True, help="Only if nothing else is interrupted.")
+@click.option(
+    "--safe", is_flag=True, help="Fail if other resources would be interrupted."
+)
 @writing_options
 @session_options()
 def stop(
@@ -87,62 +94,62 @@ def stop(
     safe: bool,
     **options: Unpack[WritingOptions],
 ) -> int:
-    """Stop resources, and keep them so until they are started again.
+    """Stop resources and keep them stopped until `resource start`.
 
     Examples:
       clusterctl resource stop api -m "new schema"
-      clusterctl resource stop 'api-*'     patterns in quotes
-      clusterctl resource stop db --safe   refused if others depend on it
+      clusterctl resource stop 'api-*'     quote patterns
+      clusterctl resource stop db --safe   fails if others depend on it
     """
     if not safe:
         return rewrite(session, _setting(names, "target-role", "stopped"), options)
-    meant: set[str] = set()
+    targets: set[str] = set()
 
     def edit(text: str) -> Iterator[Edit]:
         found = [name for each in names for name in match_resources(text, each)]
-        meant.update(*(related_resources(text, each) for each in found))
+        targets.update(*(related_resources(text, each) for each in found))
         return _setting(names, "target-role", "stopped")(text)
 
-    def refuse_others(seen: ComparisonDocument) -> None:
-        foreseen = seen.get("foreseen")  # Of what changes nothing there is none.
-        found = foreseen["interruptions"] if foreseen else []
-        others = [e["resource"] for e in found if e["resource"] not in meant]
+    def reject_side_effects(comparison: ComparisonDocument) -> None:
+        preview = comparison.get("foreseen")  # Absent if nothing changes.
+        found = preview["interruptions"] if preview else []
+        others = [e["resource"] for e in found if e["resource"] not in targets]
         if others:
-            text = f"this would interrupt {', '.join(others)}, too"
-            hint = "--dry-run without --safe shows everything"
-            fault = Fault(code="E-NOT-SAFE", text=text, hint=hint, exit=Exit.NOT_SAFE)
-            raise ApiError(fault)
+            text = f"not stopped: this would also interrupt {', '.join(others)}"
+            hint = "to see the full plan, use --dry-run without --safe"
+            error = Fault(code="E-NOT-SAFE", text=text, hint=hint, exit=Exit.NOT_SAFE)
+            raise ApiError(error)
 
-    return rewrite(session, edit, options, refuse_others)
+    return rewrite(session, edit, options, reject_side_effects)
 
 
 promote = _verb(
     "promote",
     "target-role",
     None,
-    """Let a promotable clone have promoted copies again.
+    """Allow a promotable clone to be promoted again.
 
     Examples:
       clusterctl resource promote db-clone
     """,
-    is_of_roles=True,
+    needs_promotable=True,
 )
 demote = _verb(
     "demote",
     "target-role",
     "unpromoted",
-    """Let all copies of a promotable clone run unpromoted.
+    """Demote all instances of a promotable clone and keep them unpromoted.
 
     Examples:
       clusterctl resource demote db-clone -m "restoring a backup"
     """,
-    is_of_roles=True,
+    needs_promotable=True,
 )
 manage = _verb(
     "manage",
     "managed",
     None,
-    """Let the cluster start and stop resources again.
+    """Let the cluster start and stop resources again after `unmanage`.
 
     Examples:
       clusterctl resource manage db
@@ -152,9 +159,10 @@ unmanage = _verb(
     "unmanage",
     "managed",
     "false",
-    """Keep the cluster from starting and stopping resources; monitors go on.
+    """Prevent the cluster from starting or stopping resources; monitors continue.
 
-    For a while, with a reason in `status`: clusterctl maintenance on --resource.
+    For a temporary change with a reason shown in `status`, use `clusterctl maintenance
+    on --resource`.
 
     Examples:
       clusterctl resource unmanage db

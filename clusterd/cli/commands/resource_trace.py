@@ -16,7 +16,7 @@ from clusterd.config.editing.objects import path_of
 
 _ASKED = ("params", "trace_ra")
 _FOLDER = "/var/lib/heartbeat/trace_ra"
-"""Where agents of ClusterLabs leave their traces."""
+"""Where the ClusterLabs agents write their traces."""
 
 
 @click.command(cls=Verb)
@@ -32,10 +32,11 @@ def trace(
     operations: tuple[str, ...],
     **options: Unpack[WritingOptions],
 ) -> int:
-    """Let the agent of NAME write down each step of its OPERATIONS: `monitor`.
+    """Turn agent tracing on or off for OPERATIONS of NAME (default: monitor).
 
-    Agents of ClusterLabs do, on the node where they run. To trace the start is to
-    start anew. Any agent by hand: clusterctl agent trace.
+    The ClusterLabs agents support this and write the trace on the node where they run.
+    Tracing `start` restarts the resource. To trace any agent by hand, use `clusterctl
+    agent trace`.
 
     Examples:
       clusterctl resource trace db on
@@ -53,12 +54,14 @@ def trace(
 
     code = rewrite(session, edit, options)
     if state == "on" and not options["dry_run"]:
-        session.say(f"The traces are below {_FOLDER}, on the node where it runs.")
+        session.say(
+            f"Traces are written to {_FOLDER} on the node that runs the resource."
+        )
     return code
 
 
 def _traced(text: str, path: Path, operations: tuple[str, ...]) -> Iterator[Path]:
-    """Yield where a trace is asked for, the last place of a list first."""
+    """Yield the paths of `trace_ra` parameters; in a list, the last one first."""
     sheet = YamlDocument.of(text)
     node = sheet.find(path)
     for entry in node.entries if node is not None else ():

@@ -1,4 +1,4 @@
-"""`clusterctl resource restart`: at once, or one node after the other."""
+"""`clusterctl resource restart`, optionally rolling, and `resource reload`."""
 
 import fnmatch
 import time
@@ -36,14 +36,14 @@ class RestartOptions(MannerOptions):
 
 @click.command(cls=Verb)
 @click.argument("names", nargs=-1, required=True, shell_complete=complete_resources)
-@click.option("--node", help="Only there.", shell_complete=complete_nodes)
+@click.option("--node", help="Only on this node.", shell_complete=complete_nodes)
 @click.option(
     "--rolling", is_flag=True,
-    help="One node after the other; the next only if all is well again.",
+    help="Restart one node at a time, and stop at the first failure.",
 )  # fmt: skip
 @click.option(
     "--pause", type=Duration(), default=0.0,
-    help="With --rolling: watch each node for so long before the next.",
+    help="With --rolling: observe each node for this long before the next.",
 )  # fmt: skip
 @message_option
 @changing_options
@@ -51,27 +51,27 @@ class RestartOptions(MannerOptions):
 def restart(
     session: Session, names: tuple[str, ...], **options: Unpack[RestartOptions]
 ) -> int:
-    """Stop and start resources where they run, with what depends on them.
+    """Restart resources in place, along with their dependents.
 
-    Nothing stays behind. If this command dies half-way, the cluster finishes what was
-    begun, and a rolling restart goes no further.
+    The configuration is not changed. If this command is killed, the cluster finishes
+    the current restart, but a rolling restart does not continue.
 
     Examples:
       clusterctl resource restart db -m "new certificate"
       clusterctl resource restart haproxy-clone --rolling --pause 10s
       clusterctl resource restart 'api-*' --rolling
     """
-    done = int(Exit.DONE)
+    code = int(Exit.DONE)
     for name in _fitting(session, names):
-        done = _restart(session, name, options)
-        if done not in (Exit.DONE, Exit.DIFFERS):
+        code = _restart(session, name, options)
+        if code not in (Exit.DONE, Exit.DIFFERS):
             break
-    return done
+    return code
 
 
 @click.command(cls=Verb)
 @click.argument("name", shell_complete=complete_resources)
-@click.option("--node", help="Only there.", shell_complete=complete_nodes)
+@click.option("--node", help="Only on this node.", shell_complete=complete_nodes)
 @message_option
 @changing_options
 @session_options()
@@ -80,27 +80,27 @@ def reload(
     name: str,
     node: str | None,
     message: str,
-    **manner: Unpack[MannerOptions],
+    **options: Unpack[MannerOptions],
 ) -> int:
-    """Let the agent of the resource NAME take over what changed, without a restart.
+    """Reload resource NAME through its agent, without restarting it.
 
-    Such as another configuration file. Changed parameters are taken over by
-    themselves.
+    Use this after changing the service's own configuration file, for example. Changed
+    resource parameters are applied automatically.
 
     Examples:
       clusterctl resource reload haproxy
     """
     args = {"resource": name, "node": node, "message": message}
-    return carry_out(session, "reload", args, manner_of(manner))
+    return carry_out(session, "reload", args, manner_of(options))
 
 
 def _fitting(session: Session, names: tuple[str, ...]) -> Iterator[str]:
-    """Yield the names, and for patterns all top-level resources that fit."""
+    """Yield the top-level resources that match each pattern, or else the name."""
     status = cast("StatusDocument", session.ask("status"))
     known = [each["name"] for each in status["resources"]]
     for name in names:
         found = fnmatch.filter(known, name)
-        yield from found or [name]  # What is inside others, or unknown to the daemon.
+        yield from found or [name]  # A member, or an unknown name.
 
 
 def _restart(session: Session, name: str, options: RestartOptions) -> int:
@@ -109,23 +109,23 @@ def _restart(session: Session, name: str, options: RestartOptions) -> int:
         "node": options["node"],
         "message": options["message"],
     }
-    manner = manner_of(options)
-    if not options["rolling"] or manner.dry_run:
-        return carry_out(session, "restart", args, manner)
+    mode = manner_of(options)
+    if not options["rolling"] or mode.dry_run:
+        return carry_out(session, "restart", args, mode)
     before = _seen(session, name)
     nodes = list(_in_order(before))
-    if session.is_terminal and not manner.yes:
+    if session.is_terminal and not mode.yes:
         question = f"Restart {name} on {', then '.join(nodes)}?"
         click.confirm(question, abort=True, err=True)
     for number, node in enumerate(nodes):
         session.say(f"{name} on {node} ({number + 1} of {len(nodes)})")
         try:
-            trouble = _restarted(session, {**args, "node": node}, before, options)
+            problem = _restarted(session, {**args, "node": node}, before, options)
         except KeyboardInterrupt:
             return interrupted()
-        if trouble:
+        if problem:
             rest = ", ".join(nodes[number + 1 :]) or "no other node"
-            session.say(f"{trouble}. Not touched: {rest}")
+            session.say(f"{problem}. Not restarted: {rest}")
             session.say(f"  hint: clusterctl explain {name}")
             return int(Exit.REFUSED)
     session.write(f"{name} was restarted on {', '.join(nodes)}.")
@@ -138,35 +138,35 @@ def _restarted(
     before: ResourceDocument,
     options: RestartOptions,
 ) -> str:
-    """Restart on one node and return what is not as it was before; empty: all is."""
+    """Restart on one node; return a description of the problem, or "" on success."""
     name, node = before["name"], args["node"]
     if options["request_id"]:
         args["request_id"] = f"{options['request_id']}-{node}"
-    answer = cast("ChangeAnswer", session.change("restart", args))
-    waited = wait_settled(session, answer["index"], options["wait_for"])
+    response = cast("ChangeAnswer", session.change("restart", args))
+    waited = wait_settled(session, response["index"], options["wait_for"])
     if waited.failures():
-        return f"something failed while {name} was restarted on {node}"
+        return f"an operation failed while restarting {name} on {node}"
     time.sleep(options["pause"])
     after = _seen(session, name)
     if after["running"] < before["running"] or node not in after["nodes"]:
         running = f"{after['running']} of {before['running']}"
-        return f"{name} is not well after its restart on {node}: {running} run"
+        return f"{name} did not recover after its restart on {node}: {running} running"
     return ""
 
 
 def _seen(session: Session, name: str) -> ResourceDocument:
-    """Return the resource, or what contains it. Raises AnswerFault: it runs nowhere."""
+    """Return the top-level resource. Raises AnswerFault if it is not running."""
     document = cast("StatusDocument", session.ask("status"))
     found = containing(document, name)
     if found is not None and found["nodes"]:
         return found
-    text = f"{name} does not run: there is nothing to restart"
+    text = f"cannot restart {name}: it is not running"
     hint = f"clusterctl explain {name}"
     raise ApiError(Fault(code="E-NOT-RUNNING", text=text, hint=hint))
 
 
 def containing(status: StatusDocument, name: str) -> ResourceDocument | None:
-    """Return the top-level resource that is, or contains, the one of that name."""
+    """Return the top-level resource that is, or contains, resource `name`."""
     return next((e for e in status["resources"] if name in _names(e)), None)
 
 
@@ -177,7 +177,7 @@ def _names(document: ResourceDocument) -> Iterator[str]:
 
 
 def _in_order(document: ResourceDocument) -> Iterator[str]:
-    """Yield the nodes, those with a promoted copy last."""
+    """Yield the resource's nodes, those with a promoted instance last."""
     promoted = {
         node
         for each in document["members"]

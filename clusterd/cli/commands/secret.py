@@ -1,4 +1,4 @@
-"""`clusterctl secret`: passwords for agents, outside of the configuration."""
+"""`clusterctl secret`: store agent passwords outside the configuration."""
 
 import sys
 from typing import TypedDict, cast
@@ -12,7 +12,7 @@ from clusterd.cli.verb import Noun
 
 
 class SecretDocument(TypedDict):
-    """A secret by its name, and members that were not reached."""
+    """A secret's name, and the members that were unreachable (`missed`)."""
 
     name: str
     missed: list[str]
@@ -20,10 +20,10 @@ class SecretDocument(TypedDict):
 
 @click.group(cls=Noun)
 def secret() -> None:
-    """Give all nodes a password that a parameter `secret:NAME` stands for.
+    """Store passwords on all nodes, for parameters set to `secret:NAME`.
 
-    Each keeps it in a file for root alone. What a new node lacks, and what else is
-    missing somewhere, `cluster health` says.
+    Each node keeps a secret in a file that only root can read. `cluster health` reports
+    nodes that lack one, such as newly added nodes.
 
     Examples:
       clusterctl secret set ipmi
@@ -35,9 +35,9 @@ def secret() -> None:
 @click.argument("name")
 @session_options()
 def set_secret(session: Session, name: str) -> int:
-    """Ask for the secret NAME, or read it from stdin, and give it to all nodes.
+    """Store secret NAME on all nodes, reading it from a prompt or stdin.
 
-    It counts from the next call of an agent on.
+    It takes effect at the next agent call.
 
     Examples:
       clusterctl secret set ipmi
@@ -49,7 +49,7 @@ def set_secret(session: Session, name: str) -> int:
         value = sys.stdin.read().rstrip("\n")
     if not value:
         hint = f"clusterctl secret delete {name}"
-        raise UsageFault(f"an empty secret is none; to let it be forgotten: {hint}")
+        raise UsageFault(f"a secret cannot be empty; to delete it: {hint}")
     return _set(session, name, value)
 
 
@@ -57,7 +57,7 @@ def set_secret(session: Session, name: str) -> int:
 @click.argument("name")
 @session_options()
 def delete(session: Session, name: str) -> int:
-    """Let all nodes forget the secret NAME.
+    """Delete secret NAME from all nodes.
 
     Examples:
       clusterctl secret delete ipmi
@@ -66,14 +66,16 @@ def delete(session: Session, name: str) -> int:
 
 
 def _set(session: Session, name: str, value: str | None) -> int:
-    asked = {"name": name, "value": value}
-    answer = cast("SecretDocument", session.change("secret-set", asked))
+    args = {"name": name, "value": value}
+    response = cast("SecretDocument", session.change("secret-set", args))
     if session.is_data:
-        session.data(SecretDocument, answer)
+        session.data(SecretDocument, response)
     else:
-        done = "forgotten" if value is None else "kept"
-        missed = ", ".join(answer["missed"])
-        session.write(f"{name} is {done} by all nodes{' but ' * bool(missed)}{missed}")
+        action = "deleted" if value is None else "stored"
+        missed = ", ".join(response["missed"])
+        session.write(
+            f"{name} {action} on all nodes{' except ' * bool(missed)}{missed}"
+        )
         if missed:
-            session.say("When they are back, do it again.")
-    return int(Exit.REFUSED if answer["missed"] else Exit.DONE)
+            session.say("Repeat this command when they are reachable again.")
+    return int(Exit.REFUSED if response["missed"] else Exit.DONE)

@@ -1,4 +1,4 @@
-"""`clusterctl simulate`: what would happen, in the live cluster or in files."""
+"""`clusterctl simulate`: run the scheduler on the live state or on files."""
 
 import json
 import sys
@@ -49,9 +49,9 @@ from clusterd.policy.output.dot import dot_lines
 
 
 class SimulateOptions(EventOptions):
-    """What the command line says."""
+    """The arguments and options of `simulate`."""
 
-    more: tuple[str, ...]
+    file_args: tuple[str, ...]
     files: tuple[str, ...]
     cib_dir: str | None
     config: str | None
@@ -59,54 +59,55 @@ class SimulateOptions(EventOptions):
     transitions: bool
     saved: str | None
     at: str | None
-    form: str
+    output_format: str
     out: str | None
 
 
 NAMES_MAX = 10
-"""So many names are listed when one is unknown."""
+"""The most names to suggest for an unknown one."""
 
 FORMATS = ("view", "corpus", "dot", "scores")
 
 
 @click.command(cls=Verb)
-@click.argument("more", nargs=-1, metavar="[FILE]...")
+@click.argument("file_args", nargs=-1, metavar="[FILE]...")
 @click.option(
     "--cib", "files", multiple=True, metavar="FILE",
-    help="A CIB as `cibadmin --query` prints it, instead of the live state; - is"
-    " stdin. More may follow.",
+    help="Use a CIB file (from `cibadmin --query`) instead of the live state; - is"
+    " stdin. More files may follow.",
 )  # fmt: skip
 @click.option(
     "--config", metavar="FILE",
-    help="The live cluster with the configuration in FILE, as `config apply` takes it.",
+    help="Use the live state with the configuration in FILE, in the format of `config"
+    " apply`.",
 )  # fmt: skip
-@click.option("--cib-dir", metavar="DIR", help="Every *.xml in DIR.")
+@click.option("--cib-dir", metavar="DIR", help="Simulate every *.xml file in DIR.")
 @click.option(
     "--transition", metavar="ID",
-    help="The input of a transition of history, as the coordinator (this node) saved"
-    " it; says whether the decision is still the same.",
+    help="Replay a transition that this node saved as coordinator, and report whether"
+    " the result is the same.",
 )  # fmt: skip
-@click.option("--transitions", is_flag=True, help="List the saved inputs.")
-@click.option("--saved", metavar="DIR", help="Where saved inputs are, if elsewhere.")
+@click.option("--transitions", is_flag=True, help="List the saved transition inputs.")
+@click.option("--saved", metavar="DIR", help="Directory of saved transition inputs.")
 @click.option(
     "--at", metavar="TIME",
-    help="When it is, such as 2026-02-28T12:30Z. Default: now; of a file its"
-    " execution-date, if it has one.",
+    help="Evaluate at this time, such as 2026-02-28T12:30Z.  [default: the CIB's"
+    " execution-date if it has one, else now]",
 )  # fmt: skip
 @click.option(
-    "--format", "form", type=click.Choice(FORMATS), default="view",
-    help="view: for people (or -o); corpus: JSON to compare schedulers by; dot: the"
-    " graph for Graphviz; scores: why what is where.",
+    "--format", "output_format", type=click.Choice(FORMATS), default="view",
+    help="view: the normal output (see -o); corpus: JSON for comparing schedulers;"
+    " dot: the transition graph for Graphviz; scores: the placement scores.",
 )  # fmt: skip
-@click.option("--out", metavar="DIR", help="Write one file for each CIB there.")
+@click.option("--out", metavar="DIR", help="Write one output file per CIB into DIR.")
 @event_options
 @session_options()
 def simulate(session: Session, **options: Unpack[SimulateOptions]) -> int:
-    """Show what the cluster would do now, and what if.
+    """Show what the cluster would do now, or after simulated events.
 
-    Nothing is changed. With files, or with a saved input, it works without a daemon.
-    Steps with the same number run side by side. Exit code 10: something would be
-    done, 0: nothing; 64: a file cannot be read (the others are shown all the same).
+    Nothing is changed, and no daemon is needed for CIB files or saved inputs. Steps
+    with the same number run in parallel. Exits with 10 if there are actions, 0 if there
+    are none, and 64 if a file cannot be read (the other files are still shown).
 
     Examples:
       clusterctl simulate --node-fail node2
@@ -123,17 +124,23 @@ def simulate(session: Session, **options: Unpack[SimulateOptions]) -> int:
     if options["transitions"]:
         return _list(session, options["saved"])
     failures = tuple(map(result_of, options["op_fail"]))
-    if failures and options["form"] != "view":
-        raise UsageFault("--op-fail needs the view: there are two transitions to show")
-    run = Run(events=events_of(options), failures=failures, form=options["form"])
+    if failures and options["output_format"] != "view":
+        raise UsageFault(
+            "--op-fail requires --format view, because it shows two transitions"
+        )
+    run = Run(
+        events=events_of(options),
+        failures=failures,
+        output_format=options["output_format"],
+    )
     at = instant_of(options["at"]) if options["at"] is not None else None
-    named = (*options["files"], *options["more"])
+    named = (*options["files"], *options["file_args"])
     paths = list(_paths(named, options["cib_dir"]))
     replayed: ReplayDocument | None = None
     if options["transition"] is not None:
-        again = replay(options["transition"], options["saved"])
-        replayed = again.document
-        found: list[list[Simulation] | None] = [run.imagine(again.scene)]
+        result = replay(options["transition"], options["saved"])
+        replayed = result.document
+        found: list[list[Simulation] | None] = [run.imagine(result.scene)]
     elif named or options["cib_dir"] is not None:
         clock = now_wall()
         found = [run.simulate(path, at, clock) for path in paths]
@@ -143,40 +150,40 @@ def simulate(session: Session, **options: Unpack[SimulateOptions]) -> int:
 
 
 def _live(session: Session, at: float | None, file: str | None) -> Scene:
-    scene = live_scene(session, at)
+    scenario = live_scene(session, at)
     if file is None:
-        return scene
-    written: FileOptions = {"file": file, "named": None, "variables": ()}
-    return reconfigured(session, scene, *text_of_file(written))
+        return scenario
+    written: FileOptions = {"file": file, "file_option": None, "variables": ()}
+    return reconfigured(session, scenario, *text_of_file(written))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Run:
-    """What is the same for everything looked at."""
+    """Runs each scenario with the same events, failures and output format."""
 
     events: tuple[Event, ...]
     failures: tuple[OperationEvent, ...]
-    form: str
+    output_format: str
 
-    def imagine(self, scene: Scene) -> list[Simulation]:
-        """Decide about one scene. Raises UsageFault."""
+    def imagine(self, scenario: Scene) -> list[Simulation]:
+        """Simulate one scenario. Raises CommandLineError."""
         try:
-            return self._simulated(scene)
+            return self._simulated(scenario)
         except UnknownObjectError as error:
-            raise UsageFault(f"{scene.title}: {_said(error)}") from None
+            raise UsageFault(f"{scenario.title}: {_said(error)}") from None
 
-    def _simulated(self, scene: Scene) -> list[Simulation]:
+    def _simulated(self, scenario: Scene) -> list[Simulation]:
         if self.failures:
-            return [*simulate_failing(scene, self.events, self.failures)]
-        return [simulated(scene, self.events, scores=self.form == "scores")]
+            return [*simulate_failing(scenario, self.events, self.failures)]
+        return [simulated(scenario, self.events, scores=self.output_format == "scores")]
 
     def simulate(
         self, path: str, at: float | None, clock: float
     ) -> list[Simulation] | None:
-        """Decide about one file, or say what is wrong with it."""
+        """Simulate one CIB file; on error, print the error and return None."""
         try:
-            scene = scene_of_text(_bytes(path), path, at, clock)
-            return self._simulated(scene)
+            scenario = scene_of_text(_bytes(path), path, at, clock)
+            return self._simulated(scenario)
         except CibError as error:
             say(str(error))
         except UnknownObjectError as error:
@@ -187,24 +194,23 @@ class Run:
 
 
 def _said(error: UnknownObjectError) -> str:
-    """Return the fault with the names that may have been meant, not with hundreds."""
+    """Format the error with the known names, or the closest ones if there are many."""
     if len(error.known) > NAMES_MAX:
         near = get_close_matches(error.name, error.known, n=NAMES_MAX, cutoff=0)
-        return f"{error}\n  hint: the nearest are {', '.join(near)}"
-    hint = f"\n  hint: known: {', '.join(error.known)}" if error.known else ""
+        return f"{error}\n  hint: closest matches: {', '.join(near)}"
+    hint = f"\n  hint: available: {', '.join(error.known)}" if error.known else ""
     return f"{error}{hint}"
 
 
-def _list(session: Session, folder: str | None) -> int:
-    """Show which inputs are saved."""
-    saved, faults = saved_documents(folder)
+def _list(session: Session, directory: str | None) -> int:
+    saved, errors = saved_documents(directory)
     if session.is_data:
         session.items(SavedInputDocument, saved)
     else:
         session.draw(saved_picture(saved, time.localtime))
-    for each in faults:
+    for each in errors:
         session.say(each)
-    return int(Exit.REFUSED if faults else Exit.DONE)
+    return int(Exit.REFUSED if errors else Exit.DONE)
 
 
 def _tell(
@@ -213,26 +219,26 @@ def _tell(
     simulations: Sequence[list[Simulation] | None],
     replayed: ReplayDocument | None,
 ) -> int:
-    """Show or write what was found and return the exit code."""
-    form = options["form"]
+    """Print or write the results and return the exit code."""
+    output_format = options["output_format"]
     found = [each for of_one in simulations for each in of_one or ()]
-    if form == "view":
+    if output_format == "view":
         _show(session, found, replayed)
     else:
-        _write(session, found, form, options["out"])
+        _write(session, found, output_format, options["out"])
     if None in simulations:
         return int(Exit.USAGE)
-    differs = form == "view" and any(map(_acts, found))
+    differs = output_format == "view" and any(map(_acts, found))
     return int(Exit.DIFFERS if differs else Exit.DONE)
 
 
-def _paths(named: Sequence[str], folder: str | None) -> Iterator[str]:
+def _paths(named: Sequence[str], directory: str | None) -> Iterator[str]:
     yield from named
-    if folder is None:
+    if directory is None:
         return
-    if not Path(folder).is_dir():
-        raise UsageFault(f"{folder}: no such folder")
-    yield from (str(each) for each in sorted(Path(folder).glob("*.xml")))
+    if not Path(directory).is_dir():
+        raise UsageFault(f"{directory}: no such directory")
+    yield from (str(each) for each in sorted(Path(directory).glob("*.xml")))
 
 
 def _bytes(path: str) -> bytes:
@@ -286,19 +292,19 @@ _FORMS: dict[str, tuple[str, Callable[[Simulation], str]]] = {
 
 
 def _write(
-    session: Session, simulations: list[Simulation], form: str, out: str | None
+    session: Session, simulations: list[Simulation], output_format: str, out: str | None
 ) -> None:
-    suffix, text = _FORMS[form]
+    suffix, text = _FORMS[output_format]
     if out is None:
         for each in simulations:
             session.write(text(each))
         return
-    folder = Path(out)
+    directory = Path(out)
     try:
-        folder.mkdir(parents=True, exist_ok=True)
+        directory.mkdir(parents=True, exist_ok=True)
         for each in simulations:
             file = each.scene.title
             name = "stdin" if file == "-" else Path(file).stem
-            (folder / f"{name}.{suffix}").write_text(text(each) + "\n")
+            (directory / f"{name}.{suffix}").write_text(text(each) + "\n")
     except OSError as error:
         raise UsageFault(f"{out}: {(error.strerror or str(error)).lower()}") from None

@@ -1,4 +1,4 @@
-"""`clusterctl standby` and `online`: empty a node, and take it back."""
+"""`clusterctl standby` and `online`: drain nodes and return them to service."""
 
 import time
 from collections.abc import Sequence
@@ -29,7 +29,7 @@ class StandbyOptions(MannerOptions):
     override: tuple[str, ...]
     all_but: bool
     until_reboot: bool
-    lasting: float | None
+    duration: float | None
     until: str | None
     message: str
 
@@ -38,12 +38,12 @@ class StandbyOptions(MannerOptions):
 @click.argument("nodes", nargs=-1, shell_complete=complete_nodes)
 @click.option(
     "--override", type=click.Choice(["last-home"]), multiple=True,
-    help="Do it although something can run nowhere else.",
+    help="Proceed even if a resource has no other eligible node.",
 )  # fmt: skip
-@click.option("--all-but", is_flag=True, help="Empty every node except NODES.")
+@click.option("--all-but", is_flag=True, help="Put every node except NODES in standby.")
 @click.option(
     "--until-reboot", is_flag=True,
-    help="It ends when the machine is booted again; without NODES: this one.",
+    help="End standby after the node's next reboot. NODES defaults to this node.",
 )  # fmt: skip
 @until_options
 @message_option
@@ -52,20 +52,20 @@ class StandbyOptions(MannerOptions):
 def standby(
     session: Session, nodes: tuple[str, ...], **options: Unpack[StandbyOptions]
 ) -> int:
-    """Empty NODES: what runs there moves, and nothing new comes.
+    """Put NODES in standby: move their resources off and place no new ones.
 
     Examples:
       clusterctl standby node1 -m "kernel update"
-      clusterctl standby node1 --for 2h    ends by itself
+      clusterctl standby node1 --for 2h    expires after two hours
       clusterctl standby node1 --until-reboot && reboot
-      clusterctl standby node1 --dry-run   what would move where
-      clusterctl online node1              takes it back
+      clusterctl standby node1 --dry-run   preview the moves
+      clusterctl online node1              end standby
     """
-    emptied = _meant(session, nodes, options)
+    targets = _meant(session, nodes, options)
     args: dict[str, Json] = {
-        "nodes": [*emptied],
+        "nodes": [*targets],
         "message": options["message"],
-        "until_wall": end_of(options["lasting"], options["until"]),
+        "until_wall": end_of(options["duration"], options["until"]),
         "until_reboot": options["until_reboot"],
         "override": list(options["override"]),
     }
@@ -74,35 +74,35 @@ def standby(
         "standby",
         args,
         manner_of(options),
-        undo=f"clusterctl online {' '.join(emptied)}",
-        verdict=lambda: _still_there(session, emptied),
+        undo=f"clusterctl online {' '.join(targets)}",
+        summarize=lambda: _still_there(session, targets),
     )
 
 
 def _meant(
     session: Session, nodes: tuple[str, ...], options: StandbyOptions
 ) -> list[str]:
-    """Return the nodes to empty."""
+    """Return the nodes to put in standby."""
     if not nodes and not options["until_reboot"]:
-        raise UsageFault("which nodes?")
+        raise UsageFault("specify at least one node")
     if nodes and not options["all_but"]:
         return list(nodes)
     status = cast("StatusDocument", session.ask("status"))
     if not nodes:
         return [status["node"]]
-    narrowed(status, nodes)  # A typo would empty the node that shall stay.
+    narrowed(status, nodes)  # A typo would drain the node that should stay online.
     return [e["name"] for e in status["nodes"] if e["name"] not in nodes]
 
 
 def _still_there(session: Session, nodes: Sequence[str]) -> str:
-    """Say whether nothing of the cluster runs on these nodes any more."""
+    """Return a message that says whether these nodes still run resources."""
     status = cast("StatusDocument", session.ask("status"))
-    full = [e for e in status["nodes"] if e["name"] in nodes and e["resources"]]
-    if not full:
+    busy = [e for e in status["nodes"] if e["name"] in nodes and e["resources"]]
+    if not busy:
         verb = "is" if len(nodes) == 1 else "are"
-        return f"{', '.join(nodes)} {verb} empty: safe to work on"
-    name, count = full[0]["name"], full[0]["resources"]
-    return f"{name} still runs {count} of them; which: clusterctl node show {name}"
+        return f"{', '.join(nodes)} {verb} drained: safe to work on"
+    name, count = busy[0]["name"], busy[0]["resources"]
+    return f"{name} still runs {count} resource(s); see: clusterctl node show {name}"
 
 
 @click.command(cls=Verb)
@@ -110,7 +110,7 @@ def _still_there(session: Session, nodes: Sequence[str]) -> str:
 @changing_options
 @session_options()
 def online(
-    session: Session, nodes: tuple[str, ...], **manner: Unpack[MannerOptions]
+    session: Session, nodes: tuple[str, ...], **options: Unpack[MannerOptions]
 ) -> int:
     """End standby and maintenance of NODES.
 
@@ -118,17 +118,17 @@ def online(
       clusterctl online node1
       clusterctl online node1 node2 --wait
     """
-    return carry_out(session, "online", {"nodes": list(nodes)}, Manner(**manner))
+    return carry_out(session, "online", {"nodes": list(nodes)}, Manner(**options))
 
 
-def end_of(lasting: float | None, until: str | None) -> float | None:
-    """Return the wall second of `--for` or `--until`, or None."""
-    if lasting is not None and until is not None:
-        raise UsageFault("--for and --until exclude each other")
-    if lasting is not None:
-        if not lasting:
-            raise UsageFault("--for 0: it would end before it begins")
-        return now_wall() + lasting
+def end_of(duration: float | None, until: str | None) -> float | None:
+    """Return the Unix timestamp given by `--for` or `--until`, or None."""
+    if duration is not None and until is not None:
+        raise UsageFault("--for and --until are mutually exclusive")
+    if duration is not None:
+        if not duration:
+            raise UsageFault("--for must be greater than 0")
+        return now_wall() + duration
     if until is None:
         return None
     try:

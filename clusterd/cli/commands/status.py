@@ -1,4 +1,4 @@
-"""`clusterctl status` answers whether everything is fine."""
+"""`clusterctl status`, and helpers that filter the status document by name."""
 
 import fnmatch
 import time
@@ -25,15 +25,21 @@ from clusterd.state.documents import ResourceDocument, StatusDocument
 @click.argument("names", nargs=-1, shell_complete=complete_names)
 @click.option(
     "-w", "--watch", "watch_every", type=Duration(), cls=Optional, bare="1s",
-    help="Draw again every second, or as often as -w5 says; Ctrl-C ends.",
+    help="Refresh every second, or at the given interval (-w5), until Ctrl-C.",
 )  # fmt: skip
 @click.option(
     "--by", type=click.Choice(GROUPINGS), default="resource",
-    help="A line for each resource, also for each member of groups and clones,"
-    " or what runs on each node.",
+    help="resource: one row per resource; group: also list group and clone members;"
+    " node: list resources by node.",
 )  # fmt: skip
-@click.option("--check", is_flag=True, help="One line and exit code 0-3 for Nagios.")
-@click.option("--problems", is_flag=True, help="Only what is wrong; exit 2 if any.")
+@click.option(
+    "--check",
+    is_flag=True,
+    help="Print one line and exit with 0-3, as a Nagios plugin.",
+)
+@click.option(
+    "--problems", is_flag=True, help="Show only problems; exit 2 if there are any."
+)
 @session_options(*FORMATS)
 def status(
     session: Session,
@@ -44,19 +50,19 @@ def status(
     check: bool,
     problems: bool,
 ) -> int:
-    """Show the health of the cluster, or of the named nodes and resources.
+    """Show the status of the cluster, or of the named nodes and resources.
 
     Examples:
       clusterctl status
-      clusterctl status vip 'api-*'        only these; patterns in quotes
-      clusterctl status --by node          what runs on each node
-      clusterctl status -w                 live
-      clusterctl status -o json            the same as data
+      clusterctl status vip 'api-*'        only these; quote patterns
+      clusterctl status --by node          resources by node
+      clusterctl status -w                 refresh continuously
+      clusterctl status -o json            for scripts
       clusterctl status --check            for monitoring: exit 0, 1, 2 or 3
     """
     if check:
         return _check(session)
-    look = Look(
+    layout = Look(
         calendar=time.localtime,
         width=session.width,
         by=by,
@@ -64,9 +70,9 @@ def status(
         only_problems=problems,
     )
     if watch_every is not None:
-        return _watch(session, names, watch_every, look)
+        return _watch(session, names, watch_every, layout)
     document = narrowed(_ask(session), names)
-    _show(session, document, look)
+    _show(session, document, layout)
     return int(Exit.NO if problems and document["problems"] else Exit.DONE)
 
 
@@ -74,7 +80,7 @@ def _ask(session: Session) -> StatusDocument:
     return cast("StatusDocument", session.ask("status"))
 
 
-def _show(session: Session, document: StatusDocument, look: Look) -> None:
+def _show(session: Session, document: StatusDocument, layout: Look) -> None:
     if session.output == "tsv":
         session.rows(document["resources"])
     elif session.output == "name":
@@ -85,42 +91,44 @@ def _show(session: Session, document: StatusDocument, look: Look) -> None:
     elif session.is_data:
         session.data(StatusDocument, document)
     else:
-        session.draw(status_picture(document, look))
+        session.draw(status_picture(document, layout))
 
 
 def _check(session: Session) -> int:
     try:
         document = _ask(session)
-    except ApiError as answer:
-        session.write(f"CLUSTER UNKNOWN: {answer.fault.text}")
+    except ApiError as error:
+        session.write(f"CLUSTER UNKNOWN: {error.fault.text}")
         return UNKNOWN
     text, code = check_line(document)
     session.write(text)
     return code
 
 
-def _watch(session: Session, names: tuple[str, ...], seconds: float, look: Look) -> int:
-    def draw() -> Picture:
+def _watch(
+    session: Session, names: tuple[str, ...], seconds: float, layout: Look
+) -> int:
+    def render() -> Picture:
         try:
             document = narrowed(_ask(session), names)
-        except ApiError as answer:
-            return tuple(line(each) for each in fault_text(answer.fault).splitlines())
-        return status_picture(document, replace(look, width=session.width))
+        except ApiError as error:
+            return tuple(line(each) for each in fault_text(error.fault).splitlines())
+        return status_picture(document, replace(layout, width=session.width))
 
     if not session.is_terminal:
-        while True:  # A pipe gets one document, or one picture, after the other.
-            _show(session, narrowed(_ask(session), names), look)
+        while True:  # In a pipe, print each refresh after the previous one.
+            _show(session, narrowed(_ask(session), names), layout)
             time.sleep(seconds)
     from clusterd.cli.live_screen import watch  # noqa: PLC0415  # Only for -w.
 
-    watch(draw, seconds, is_coloured=session.is_coloured)
+    watch(render, seconds, is_coloured=session.is_coloured)
     return int(Exit.DONE)
 
 
 def narrowed(document: StatusDocument, names: Sequence[str]) -> StatusDocument:
-    """Return the document with only the named things (patterns allowed).
+    """Return the status of only the named nodes and resources; patterns are allowed.
 
-    Raises AnswerFault when a name or pattern fits nothing.
+    Raises AnswerFault if a name or pattern matches nothing.
     """
     if not names:
         return document
@@ -128,11 +136,13 @@ def narrowed(document: StatusDocument, names: Sequence[str]) -> StatusDocument:
         if not any(_is_called(each, name) for each in all_names(document)):
             raise ApiError(_unknown(name, document))
 
-    def fits(name: str) -> bool:
+    def is_selected(name: str) -> bool:
         return any(_is_called(name, pattern) for pattern in names)
 
-    nodes = [each for each in document["nodes"] if fits(each["name"])]
-    resources = [each for each in _flat(document["resources"]) if fits(each["name"])]
+    nodes = [each for each in document["nodes"] if is_selected(each["name"])]
+    resources = [
+        each for each in _flat(document["resources"]) if is_selected(each["name"])
+    ]
     kept = {each["name"] for each in resources} | {each["name"] for each in nodes}
     return {
         **document,
@@ -154,13 +164,13 @@ def narrowed(document: StatusDocument, names: Sequence[str]) -> StatusDocument:
 
 
 def _is_called(name: str, pattern: str) -> bool:
-    """Tell whether a name fits, a copy such as `web:1` also without its number."""
-    shapes = (name, name.partition(":")[0])
-    return any(fnmatch.fnmatchcase(each, pattern) for each in shapes)
+    """Match a name; an instance such as `web:1` also matches as `web`."""
+    variants = (name, name.partition(":")[0])
+    return any(fnmatch.fnmatchcase(each, pattern) for each in variants)
 
 
 def all_names(document: StatusDocument) -> list[str]:
-    """Return the names of all nodes and resources, inner ones too."""
+    """Return the names of all nodes and resources, including members."""
     nodes = [each["name"] for each in document["nodes"]]
     return [*nodes, *(each["name"] for each in _flat(document["resources"]))]
 
@@ -173,7 +183,7 @@ def _flat(resources: Sequence[ResourceDocument]) -> list[ResourceDocument]:
 
 
 def _unknown(name: str, document: StatusDocument) -> Fault:
-    from clusterd.api.close_match import (  # noqa: PLC0415  # Only on mistakes.
+    from clusterd.api.close_match import (  # noqa: PLC0415  # Only on errors.
         closest_match,
     )
 
@@ -182,6 +192,6 @@ def _unknown(name: str, document: StatusDocument) -> Fault:
     return Fault(
         code="E-UNKNOWN",
         text=f'no node or resource "{name}".{tail}',
-        hint="clusterctl status -o name lists all",
+        hint="to list all names: clusterctl status -o name",
         exit=Exit.NOT_FOUND,
     )

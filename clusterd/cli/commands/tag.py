@@ -1,4 +1,4 @@
-"""`clusterctl tag`: one name for several resources."""
+"""`clusterctl tag`: name sets of resources for use in constraints."""
 
 from collections.abc import Iterator
 from typing import Unpack
@@ -22,7 +22,7 @@ _RESOURCES = click.argument(
 
 @click.group(cls=Noun)
 def tag() -> None:
-    """Give several resources one name, for constraints.
+    """Manage tags, which let a constraint refer to several resources.
 
     Examples:
       clusterctl tag add web haproxy api
@@ -52,7 +52,7 @@ def add(
     resources: tuple[str, ...],
     **options: Unpack[WritingOptions],
 ) -> int:
-    """Tag RESOURCES with NAME; a new name makes a new tag.
+    """Add RESOURCES to tag NAME, creating the tag if necessary.
 
     Examples:
       clusterctl tag add web haproxy api
@@ -84,7 +84,7 @@ def remove(
     resources: tuple[str, ...],
     **options: Unpack[WritingOptions],
 ) -> int:
-    """Take the tag NAME off RESOURCES; a tag of nothing is gone.
+    """Remove RESOURCES from tag NAME; an empty tag is deleted.
 
     Examples:
       clusterctl tag remove web api
@@ -92,8 +92,10 @@ def remove(
 
     def edit(text: str) -> Iterator[Edit]:
         path = path_of(text, name, "tags")
-        gone = [n for n, each in enumerate(_members(text, name)) if each in resources]
-        yield from (Drop((*path, place)) for place in reversed(gone))
+        matches = [
+            n for n, each in enumerate(_members(text, name)) if each in resources
+        ]
+        yield from (Drop((*path, index)) for index in reversed(matches))
 
     return rewrite(session, edit, options)
 
@@ -103,7 +105,7 @@ def remove(
 @writing_options
 @session_options()
 def delete(session: Session, name: str, **options: Unpack[WritingOptions]) -> int:
-    """Delete the tag NAME with the constraints about it; its resources stay.
+    """Delete tag NAME and the constraints that refer to it; its resources remain.
 
     Examples:
       clusterctl tag delete web

@@ -1,4 +1,4 @@
-"""`clusterctl ticket`: what this site may run, of two or more."""
+"""`clusterctl ticket`: grant and revoke multi-site tickets."""
 
 from typing import TypedDict, Unpack, cast
 
@@ -23,7 +23,7 @@ from clusterd.state.documents import AttributeDocument
 
 
 class TicketDocument(TypedDict):
-    """A ticket: `granted`, in `standby`, or `revoked`; and what needs it."""
+    """A ticket, its state (`granted`, `standby` or `revoked`) and its constraints."""
 
     name: str
     state: str
@@ -32,10 +32,11 @@ class TicketDocument(TypedDict):
 
 @click.group(cls=Noun)
 def ticket() -> None:
-    """Say which of several sites runs something. One site has a ticket, or none.
+    """Manage tickets, which decide at which site resources may run.
 
-    Nobody hands tickets over by themselves: revoke here, wait until all is stopped, and
-    grant there. Who needs which ticket is a constraint.
+    At most one site may hold a ticket. Tickets are never handed over automatically:
+    revoke the ticket at one site, wait until its resources have stopped, then grant it
+    at the other. Ticket constraints define which resources need a ticket.
 
     Examples:
       clusterctl constraint set ticket ticket=payroll db / api
@@ -45,10 +46,10 @@ def ticket() -> None:
 
 
 def _known(session: Session) -> list[TicketDocument]:
-    """Return every ticket that somebody needs, or has."""
-    answer = session.ask("attributes", {"kind": "ticket"})
-    had = cast("dict[str, list[AttributeDocument]]", answer)["attributes"]
-    states = {each["name"]: str(each["value"]) for each in had}
+    """Return every ticket that has a state or is used by a constraint."""
+    response = session.ask("attributes", {"kind": "ticket"})
+    attributes = cast("dict[str, list[AttributeDocument]]", response)["attributes"]
+    states = {each["name"]: str(each["value"]) for each in attributes}
     needed: dict[str, list[str]] = {name: [] for name in states}
     for each in list_constraints(text_of(session)["text"]):
         if each.kind == "ticket" and isinstance(each.data, dict):
@@ -60,13 +61,13 @@ def _known(session: Session) -> list[TicketDocument]:
 
 
 def _complete(
-    ctx: click.Context, _: click.Parameter, begun: str
+    ctx: click.Context, _: click.Parameter, prefix: str
 ) -> list[CompletionItem]:
     try:
         names = [each["name"] for each in _known(completing_session(ctx))]
     except (ApiError, EditError):
         return []
-    return [CompletionItem(name) for name in names if name.startswith(begun)]
+    return [CompletionItem(name) for name in names if name.startswith(prefix)]
 
 
 @ticket.command("list")
@@ -92,45 +93,45 @@ def list_tickets(session: Session) -> int:
 @click.argument("name", shell_complete=_complete)
 @changing_options
 @session_options()
-def grant(session: Session, name: str, **manner: Unpack[MannerOptions]) -> int:
-    """Let this site run what needs the ticket NAME. No other site may have it.
+def grant(session: Session, name: str, **options: Unpack[MannerOptions]) -> int:
+    """Grant ticket NAME to this site. No other site may hold it.
 
     Examples:
       clusterctl ticket grant payroll --dry-run
     """
     needed = [each["name"] for each in _known(session) if each["constraints"]]
     if name not in needed:
-        others = f"; there is {', '.join(needed)}" if needed else ""
-        session.say(f"No constraint needs a ticket {name}{others}.")
-    return _set(session, name, "granted", manner)
+        others = f"; tickets in use: {', '.join(needed)}" if needed else ""
+        session.say(f"No constraint needs ticket {name}{others}.")
+    return _set(session, name, "granted", options)
 
 
 @ticket.command()
 @click.argument("name", shell_complete=_complete)
 @changing_options
 @session_options()
-def standby(session: Session, name: str, **manner: Unpack[MannerOptions]) -> int:
-    """Stop in good order what needs the ticket NAME, before it is revoked.
+def standby(session: Session, name: str, **options: Unpack[MannerOptions]) -> int:
+    """Gracefully stop the resources that need ticket NAME, before revoking it.
 
     Examples:
       clusterctl ticket standby payroll --wait
     """
-    return _set(session, name, "standby", manner)
+    return _set(session, name, "standby", options)
 
 
 @ticket.command()
 @click.argument("name", shell_complete=_complete)
 @changing_options
 @session_options()
-def revoke(session: Session, name: str, **manner: Unpack[MannerOptions]) -> int:
-    """Take the ticket NAME from this site; the constraint says what follows.
+def revoke(session: Session, name: str, **options: Unpack[MannerOptions]) -> int:
+    """Revoke ticket NAME from this site; each constraint's loss policy applies.
 
     Examples:
       clusterctl ticket revoke payroll --wait
     """
-    return _set(session, name, None, manner)
+    return _set(session, name, None, options)
 
 
-def _set(session: Session, name: str, value: str | None, manner: MannerOptions) -> int:
+def _set(session: Session, name: str, value: str | None, mode: MannerOptions) -> int:
     args = {"name": name, "kind": "ticket", "value": value}
-    return carry_out(session, "attribute-set", args, Manner(**manner))
+    return carry_out(session, "attribute-set", args, Manner(**mode))

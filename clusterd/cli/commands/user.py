@@ -1,4 +1,4 @@
-"""`clusterctl user`: who may ask from elsewhere."""
+"""`clusterctl user`: manage users for remote access."""
 
 import time
 from typing import TypedDict, cast
@@ -13,11 +13,10 @@ from clusterd.cli.session import Session, now_wall
 from clusterd.cli.verb import Noun
 
 ROLES = ("read", "operate", "admin")
-_here = time.localtime
 
 
 class UserDocument(TypedDict):
-    """Somebody who may ask from elsewhere."""
+    """A user with remote access."""
 
     name: str
     role: str
@@ -27,19 +26,19 @@ class UserDocument(TypedDict):
 
 
 class AccessDocument(UserDocument):
-    """A user, and the file with which they can ask."""
+    """A user and the content of their `access` file."""
 
     access: str
 
 
 class RemovalDocument(TypedDict):
-    """The place in the log from which on a user may ask no more."""
+    """The log index at which the user was removed."""
 
     index: int
 
 
 class CallerDocument(TypedDict):
-    """Who asks, what that allows, and how it is known."""
+    """The caller's name and role, and the `origin` of the request."""
 
     name: str
     role: str
@@ -48,10 +47,10 @@ class CallerDocument(TypedDict):
 
 @click.group(cls=Noun)
 def user() -> None:
-    """Let people and programs ask this cluster from elsewhere.
+    """Manage users for remote access.
 
-    `read` sees everything but what may hold secrets, `operate` also moves, drains
-    and cleans up, `admin` may do all.
+    Role `read` can view everything except data that may contain secrets. `operate` can
+    also move resources, drain nodes and clear failures. `admin` can do everything.
 
     Examples:
       clusterctl user create alice --role operate > alice.access
@@ -63,50 +62,61 @@ def user() -> None:
 @click.argument("name")
 @click.option(
     "--role", type=click.Choice(ROLES), default=ROLES[0], show_default=True,
-    help="What the user may do.",
+    help="Role of the user.",
 )  # fmt: skip
-@click.option("--valid-for", type=Duration(), help="How long; default: a year.")
+@click.option(
+    "--valid-for",
+    type=Duration(),
+    help="Lifetime of the access file.  [default: one year]",
+)
 @session_options("table", "json", "yaml")
 def create(session: Session, name: str, role: str, valid_for: float | None) -> int:
-    """Make a user, and print the access: the file with which NAME can ask.
+    """Create user NAME and print their access file.
 
-    Of a user who is there already, role and access are replaced.
+    For an existing user, the role and the access file are replaced.
 
     Examples:
       clusterctl user create alice --role operate > alice.access
       clusterctl user create grafana --valid-for 90d > grafana.access
     """
     args: dict[str, Json] = {"name": name, "role": role, "valid_for": valid_for}
-    made = cast("AccessDocument", session.change("user-create", args))
+    created = cast("AccessDocument", session.change("user-create", args))
     if session.is_data:
-        session.data(AccessDocument, made)
+        session.data(AccessDocument, created)
     else:
-        session.write(made["access"].rstrip())
-        session.say(f"{name} may {role}. There: clusterctl context add FILE")
+        session.write(created["access"].rstrip())
+        session.say(
+            f"User {name} has role {role}. On the client, run: clusterctl context add"
+            " FILE"
+        )
     return int(Exit.DONE)
 
 
 @user.command("list")
 @session_options(*FORMATS)
 def list_users(session: Session) -> int:
-    """List who may ask from elsewhere.
+    """List the users with remote access.
 
     Examples:
       clusterctl user list
     """
-    answer = cast("dict[str, list[UserDocument]]", session.ask("users"))
-    users = answer["users"]
+    response = cast("dict[str, list[UserDocument]]", session.ask("users"))
+    users = response["users"]
     if session.is_data:
         session.items(UserDocument, users)
     elif users:
         now = now_wall()
         rows = [
-            [each["name"], each["role"], clock_text(each["expires_wall"], now, _here)]
+            [
+                each["name"],
+                each["role"],
+                clock_text(each["expires_wall"], now, time.localtime),
+            ]
             for each in users
         ]
-        session.tabulate(["NAME", "MAY", "UNTIL"], rows)
+        session.tabulate(["NAME", "ROLE", "EXPIRES"], rows)
     else:
-        session.draw((line("nobody but root on the nodes"),))
+        session.draw((line("no remote users"),))
     return int(Exit.DONE)
 
 
@@ -114,31 +124,33 @@ def list_users(session: Session) -> int:
 @click.argument("name")
 @session_options()
 def remove(session: Session, name: str) -> int:
-    """Let a user ask no more, from this moment on.
+    """Remove a user and revoke their access immediately.
 
     Examples:
       clusterctl user remove alice
     """
-    answer = session.change("user-remove", {"name": name})
+    response = session.change("user-remove", {"name": name})
     if session.is_data:
-        session.data(RemovalDocument, cast("RemovalDocument", answer))
+        session.data(RemovalDocument, cast("RemovalDocument", response))
     else:
-        session.write(f"{name} may ask no more")
+        session.write(f"user {name} removed")
     return int(Exit.DONE)
 
 
 @user.command()
 @session_options(*FORMATS)
 def whoami(session: Session) -> int:
-    """Say who asks, and what that allows.
+    """Show your user name and role.
 
     Examples:
       clusterctl user whoami
       clusterctl --context prod user whoami
     """
-    answer = cast("CallerDocument", session.ask("whoami"))
+    response = cast("CallerDocument", session.ask("whoami"))
     if session.is_data:
-        session.data(CallerDocument, answer)
+        session.data(CallerDocument, response)
     else:
-        session.write(f"{answer['name']} may {answer['role']} ({answer['origin']})")
+        session.write(
+            f"{response['name']}, role {response['role']} ({response['origin']})"
+        )
     return int(Exit.DONE)

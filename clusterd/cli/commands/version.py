@@ -1,4 +1,4 @@
-"""`clusterctl version`: of this program and of the daemon; works without one."""
+"""`clusterctl version`: print the client and daemon versions."""
 
 import platform
 from typing import TypedDict, cast
@@ -14,21 +14,21 @@ from clusterd.cli.verb import Verb
 
 
 class ProgramDocument(TypedDict):
-    """A program and the protocol it speaks."""
+    """A program's version and API protocol version."""
 
     version: str
     protocol: int
 
 
 class DaemonDocument(ProgramDocument):
-    """A daemon; without a cluster both names are empty."""
+    """A daemon's version. `node` and `cluster` are empty before it joins a cluster."""
 
     node: str
     cluster: str
 
 
 class VersionsDocument(TypedDict):
-    """What runs here; `daemon` None: none answers."""
+    """The client and daemon versions. `daemon` is null if it is unreachable."""
 
     clusterctl: ProgramDocument
     daemon: DaemonDocument | None
@@ -47,11 +47,11 @@ def version(session: Session) -> int:
     try:
         daemon = session.ask("version")
     except ApiError:
-        daemon = None  # Not an error: the versions of this program are known.
+        daemon = None  # Not an error: the client version can still be printed.
     if session.is_data:
         own = ProgramDocument(version=__version__, protocol=PROTOCOL)
-        told = cast("DaemonDocument | None", daemon)
-        session.data(VersionsDocument, {"clusterctl": own, "daemon": told})
+        remote = cast("DaemonDocument | None", daemon)
+        session.data(VersionsDocument, {"clusterctl": own, "daemon": remote})
         return int(Exit.DONE)
     session.write(f"clusterctl {__version__} (Python {platform.python_version()})")
     if isinstance(daemon, dict):

@@ -1,4 +1,4 @@
-"""`clusterctl wait`: block until a state is reached."""
+"""`clusterctl wait`: wait for the cluster, a node or a resource to reach a state."""
 
 import click
 
@@ -17,18 +17,25 @@ from clusterd.cli.waiting import WAIT_SECONDS, interrupted, wait_goal
 
 
 class ReachedDocument(Reached):
-    """What was waited for is so, after `seconds`."""
+    """The result of a successful wait, which took `seconds`."""
 
     seconds: float
 
 
 @click.command(cls=Verb)
 @click.argument("name", required=False, shell_complete=complete_names)
-@click.option("--for", "state", metavar="STATE", help="Such as started or online.")
-@click.option("--stable", is_flag=True, help="Until nothing is under way (default).")
+@click.option(
+    "--for",
+    "state",
+    metavar="STATE",
+    help="State to wait for, such as started or online.",
+)
+@click.option(
+    "--stable", is_flag=True, help="Wait until no operations are pending (default)."
+)
 @click.option(
     "--wait", "seconds", type=Duration(), default=WAIT_SECONDS, show_default="10min",
-    help="Give up after so long (exit 124).",
+    help="Maximum time to wait; exit 124 on timeout.",
 )  # fmt: skip
 @session_options()
 def wait(
@@ -39,9 +46,9 @@ def wait(
     *,
     stable: bool,
 ) -> int:
-    """Wait until the cluster has settled, or until NAME is in a state.
+    """Wait until the cluster has settled, or until NAME reaches a state.
 
-    `--timeout` means the same as `--wait` here.
+    For this command, `--timeout` is the same as `--wait`.
 
     Examples:
       clusterctl wait
@@ -54,8 +61,11 @@ def wait(
     except KeyboardInterrupt:
         return interrupted()
     if session.is_data:
-        told: ReachedDocument = {**waited.answer, "seconds": round(waited.seconds, 3)}
-        session.data(ReachedDocument, told)
+        document: ReachedDocument = {
+            **waited.answer,
+            "seconds": round(waited.seconds, 3),
+        }
+        session.data(ReachedDocument, document)
     else:
         reached = f"{name} is {state}" if name else "settled"
         health = waited.answer["health"]
@@ -71,7 +81,9 @@ def _goal(
             raise UsageFault("--for needs the name of a node or a resource")
         return {"stable": True}
     if stable or state is None:
-        raise UsageFault(f"say which state: clusterctl wait {name} --for started")
+        raise UsageFault(
+            f"specify a state, for example: clusterctl wait {name} --for started"
+        )
     known = session.ask("names")
     nodes = known.get("nodes") if isinstance(known, dict) else None
     kind = "node" if isinstance(nodes, list) and name in nodes else "resource"

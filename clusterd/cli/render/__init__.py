@@ -1,1 +1,1 @@
-"""One file per picture: documents in, lines of text out. No IO."""
+"""Convert documents to lines of text. No I/O."""

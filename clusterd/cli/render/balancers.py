@@ -1,4 +1,4 @@
-"""Load balancers as tables: each copy, or each server as all copies see it."""
+"""Render load balancers and their servers for `clusterctl lb`."""
 
 from collections.abc import Iterator, Sequence
 
@@ -9,9 +9,11 @@ from clusterd.state.documents import BalancerDocument, ServerDocument
 _USABLE = ("UP", "OPEN", "no check")
 
 
-def balancers_picture(found: Sequence[BalancerDocument], width: int) -> Picture:
-    """Return a line for each load balancer on each node."""
-    return table(("BALANCER", "ON", "SERVERS", "SESSIONS", ""), map(_row, found), width)
+def balancers_picture(balancers: Sequence[BalancerDocument], width: int) -> Picture:
+    """Render one row per load balancer and node."""
+    return table(
+        ("BALANCER", "NODE", "SERVERS", "SESSIONS", ""), map(_row, balancers), width
+    )
 
 
 def _row(balancer: BalancerDocument) -> tuple[str, str, str, str, str]:
@@ -28,15 +30,15 @@ def _row(balancer: BalancerDocument) -> tuple[str, str, str, str, str]:
     )
 
 
-def servers_picture(found: Sequence[BalancerDocument], width: int) -> Picture:
-    """Return a line for each proxy and server; where copies disagree, one for each."""
-    header = ("PROXY", "SERVER", "STATE", "SEEN BY", "FOR", "SESSIONS", "")
-    return table(header, _seen(found), width)
+def servers_picture(balancers: Sequence[BalancerDocument], width: int) -> Picture:
+    """Render one row per proxy and server, or several if the nodes disagree."""
+    header = ("PROXY", "SERVER", "STATE", "SEEN BY", "SINCE", "SESSIONS", "")
+    return table(header, _seen(balancers), width)
 
 
-def _seen(found: Sequence[BalancerDocument]) -> Iterator[tuple[Cell, ...]]:
+def _seen(balancers: Sequence[BalancerDocument]) -> Iterator[tuple[Cell, ...]]:
     lines: dict[tuple[str, str, str], list[tuple[str, ServerDocument]]] = {}
-    for balancer in found:
+    for balancer in balancers:
         node, trouble = balancer["node"], balancer["trouble"]
         if trouble:
             yield ("", "", Span("?", Ink.WARN), node, "", "", trouble)
@@ -58,13 +60,13 @@ def _seen(found: Sequence[BalancerDocument]) -> Iterator[tuple[Cell, ...]]:
 
 
 def _lasting(documents: Sequence[ServerDocument]) -> str:
-    """Return for how long; HAProxy does not say it of frontends."""
+    """Return the time in this state; HAProxy does not report it for frontends."""
     since = min(each["since"] for each in documents)
     return span_text(since) if since else ""
 
 
 def _place(line: tuple[tuple[str, str, str], object]) -> tuple[str, bool, str]:
-    """Let servers follow their backend."""
+    """Sort servers after their backend."""
     proxy, name, _ = line[0]
     return proxy, bool(name), name
 

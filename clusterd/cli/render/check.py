@@ -1,4 +1,4 @@
-"""One line for Nagios and its kin, and the exit code they expect."""
+"""The Nagios plugin output and exit code of `status --check`."""
 
 from clusterd.state.documents import StatusDocument
 
@@ -21,7 +21,7 @@ def check_line(document: StatusDocument) -> tuple[str, int]:
     facts = "; ".join(worst) or (
         f"{online} of {len(nodes)} nodes online, {running} resources running"
     )
-    facts = facts.replace("|", "/")  # The bar begins the performance data.
+    facts = facts.replace("|", "/")  # A `|` would start the performance data.
     numbers = (
         f"nodes_online={online};;;0;{len(nodes)}"
         f" resources_running={running};;;0;{expected}"

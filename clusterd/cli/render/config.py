@@ -1,4 +1,4 @@
-"""Diagnostics, differences and versions of the configuration."""
+"""Render configuration diagnostics, differences and the version log."""
 
 from typing import NotRequired
 
@@ -15,7 +15,7 @@ from clusterd.cli.render.outlook import OutlookDocument, breaks_picture
 
 
 class ComparisonDocument(responses.ComparisonDocument):
-    """The answer, and what is worked out here when somebody is going to look at it."""
+    """The differences between two configurations, with a preview (`foreseen`)."""
 
     configuration: NotRequired[Json]
     foreseen: NotRequired[OutlookDocument]
@@ -25,7 +25,7 @@ _INKS = {"added": Ink.GOOD, "removed": Ink.BAD, "changed": Ink.WARN}
 
 
 def diagnostics_text(diagnostics: list[DiagnosticDocument]) -> str:
-    """Return all diagnostics with a verdict below; empty if there are none."""
+    """Format the diagnostics and their counts; "" if there are none."""
     if not diagnostics:
         return ""
     errors = sum(each["severity"] == "error" for each in diagnostics)
@@ -44,10 +44,10 @@ def _count(number: int, noun: str) -> str:
 def comparison_picture(
     document: ComparisonDocument, width: int | None, *, is_plan: bool = True
 ) -> Picture:
-    """Return the differences, what the cluster would do, and the sums.
+    """Render the differences, the planned actions and a summary line.
 
-    `is_plan` False: it is about the past, and nothing would be done. `width` None:
-    what is long stays on its line.
+    With `is_plan` false, past versions are compared and no plan is shown. With `width`
+    None, lines do not wrap.
     """
     lines = _comparison(document, is_plan=is_plan)
     if width is None:
@@ -59,13 +59,13 @@ def _comparison(document: ComparisonDocument, *, is_plan: bool) -> Picture:
     changes = document["changes"]
     lines: list[Line] = [_change(each) for each in changes]
     if not changes:
-        lines.append(line("no difference"))
+        lines.append(line("no differences"))
         return tuple(lines)
     if not is_plan:
         return tuple(lines)
     plan = document["summary"]
     if plan:
-        lines += [EMPTY, line("The cluster would")]
+        lines += [EMPTY, line("Planned actions:")]
         lines += [line(f"  {each}") for each in plan]
     found = document.get("foreseen")
     lines += breaks_picture(found)
@@ -80,28 +80,28 @@ def _change(change: DifferenceDocument) -> Line:
 def _sums(
     changes: list[DifferenceDocument],
     plan: list[str] | None,
-    foreseen: OutlookDocument | None,
+    preview: OutlookDocument | None,
 ) -> str:
     kinds = [each["kind"] for each in changes]
     counted = (
         f"{kinds.count('added')} to add, {kinds.count('changed')} to change,"
         f" {kinds.count('removed')} to remove"
     )
-    if foreseen is not None:
-        steps, breaks = foreseen["steps"], foreseen["interruptions"]
-        done = _count(steps, "step") or "nothing has to be done"
-        broken = _count(len(breaks), "interruption") or "no interruption"
-        return f"Plan: {counted}; {done}, {broken}."
+    if preview is not None:
+        steps, interruptions = preview["steps"], preview["interruptions"]
+        actions = _count(steps, "step") or "no actions"
+        interrupted = _count(len(interruptions), "interruption") or "no interruptions"
+        return f"Plan: {counted}; {actions}, {interrupted}."
     if plan is None:
-        return f"Plan: {counted}; the planner did not say what follows."
-    concerned = f"{_count(len(plan), 'resource')} concerned"
-    return f"Plan: {counted}; {concerned if plan else 'nothing has to move'}."
+        return f"Plan: {counted}; the planner gave no preview."
+    affected = f"{_count(len(plan), 'resource')} affected"
+    return f"Plan: {counted}; {affected if plan else 'no resources affected'}."
 
 
 def versions_picture(
     versions: list[ConfigVersionDocument], calendar: Calendar, width: int | None
 ) -> Picture:
-    """Return who changed the configuration when, newest first."""
+    """Render the configuration versions, newest first."""
     rows = [
         (
             f"v{each['version']}",

@@ -1,4 +1,4 @@
-"""Why a resource is where it is, for people: nodes with their scores, and what if."""
+"""Render `clusterctl explain`: node scores, planned actions and failure what-ifs."""
 
 from collections.abc import Iterator
 
@@ -29,72 +29,72 @@ from clusterd.policy.explain.what_if import WhatIf
 
 
 def explain_picture(
-    found: Answer, node: str | None, calendar: Calendar, width: int
+    report: Answer, node: str | None, calendar: Calendar, width: int
 ) -> Picture:
-    """Return the whole answer; `node`: its scores on this node only."""
+    """Render the whole report; with `node`, show only that node's scores."""
     lines: list[Line] = []
-    for instance in found.explanation.instances:
+    for instance in report.explanation.instances:
         lines += [*_instance(instance, node, width), EMPTY]
     if not lines:
-        lines += [line(f"{found.explanation.resource} is gone for good."), EMPTY]
-    if found.what_if:
+        lines += [line(f"{report.explanation.resource} has been removed."), EMPTY]
+    if report.what_if:
         lines.append(line("Would it move if …"))
-        is_one = len(found.explanation.instances) == 1
+        is_one = len(report.explanation.instances) == 1
         rows = [
             (f"  {_event(each)}", _outcome(each, is_one=is_one))
-            for each in found.what_if
+            for each in report.what_if
         ]
         lines += [*table(("", ""), rows, width)[1:], EMPTY]
-    if found.changed is not None:
-        entry = found.changed
+    if report.changed is not None:
+        entry = report.changed
         stamp = stamp_text(entry.at_wall, calendar)
         because = f": {entry.cause}" if entry.cause else ""
-        lines += [line(f"Changed last: {stamp}, {entry.text}{because}"), EMPTY]
+        lines += [line(f"Last change: {stamp}, {entry.text}{because}"), EMPTY]
     return tuple(part for each in lines[:-1] for part in hung(each, width))
 
 
-def _instance(found: InstanceFinding, only: str | None, width: int) -> Iterator[Line]:
-    agent = f" ({found.agent})" if found.agent else ""
-    yield line(Span(found.instance, Ink.BOLD), f"{agent} {_verdict(found)}")
-    for reason in found.because:
+def _instance(finding: InstanceFinding, only: str | None, width: int) -> Iterator[Line]:
+    agent = f" ({finding.agent})" if finding.agent else ""
+    yield line(Span(finding.instance, Ink.BOLD), f"{agent} {_verdict(finding)}")
+    for reason in finding.because:
         yield line(f"  {_reason(reason)}")
     yield EMPTY
-    yield from _nodes(found, only, width)
-    if found.promotion:
-        parts = " · ".join(_part(each) for each in found.promotion)
-        yield line(f"  as promoted: {parts}")
-    if found.actions:
+    yield from _nodes(finding, only, width)
+    if finding.promotion:
+        parts = " · ".join(_part(each) for each in finding.promotion)
+        yield line(f"  promotion score: {parts}")
+    if finding.actions:
         yield EMPTY
         yield line("  next steps")
-        yield from (_action(each) for each in found.actions)
+        yield from (_action(each) for each in finding.actions)
 
 
-def _verdict(found: InstanceFinding) -> str:
-    places = " ".join(node for node, _ in found.now)
-    role = found.now[0][1].lower() if found.now else "stopped"
+def _verdict(finding: InstanceFinding) -> str:
+    places = " ".join(node for node, _ in finding.now)
+    role = finding.now[0][1].lower() if finding.now else "stopped"
     here = f"is {role} on {places}" if places else "is stopped"
-    if found.node is None:
-        return f"{here}, and shall be nowhere — because:"
-    if [found.node] == [node for node, _ in found.now]:
-        changes = found.role.lower() != role
-        return f"{here}{f', and shall be {found.role}' if changes else ''} — because:"
-    return f"{here}, and shall be {found.role.lower()} on {found.node} — because:"
+    if finding.node is None:
+        return f"{here}, and will not run anywhere, because:"
+    if [finding.node] == [node for node, _ in finding.now]:
+        changes = finding.role.lower() != role
+        return f"{here}{f', and will be {finding.role}' if changes else ''}, because:"
+    return f"{here}, and will be {finding.role.lower()} on {finding.node}, because:"
 
 
-def _nodes(found: InstanceFinding, only: str | None, width: int) -> Iterator[Line]:
-    """Yield a table of the nodes, the best first; below each what is behind a ban."""
-    shown = [each for each in found.nodes if only in (None, each.node)]
-    shown.sort(key=lambda each: (each.node != found.node, -_worth(each), each.node))
-    rows = [_row(each, found.node) for each in shown]
-    drawn = table(("", "node", "total", "why"), rows)
-    column = drawn_column(drawn[0]) + 2
+def _nodes(finding: InstanceFinding, only: str | None, width: int) -> Iterator[Line]:
+    """Yield the nodes by score, each followed by the causes of its ban."""
+    shown = [each for each in finding.nodes if only in (None, each.node)]
+    shown.sort(key=lambda each: (each.node != finding.node, -_worth(each), each.node))
+    rows = [_row(each, finding.node) for each in shown]
+    lines = table(("", "node", "total", "why"), rows)
+    column = drawn_column(lines[0]) + 2
     indent = " " * column
-    yield line("  ", *drawn[0])
-    for each, row in zip(shown, drawn[1:], strict=True):
+    yield line("  ", *lines[0])
+    for each, row in zip(shown, lines[1:], strict=True):
         yield from hung(line("  ", *row), width, column)
-        waits = _waiting(each, found.node)
+        waits = _waiting(each, finding.node)
         if waits is not None:
-            yield line(indent, "└ waits: ", waits.text, _source(waits))
+            yield line(indent, "└ waiting: ", waits.text, _source(waits))
             continue
         behind = each.blocking.behind if each.blocking is not None else None
         while behind is not None:
@@ -102,51 +102,51 @@ def _nodes(found: InstanceFinding, only: str | None, width: int) -> Iterator[Lin
             behind = behind.behind
 
 
-def _waiting(found: NodeFinding, chosen: str | None) -> Check | None:
-    """Return what still keeps it from the node it shall be on."""
-    return found.blocking if found.node == chosen else None
+def _waiting(finding: NodeFinding, chosen: str | None) -> Check | None:
+    """Return the check that still blocks the start on the assigned node."""
+    return finding.blocking if finding.node == chosen else None
 
 
 def drawn_column(head: Line) -> int:
-    """Return where the last column of a table begins."""
+    """Return the offset of a table's last column."""
     return sum(len(span.text) for span in head[:-1])
 
 
-def _worth(found: NodeFinding) -> int:
-    return -INFINITY - 1 if found.total is None else found.total
+def _worth(finding: NodeFinding) -> int:
+    return -INFINITY - 1 if finding.total is None else finding.total
 
 
-def _row(found: NodeFinding, chosen: str | None) -> tuple[Cell, ...]:
-    is_chosen = found.node == chosen
-    name = Span(found.node, Ink.BOLD if is_chosen else Ink.PLAIN)
+def _row(finding: NodeFinding, chosen: str | None) -> tuple[Cell, ...]:
+    is_chosen = finding.node == chosen
+    name = Span(finding.node, Ink.BOLD if is_chosen else Ink.PLAIN)
     if is_chosen:
-        return "▶", name, score_text(found.total or 0), _parts(found)
-    return " ", name, _total(found), _why(found)
+        return "▶", name, score_text(finding.total or 0), _parts(finding)
+    return " ", name, _total(finding), _why(finding)
 
 
-def _total(found: NodeFinding) -> Cell:
-    blocking = found.blocking
+def _total(finding: NodeFinding) -> Cell:
+    blocking = finding.blocking
     is_banned = blocking is not None and blocking.subject is not Subject.SCORE
-    if found.total is None or found.total <= -INFINITY or is_banned:
+    if finding.total is None or finding.total <= -INFINITY or is_banned:
         return (
             "never" if blocking is None or blocking.subject in _LASTING else "not now"
         )
-    return score_text(found.total)
+    return score_text(finding.total)
 
 
 _LASTING = (Subject.LOCATION, Subject.COLOCATION, Subject.FAILURES, Subject.SCORE)
 
 
-def _why(found: NodeFinding) -> str:
-    """Return what forbids the node, else what its score is made of."""
-    blocking = found.blocking
+def _why(finding: NodeFinding) -> str:
+    """Return the reason for the node's ban, or else its score components."""
+    blocking = finding.blocking
     if blocking is not None and blocking.subject is not Subject.SCORE:
         return f"{blocking.text}{_source(blocking)}"
-    return _parts(found)
+    return _parts(finding)
 
 
-def _parts(found: NodeFinding) -> str:
-    return " · ".join(_part(each) for each in found.parts) or "no preference"
+def _parts(finding: NodeFinding) -> str:
+    return " · ".join(_part(each) for each in finding.parts) or "no preference"
 
 
 def _part(part: ScorePart) -> str:
@@ -155,9 +155,9 @@ def _part(part: ScorePart) -> str:
 
 
 def _source(check: Check) -> str:
-    """Return the name of what a check is about, unless it is said already."""
-    is_said = not check.source or check.source in check.text
-    return "" if is_said else f" ({check.source})"
+    """Return the check's source in parentheses, unless its text already names it."""
+    is_redundant = not check.source or check.source in check.text
+    return "" if is_redundant else f" ({check.source})"
 
 
 def _reason(reason: Reason) -> str:
@@ -166,39 +166,39 @@ def _reason(reason: Reason) -> str:
     return f"{reason.text}{source}{rule}"
 
 
-def _action(found: ActionFinding) -> Line:
-    every = f" every {found.interval_ms / 1000:g} s" if found.interval_ms else ""
-    where = f" on {found.node}" if found.node else ""
-    why = f": {found.reasons[0].text}" if found.reasons else ""
-    is_probe = found.task == "monitor" and not found.interval_ms
-    task = "probe" if is_probe else found.task
-    text = f"    {task} {found.instance}{every}{where}{why}"
-    waits = ", ".join(f"{each.action} ({each.origin})" for each in found.waits_for)
+def _action(finding: ActionFinding) -> Line:
+    every = f" every {finding.interval_ms / 1000:g} s" if finding.interval_ms else ""
+    where = f" on {finding.node}" if finding.node else ""
+    why = f": {finding.reasons[0].text}" if finding.reasons else ""
+    is_probe = finding.task == "monitor" and not finding.interval_ms
+    task = "probe" if is_probe else finding.task
+    text = f"    {task} {finding.instance}{every}{where}{why}"
+    waits = ", ".join(f"{each.action} ({each.origin})" for each in finding.waits_for)
     return line(text, Span(f"  after {waits}", Ink.DIM) if waits else "")
 
 
-def _event(found: WhatIf) -> str:
-    goes = {
+def _event(finding: WhatIf) -> str:
+    labels = {
         NodeChange.FAIL: "goes down",
         NodeChange.DOWN: "is switched off",
         NodeChange.UP: "comes back",
     }
-    return f"{found.node} {goes[found.change]}"
+    return f"{finding.node} {labels[finding.change]}"
 
 
-def _outcome(found: WhatIf, *, is_one: bool) -> str:
-    if not found.serves:
-        why = "" if found.has_quorum else ": there would be no quorum"
-        return f"→ it would serve nowhere{why}"
-    if not found.moves:
+def _outcome(finding: WhatIf, *, is_one: bool) -> str:
+    if not finding.serves:
+        why = "" if finding.has_quorum else ": there would be no quorum"
+        return f"→ it would not run anywhere{why}"
+    if not finding.moves:
         return "→ no, it stays"
     ends = [
-        f"{each.instance}: {' '.join(each.then) or 'stopped'}" for each in found.moves
+        f"{each.instance}: {' '.join(each.then) or 'stopped'}" for each in finding.moves
     ]
     if is_one:
-        ends = [" ".join(found.moves[0].then) or "stopped: no other node may run it"]
+        ends = [" ".join(finding.moves[0].then) or "stopped: no other node may run it"]
     time = ""
-    if found.seconds:
-        about = "about" if found.is_known else "at least"
-        time = f" in {about} {short_text(found.seconds)}"
+    if finding.seconds:
+        about = "about" if finding.is_known else "at least"
+        time = f" in {about} {short_text(finding.seconds)}"
     return f"→ {', '.join(ends)}{time}"

@@ -1,10 +1,10 @@
-"""How a fault is said: code, what, why, what to do. Source: CLI.md 6.7."""
+"""Command-line errors, the text of API errors, and the meaning of exit codes."""
 
 from clusterd.api.protocol import Fault
 
 
-def fault_text(fault: Fault) -> str:
-    """Return the lines for stderr."""
-    head = f"Error [{fault.code}]: {fault.text}"
-    hint = f"\n  hint: {fault.hint}" if fault.hint else ""
-    return f"{head}   (exit {int(fault.exit)}){hint}"
+def fault_text(error: Fault) -> str:
+    """Format an error for stderr: code, message, exit code and hint."""
+    head = f"Error [{error.code}]: {error.text}"
+    hint = f"\n  hint: {error.hint}" if error.hint else ""
+    return f"{head}   (exit {int(error.exit)}){hint}"

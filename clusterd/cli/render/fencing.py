@@ -1,4 +1,4 @@
-"""The pictures of `clusterctl fencing`."""
+"""Render the output of `clusterctl fencing`."""
 
 from collections.abc import Iterator
 
@@ -28,7 +28,7 @@ _INKS = {"succeeded": Ink.GOOD, "failed": Ink.BAD, "pending": Ink.WARN}
 
 
 def fencing_picture(document: FencingDocument, width: int) -> Picture:
-    """Return whether nodes can be fenced, by what, how long that takes at most."""
+    """Render the fence devices, each node's timeouts and recent fencing actions."""
     lines: list[Line] = [_headline(document)]
     for text in (*document["faults"], *document["advice"]):
         first, *rest = folded(text, width - 4)
@@ -50,7 +50,7 @@ def _headline(document: FencingDocument) -> Line:
     if not document["enabled"]:
         return line(Span("fencing is disabled", Ink.WARN), " (property fencing)")
     if not document["devices"]:
-        text = "no fence device: leases alone free what a lost node ran"
+        text = "no fence device: failover relies on lease expiry alone"
         return line(Span(text, Ink.WARN))
     if problems:
         return line(Span(f"cannot be fenced: {', '.join(problems)}", Ink.BAD))
@@ -58,7 +58,7 @@ def _headline(document: FencingDocument) -> Line:
 
 
 def _alike(targets: list[TargetDocument]) -> Iterator[TargetDocument]:
-    """Yield one for all nodes that would be fenced in the same way."""
+    """Yield one entry for each set of nodes with identical fencing."""
     while targets:
         first, *rest = targets
         same = [each for each in targets if {**each, "node": first["node"]} == first]
@@ -67,28 +67,28 @@ def _alike(targets: list[TargetDocument]) -> Iterator[TargetDocument]:
 
 
 def devices_picture(devices: list[FenceDeviceDocument], width: int) -> Picture:
-    """Return a table of the devices."""
+    """Render the fence devices as a table."""
     rows = [
         (
             each["name"],
             each["agent"],
-            " ".join(each["hosts"]) or f"asked ({each['check']})",
-            ", ".join(each["runs_on"]) or Span("nobody looks after it", Ink.WARN),
+            " ".join(each["hosts"]) or f"dynamic ({each['check']})",
+            ", ".join(each["runs_on"]) or Span("not monitored", Ink.WARN),
         )
         for each in devices
     ]
-    return table(("DEVICE", "AGENT", "NODES", "WATCHED BY"), rows, width)
+    return table(("DEVICE", "AGENT", "NODES", "MONITORED BY"), rows, width)
 
 
 def target_picture(target: TargetDocument, width: int) -> Picture:
-    """Return the chain of timeouts of one node, the sum last."""
+    """Render one node's fencing steps with their timeouts, then the total."""
     lines = [line(Span(target["node"], Ink.BOLD), f": {target['action']}")]
     lines += [line("  ", text) for each in target["links"] for text in _link(each)]
     if target["links"]:
         total, limit = target["total"], target["limit"]
         lines.append(line(f"  at most {total:g} s; each level at most {limit:g} s"))
     if target["reset"]:
-        text = f"  its own watchdog: {target['reset']:g} s after the end of its lease"
+        text = f"  watchdog reset: {target['reset']:g} s after its lease expires"
         lines.append(line(text))
     if target["problem"]:
         parts = folded(target["problem"], width - 4)
@@ -96,19 +96,19 @@ def target_picture(target: TargetDocument, width: int) -> Picture:
     return tuple(lines)
 
 
-def _link(link: FenceStepDocument) -> Iterator[str]:
-    place = f"level {link['level']} " if link["level"] else ""
-    later = "" if link["counts"] else ", nobody waits for it"
-    seconds = f"{link['seconds']:g} s{later} [{link['source']}]"
-    yield f"{place}{link['device'] or '-'}: {link['what']}: {seconds}"
+def _link(step: FenceStepDocument) -> Iterator[str]:
+    level = f"level {step['level']} " if step["level"] else ""
+    later = "" if step["counts"] else ", not waited for"
+    seconds = f"{step['seconds']:g} s{later} [{step['source']}]"
+    yield f"{level}{step['device'] or '-'}: {step['what']}: {seconds}"
 
 
 def history_picture(
     entries: list[FencingEntryDocument], now_wall: float, width: int
 ) -> Picture:
-    """Return a table of fencings, the newest last."""
+    """Render fencing actions as a table, newest last."""
     rows = [_entry(each, now_wall) for each in entries]
-    return table(("WHEN", "NODE", "ACTION", "RESULT", "BY", "WHY"), rows, width)
+    return table(("WHEN", "NODE", "ACTION", "RESULT", "BY", "REASON"), rows, width)
 
 
 def _entry(entry: FencingEntryDocument, now_wall: float) -> tuple[Cell, ...]:
@@ -125,7 +125,7 @@ def _entry(entry: FencingEntryDocument, now_wall: float) -> tuple[Cell, ...]:
 
 
 def test_picture(document: FencingTestDocument, width: int) -> Picture:
-    """Return what a test found, after what would be done."""
+    """Render the fencing steps for a node, then the result of each device test."""
     lines = list(target_picture(document["target"], width))
     if document["trials"]:
         rows = [
@@ -137,5 +137,5 @@ def test_picture(document: FencingTestDocument, width: int) -> Picture:
             )
             for each in document["trials"]
         ]
-        lines += [EMPTY, *table(("", "DEVICE", "FROM", "ANSWER"), rows, width)]
+        lines += [EMPTY, *table(("", "DEVICE", "FROM", "RESULT"), rows, width)]
     return tuple(lines)

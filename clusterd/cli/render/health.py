@@ -1,4 +1,4 @@
-"""The picture of `clusterctl cluster health`."""
+"""Render the output of `clusterctl cluster health`."""
 
 from clusterd.cli.picture import Ink, Line, Picture, Span, folded, line
 from clusterd.state.documents import HealthDocument
@@ -11,7 +11,7 @@ _SIGNS = {
 
 
 def health_picture(document: HealthDocument, width: int) -> Picture:
-    """Return one line for each check, and below each finding what to do."""
+    """Render one line per check, with the suggested fix below each finding."""
     checks = document["checks"]
     column = max(len(each["check"]) for each in checks) + 2
     indent = " " * (column + 3)
@@ -34,5 +34,5 @@ def _summary(document: HealthDocument) -> Line:
         for word in ("error", "warning")
         if (number := verdicts.count(word))
     ]
-    who = ", ".join(document["examined"])
-    return line(f"{who}: {' and '.join(counts) or 'ready'}")
+    nodes = ", ".join(document["examined"])
+    return line(f"{nodes}: {' and '.join(counts) or 'ready'}")

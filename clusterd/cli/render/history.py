@@ -1,4 +1,4 @@
-"""Pictures of what happened: incidents, their entries, and events one by one."""
+"""Render incidents, history entries and progress events."""
 
 import time
 from collections.abc import Sequence
@@ -19,30 +19,30 @@ from clusterd.state.documents import HistoryDocument, IncidentDocument
 from clusterd.state.views.incidents import entry_concerns
 
 SHOWN = 4
-"""Decisions of an incident in the list, and failures; `history show` has all."""
+"""Decisions and failures listed per incident; `history show` prints all."""
 
 _BAD = ("failed", "node-lost")
 _GOOD = ("started", "promoted", "reloaded", "node-online", "joined")
 
 
 def incidents_picture(
-    found: Sequence[IncidentDocument],
+    incidents: Sequence[IncidentDocument],
     names: frozenset[str],
     now: float,
     calendar: Calendar,
     width: int,
 ) -> Picture:
-    """Return the time line: each cause, what was decided, what failed meanwhile.
+    """Render a timeline: each incident's cause, decisions and failures.
 
-    `names`: of what follows only what concerns these; empty: everything.
+    If `names` is not empty, only effects on those nodes and resources are shown.
     """
     rows: list[tuple[Cell, ...]] = []
-    for incident in found:
+    for incident in incidents:
         took = short_text(incident["seconds"]) if incident["seconds"] else ""
         stamp = _stamp(incident["at_wall"], now, calendar)
         rows.append((str(incident["id"]), stamp, took, Span(_headline(incident))))
         rows += [("", "", "", each) for each in _consequences(incident, names)]
-    return table(("ID", "WHEN", "TOOK", "WHAT"), rows, width)
+    return table(("ID", "WHEN", "TOOK", "INCIDENT"), rows, width)
 
 
 def _stamp(wall: float, now: float, calendar: Calendar) -> str:
@@ -58,12 +58,12 @@ def _headline(incident: IncidentDocument) -> str:
 
 
 def _consequences(incident: IncidentDocument, names: frozenset[str]) -> list[Cell]:
-    """Return what was decided, and what else went wrong, without the reasons."""
-    told = [e for e in incident["entries"] if not names or entry_concerns(e, names)]
-    decided = [e["text"].partition(": ")[0] for e in told if e["kind"] == "decided"]
+    """Return the incident's decisions and further failures, without their reasons."""
+    entries = [e for e in incident["entries"] if not names or entry_concerns(e, names)]
+    decided = [e["text"].partition(": ")[0] for e in entries if e["kind"] == "decided"]
     failed = [
         each["text"].partition(": ")[0]
-        for each in told
+        for each in entries
         if each["kind"] in _BAD and each["text"] != incident["what"]
     ]
     lines: list[Cell] = [f"· {_listed(decided)}"] if decided else []
@@ -81,7 +81,7 @@ def _listed(words: list[str]) -> str:
 def incident_picture(
     incident: IncidentDocument, calendar: Calendar, width: int
 ) -> Picture:
-    """Return one incident in full, with the seconds since its cause."""
+    """Render one incident in full, with times relative to its cause."""
     rows = [
         (
             f"+{entry['at_wall'] - incident['at_wall']:.1f} s",
@@ -96,20 +96,20 @@ def incident_picture(
         line(Span(f"→ clusterctl simulate --transition {each}", Ink.DIM))
         for each in incident["transitions"]
     ]
-    asked = (EMPTY, line("To see how it was decided, on the coordinator:"), *hints)
+    footer = (EMPTY, line("To replay the decision, run on the coordinator:"), *hints)
     return (
         head,
         line(when),
         EMPTY,
         *table(("", "", ""), rows, width)[1:],
-        *(asked if hints else ()),
+        *(footer if hints else ()),
     )
 
 
 def history_picture(
     entries: list[HistoryDocument], calendar: Calendar, width: int | None = None
 ) -> Picture:
-    """Return the entries, oldest first; `width` None: each in one line."""
+    """Render the entries, oldest first. With `width` None, lines do not wrap."""
     return tuple(
         each for entry in entries for each in entry_picture(entry, calendar, width)
     )
@@ -118,21 +118,21 @@ def history_picture(
 def entry_picture(
     entry: HistoryDocument, calendar: Calendar, width: int | None
 ) -> Picture:
-    """Return time, kind and what happened, with its cause."""
+    """Render an entry's time, kind, text and cause."""
     stamp = stamp_text(entry["at_wall"], calendar)
     kind = _kind(entry)
     gap = " " * (15 - len(kind.text))
-    story = "".join(_story(entry))
+    text = "".join(_story(entry))
     indent = len(stamp) + 2 + len(kind.text) + len(gap)
-    first, *rest = [story] if width is None else folded(story, width - indent)
+    first, *rest = [text] if width is None else folded(text, width - indent)
     head = line(Span(stamp, Ink.DIM), "  ", kind, gap, first)
     return (head, *(line(" " * indent, more) for more in rest))
 
 
 def _kind(entry: HistoryDocument) -> Span:
     kind = entry["kind"]
-    ink = Ink.BAD if kind in _BAD else Ink.GOOD if kind in _GOOD else Ink.PLAIN
-    return Span(kind, ink)
+    style = Ink.BAD if kind in _BAD else Ink.GOOD if kind in _GOOD else Ink.PLAIN
+    return Span(kind, style)
 
 
 def _story(entry: HistoryDocument) -> tuple[str, ...]:
@@ -147,7 +147,7 @@ def _story(entry: HistoryDocument) -> tuple[str, ...]:
 
 
 def progress_line(entry: HistoryDocument) -> Line | None:
-    """Return what a person who waits wants to see of an event, or None."""
+    """Return the line to show for an event while waiting, or None to skip it."""
     kind = entry["kind"]
     if kind == "decided":
         return line(Span(" · ", Ink.DIM), entry["text"])

@@ -1,4 +1,4 @@
-"""Tables of nodes and resources, by what people look for."""
+"""Render tables of nodes, resources and resource usage."""
 
 from collections.abc import Iterable
 from typing import Literal
@@ -22,21 +22,21 @@ INKS = {
 
 
 def state_span(word: str, shown: str = "") -> Span:
-    """Return the state in its ink; what has none is unusual."""
+    """Return a state in its style; unlisted states are styled as warnings."""
     return Span(shown or word, INKS.get(word, Ink.WARN))
 
 
 def nodes_picture(nodes: list[NodeDocument], now: float, width: int) -> Picture:
-    """Return the nodes as a table."""
+    """Render the nodes as a table."""
     header = (
-        "NODE", "STATE", "RUNS", "ADDRESS", "HEARD", "SINCE", "ROLE", "LEASE",
+        "NODE", "STATE", "RESOURCES", "ADDRESS", "SEEN", "SINCE", "ROLE", "LEASE",
         "VERSION", "REASON",
     )  # fmt: skip
-    is_mixed = len({each["version"] for each in nodes}) > 1  # Else nobody asks.
+    is_mixed = len({each["version"] for each in nodes}) > 1  # Show only if mixed.
     return table(header, [_node_row(e, now, is_mixed) for e in nodes], width)
 
 
-def _node_row(node: NodeDocument, now: float, is_mixed: bool) -> tuple[Cell, ...]:  # noqa: FBT001  # A fact, not a mode.
+def _node_row(node: NodeDocument, now: float, is_mixed: bool) -> tuple[Cell, ...]:  # noqa: FBT001  # Data, not a flag.
     roles = ["coordinator"] if node["coordinator"] else []
     if not node["voter"]:
         roles.append("no vote")
@@ -56,7 +56,7 @@ def _node_row(node: NodeDocument, now: float, is_mixed: bool) -> tuple[Cell, ...
     )
 
 
-def _lease(valid: bool, enforcement: str) -> str:  # noqa: FBT001  # A pair, not a mode.
+def _lease(valid: bool, enforcement: str) -> str:  # noqa: FBT001  # Data, not a flag.
     how = f" ({enforcement})" if enforcement else ""
     return f"{'valid' if valid else 'EXPIRED'}{how}"
 
@@ -68,10 +68,10 @@ def resources_picture(
     by: Grouping = "resource",
     is_wide: bool = False,
 ) -> Picture:
-    """Return the resources as a table; wide: with their members and agents.
+    """Render the resources as a table; `is_wide` adds members and agents.
 
-    `by` group: each member of groups and clones in its own line; by node: what
-    runs on each node, and last what runs nowhere.
+    By `group`, each member of a group or clone gets a row. By `node`, resources are
+    listed under their nodes, followed by those that are not running.
     """
     if by == "node":
         return _by_node(document, width)
@@ -96,13 +96,13 @@ def _by_node(document: StatusDocument, width: int) -> Picture:
         rows += [_part_row(each, now) for each in here]
     nowhere = [each for each in parts if not each["nodes"]]
     if nowhere:
-        rows.append((Span("nowhere", Ink.WARN), "", "", "", ""))
+        rows.append((Span("not running", Ink.WARN), "", "", "", ""))
         rows += [_part_row(each, now) for each in nowhere]
     return table(("NODE", "", "STATE", "SINCE", "NOTE"), rows, width)
 
 
 def leaves(resources: Iterable[ResourceDocument]) -> Iterable[ResourceDocument]:
-    """Yield what really runs: primitives, and the copies of clones."""
+    """Yield the primitives and clone instances inside these resources."""
     for each in resources:
         if each["members"]:
             yield from leaves(each["members"])
@@ -116,7 +116,7 @@ def _part_row(resource: ResourceDocument, now: float) -> tuple[Cell, ...]:
 
 
 def _is_odd_group(resource: ResourceDocument) -> bool:
-    """Tell whether one has to look inside to see what is wrong."""
+    """Return whether only some members run, so that they should be listed."""
     return resource["kind"] == "group" and resource["state"] == "partial"
 
 
@@ -147,11 +147,11 @@ def _resource_row(
 
 
 def _places(resource: ResourceDocument) -> str:
-    """Return where it runs; of copies that can be promoted also which one is."""
+    """Return the nodes it runs on, by role for a promotable clone."""
     words = []
     for role in ("promoted", "unpromoted"):
-        copies = [each for each in resource["members"] if each.get("role") == role]
-        nodes = [node for each in copies for node in each["nodes"]]
+        instances = [each for each in resource["members"] if each.get("role") == role]
+        nodes = [node for each in instances for node in each["nodes"]]
         words += [f"{role.capitalize()} {' '.join(nodes)}"] if nodes else []
     return "; ".join(words) or " ".join(resource["nodes"])
 

@@ -1,4 +1,4 @@
-"""What a change leads to: how many steps, and who is interrupted how long."""
+"""Render the service interruptions that a change would cause."""
 
 from typing import TypedDict
 
@@ -7,10 +7,10 @@ from clusterd.cli.picture import Ink, Picture, Span, line
 
 
 class BreakDocument(TypedDict):
-    """A resource does not serve for a while.
+    """An interruption of a resource.
 
-    `seconds` None: it does not come back. `measured` False: at least so long, for
-    something was never measured. Of a clone `staying` of `copies` go on serving.
+    `seconds` is null if the resource stays stopped, and a lower bound if `measured` is
+    false. For a clone, `staying` of its `copies` instances keep running.
     """
 
     resource: str
@@ -21,26 +21,28 @@ class BreakDocument(TypedDict):
 
 
 class OutlookDocument(TypedDict):
-    """How many steps a change takes, and who is interrupted how long."""
+    """The preview of a change: its number of steps and its interruptions."""
 
     steps: int
     interruptions: list[BreakDocument]
 
 
 def breaks_picture(document: OutlookDocument | None) -> Picture:
-    """Return a line for each resource that is interrupted."""
+    """Render one line per interrupted resource."""
     found = document["interruptions"] if document is not None else []
     return tuple(line("  ", Span(_break(each), Ink.WARN)) for each in found)
 
 
-def _break(found: BreakDocument) -> str:
-    """Return how long something does not serve."""
-    name, seconds = found["resource"], found["seconds"]
-    if found["copies"]:
-        return f"{name}: {found['staying']} of {found['copies']} copies go on"
+def _break(interruption: BreakDocument) -> str:
+    name, seconds = interruption["resource"], interruption["seconds"]
+    if interruption["copies"]:
+        return (
+            f"{name}: {interruption['staying']} of {interruption['copies']} instances"
+            " keep running"
+        )
     if seconds is None:
-        return f"{name} stops and does not come back"
-    if not found["measured"]:
-        least = f"at least {short_text(seconds)}" if seconds else "never measured"
+        return f"{name} stops and is not restarted"
+    if not interruption["measured"]:
+        least = f"at least {short_text(seconds)}" if seconds else "duration unknown"
         return f"{name} is interrupted ({least})"
     return f"{name} is interrupted for {short_text(seconds)}"

@@ -1,4 +1,4 @@
-"""Release protection, as `status -o wide` and `config apply` show it."""
+"""Render release protection for `status -o wide` and `config apply`."""
 
 from collections.abc import Sequence
 

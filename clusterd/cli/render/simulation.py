@@ -1,4 +1,4 @@
-"""What would happen, for people: the nodes, the steps in lanes, before and after."""
+"""Render `clusterctl simulate`: nodes, steps, interruptions and placement."""
 
 from collections import Counter
 from datetime import UTC, datetime
@@ -24,32 +24,32 @@ from clusterd.cli.simulation import (
 )
 
 
-def simulation_picture(found: SimulationDocument, width: int | None) -> Picture:
-    """Return the whole view of one simulation; `width` None: every row is a line."""
-    lines: list[Line] = [_head(found), EMPTY]
-    if found["events"]:
-        lines += [line(Span("EVENT  ", Ink.BOLD), each) for each in found["events"]]
+def simulation_picture(document: SimulationDocument, width: int | None) -> Picture:
+    """Render one simulation. With `width` None, rows do not wrap."""
+    lines: list[Line] = [_head(document), EMPTY]
+    if document["events"]:
+        lines += [line(Span("EVENT  ", Ink.BOLD), each) for each in document["events"]]
         lines += [EMPTY]
     lines += table(
-        ("NODE", "STATE", "AFTER", "KIND"), map(_node, found["nodes"]), width
+        ("NODE", "STATE", "AFTER", "KIND"), map(_node, document["nodes"]), width
     )
-    if found["summary"]:
+    if document["summary"]:
         lines += [EMPTY, line(Span("CHANGES", Ink.BOLD))]
-        lines += [line("  ", each) for each in found["summary"]]
-    if found["steps"]:
-        lines += [EMPTY, *_steps(found["steps"], width)]
-    if found["interruptions"]:
-        rows = map(_interruption, found["interruptions"])
+        lines += [line("  ", each) for each in document["summary"]]
+    if document["steps"]:
+        lines += [EMPTY, *_steps(document["steps"], width)]
+    if document["interruptions"]:
+        rows = map(_interruption, document["interruptions"])
         lines += [EMPTY, *table(("INTERRUPTED", "FOR"), rows, width)]
-    if found["stuck"]:
-        ended = any(each["fails"] is not None for each in found["steps"])
-        why = "the failure comes before" if ended else "their turn never comes"
+    if document["stuck"]:
+        has_failure = any(each["fails"] is not None for each in document["steps"])
+        why = "skipped because of the failure" if has_failure else "blocked"
         lines += [EMPTY, line(Span("NOT DONE", Ink.BAD), f"  {why}")]
-        lines += [line("  ", each) for each in found["stuck"]]
-    if found["resources"]:
-        rows = map(_place, found["resources"])
+        lines += [line("  ", each) for each in document["stuck"]]
+    if document["resources"]:
+        rows = map(_place, document["resources"])
         lines += [EMPTY, *table(("RESOURCE", "NOW", "AFTER", "NOTE"), rows, width)]
-    lines += [EMPTY, *_after(found), _foot(found)]
+    lines += [EMPTY, *_after(document), _foot(document)]
     if width is None:
         return tuple(lines)
     return tuple(part for each in lines for part in hung(each, width))
@@ -66,14 +66,14 @@ def _moment(seconds: float) -> str:
 
 
 def _node(node: NodeStateDocument) -> tuple[Cell, ...]:
-    ink = Ink.GOOD if node["state"] == "online" else Ink.BAD
+    style = Ink.GOOD if node["state"] == "online" else Ink.BAD
     after = node["after"] if node["after"] != node["state"] else ""
     kind = node["kind"] if node["kind"] != "cluster" else ""
-    return node["name"], Span(node["state"], ink), after, kind
+    return node["name"], Span(node["state"], style), after, kind
 
 
 def _steps(steps: list[StepDocument], width: int | None) -> Picture:
-    """Return the steps; those of one wave, which run side by side, share a number."""
+    """Render the steps; parallel steps share a number."""
     rows: list[tuple[Cell, ...]] = []
     previous = 0
     for step in steps:
@@ -82,7 +82,7 @@ def _steps(steps: list[StepDocument], width: int | None) -> Picture:
         why = Span(step["reason"], Ink.DIM)
         where = step["node"] or ""
         rows.append((Span(number.rjust(2)), _when(step), _what(step), where, why))
-    return table((" #", "WHEN", "STEP", "ON", "BECAUSE"), rows, width)
+    return table((" #", "WHEN", "STEP", "ON", "REASON"), rows, width)
 
 
 def _what(step: StepDocument) -> Cell:
@@ -92,41 +92,44 @@ def _what(step: StepDocument) -> Cell:
 
 
 def _when(step: StepDocument) -> Cell:
-    """Return when it begins; of what was never measured nothing is said."""
+    """Return the step's start time, or "" if it is zero or unknown."""
     if not step["begins"]:
         return ""
     return short_text(step["begins"])
 
 
-def _interruption(found: BreakDocument) -> tuple[Cell, ...]:
-    if found["copies"]:
-        share = f"{found['staying']} of {found['copies']} stay"
-        nobody = Span(f"all of it: {share}", Ink.BAD)
-        told = nobody if not found["staying"] else Span(f"not as a whole: {share}")
-        return found["resource"], told
-    if found["seconds"] is None:
-        return found["resource"], Span("it does not come back", Ink.BAD)
-    if not found["measured"]:
-        least = f"at least {short_text(found['seconds'])}"
-        text = least if found["seconds"] else "as long as it takes: never measured"
-        return found["resource"], text
-    return found["resource"], short_text(found["seconds"])
+def _interruption(interruption: BreakDocument) -> tuple[Cell, ...]:
+    if interruption["copies"]:
+        share = (
+            f"{interruption['staying']} of {interruption['copies']} instances keep"
+            " running"
+        )
+        complete = Span(f"completely: {share}", Ink.BAD)
+        cell = complete if not interruption["staying"] else Span(f"partly: {share}")
+        return interruption["resource"], cell
+    if interruption["seconds"] is None:
+        return interruption["resource"], Span("not restarted", Ink.BAD)
+    if not interruption["measured"]:
+        least = f"at least {short_text(interruption['seconds'])}"
+        text = least if interruption["seconds"] else "unknown duration"
+        return interruption["resource"], text
+    return interruption["resource"], short_text(interruption["seconds"])
 
 
-def _after(found: SimulationDocument) -> Picture:
-    """Return how much runs where in the end, and what may still fail."""
-    counts = Counter(where[1] for p in found["resources"] for where in p["after"])
-    shares = [f"{n['name']} {counts[n['name']]}" for n in found["nodes"]]
-    votes = found["votes"]
-    if votes is None or not found["events"]:
+def _after(document: SimulationDocument) -> Picture:
+    """Render the final resource count per node, and any quorum warning."""
+    counts = Counter(where[1] for p in document["resources"] for where in p["after"])
+    shares = [f"{n['name']} {counts[n['name']]}" for n in document["nodes"]]
+    votes = document["votes"]
+    if votes is None or not document["events"]:
         return ()
     lines = [line(Span("AFTER  ", Ink.BOLD), f"{' · '.join(shares)} resources")]
     quorum = f"{votes['present']} of {votes['expected']} votes"
-    if not found["quorate"]:
+    if not document["quorate"]:
         lines.append(line(Span("WARN   ", Ink.BAD), f"NO QUORUM: {quorum}"))
     elif not votes["to_spare"]:
-        told = f"quorum {quorum}: ONE MORE NODE MAY NOT FAIL"
-        lines.append(line(Span("WARN   ", Ink.WARN), told))
+        warning = f"quorum {quorum}: ONE MORE FAILURE LOSES QUORUM"
+        lines.append(line(Span("WARN   ", Ink.WARN), warning))
     return tuple(lines)
 
 
@@ -143,7 +146,7 @@ def _where(entries: list[list[str]]) -> str:
 def _foot(found: SimulationDocument) -> Line:
     text = _count(found["steps"])
     recheck = found["recheck_at"]
-    later = f" Time alone changes it at {_moment(recheck)}." if recheck else ""
+    later = f" A time-based recheck is due at {_moment(recheck)}." if recheck else ""
     return line(text + later)
 
 
@@ -155,6 +158,6 @@ def _count(steps: list[StepDocument]) -> str:
         case 1:
             return "One step."
         case number if number == waves:
-            return f"{number} steps, one after the other."
+            return f"{number} steps, in sequence."
         case number:
             return f"{number} steps; the longest chain has {waves}."

@@ -1,4 +1,4 @@
-"""The picture of `clusterctl status`. Source of the layout: CLI.md 6.1 and 6.2."""
+"""Render the output of `clusterctl status`."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -29,7 +29,7 @@ from clusterd.state.documents import (
 )
 
 FRESH_WITHIN = 2.0
-"""Seconds of silence of the leader that are not worth a word."""
+"""Seconds without leader contact before the status is marked as stale."""
 
 _HEALTH_INK = {
     "OK": Ink.GOOD,
@@ -42,7 +42,7 @@ _PAIR_WORDS = {"ban": "banned from", "pin": "pinned to", "wait": "waits for"}
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Look:
-    """How the status shall be drawn. `width` in columns."""
+    """Display options for the status. `width` is in columns."""
 
     calendar: Calendar
     width: int = 80
@@ -51,57 +51,56 @@ class Look:
     only_problems: bool = False
 
 
-def status_picture(document: StatusDocument, look: Look) -> Picture:
-    """Return the whole picture: verdict, what is wrong, what is held, the rest."""
-    parts: list[Picture] = [_head(document, look)]
+def status_picture(document: StatusDocument, layout: Look) -> Picture:
+    """Render the header, problems, holds, nodes and resources."""
+    parts: list[Picture] = [_head(document, layout)]
     if document["problems"]:
         notes = [_problem(each, document["now_wall"]) for each in document["problems"]]
-        parts.append(_notes("PROBLEMS", notes, look.width))
+        parts.append(_notes("PROBLEMS", notes, layout.width))
     if document["holds"]:
-        held = [_hold(each, document["now_wall"], look) for each in document["holds"]]
-        parts.append(_notes("HOLDS", held, look.width))
-    if not look.only_problems:
-        if look.by != "node" and document["nodes"]:
-            parts.append(_nodes(document, look))
-        if document["resources"] or look.by == "node":
+        held = [_hold(each, document["now_wall"], layout) for each in document["holds"]]
+        parts.append(_notes("HOLDS", held, layout.width))
+    if not layout.only_problems:
+        if layout.by != "node" and document["nodes"]:
+            parts.append(_nodes(document, layout))
+        if document["resources"] or layout.by == "node":
             parts.append(
                 resources_picture(
-                    document, look.width, by=look.by, is_wide=look.is_wide
+                    document, layout.width, by=layout.by, is_wide=layout.is_wide
                 )
             )
-        if look.is_wide and (protection := document.get("protection")):
-            parts.append(protection_table(protection, look.width))
-            parts.append(protection_summary(protection, look.width))
-    picture = parts[0]
+        if layout.is_wide and (protection := document.get("protection")):
+            parts.append(protection_table(protection, layout.width))
+            parts.append(protection_summary(protection, layout.width))
+    lines = parts[0]
     for part in parts[1:]:
-        picture = (*picture, EMPTY, *part)
-    return picture
+        lines = (*lines, EMPTY, *part)
+    return lines
 
 
-def _head(document: StatusDocument, look: Look) -> Picture:
+def _head(document: StatusDocument, layout: Look) -> Picture:
     quorum, config = document["quorum"], document["config"]
     has = "quorum" if quorum["has"] else "NO QUORUM"
     facts = [
         f"{has} {quorum['votes']}/{quorum['expected']}",
         f"coordinator {document['coordinator'] or 'none'}",
-        _activity(document, look.calendar),
+        _activity(document, layout.calendar),
         f"config v{config['version']}{_changed(document)}",
     ]
     health = Span(document["health"], _HEALTH_INK[document["health"]])
     name = Span(document["cluster"], Ink.BOLD)
-    verdict = line(name, "  ", health)
+    title = line(name, "  ", health)
     if _is_left_alone(document):
-        verdict = (*verdict, Span("  MAINTENANCE", Ink.WARN))
-    indent = sum(len(each.text) for each in verdict) + 3
+        title = (*title, Span("  MAINTENANCE", Ink.WARN))
+    indent = sum(len(each.text) for each in title) + 3
     head = flowing(
-        [verdict, *(line(each) for each in facts if each)], look.width, indent, gap=3
+        [title, *(line(each) for each in facts if each)], layout.width, indent, gap=3
     )
-    old = _freshness(document)
-    return (*head, line(Span(old, Ink.DIM))) if old else head
+    staleness = _freshness(document)
+    return (*head, line(Span(staleness, Ink.DIM))) if staleness else head
 
 
 def _is_left_alone(document: StatusDocument) -> bool:
-    """Tell whether the cluster keeps its hands off everything there is."""
     resources = document["resources"]
     return bool(resources) and all(e["state"] == "unmanaged" for e in resources)
 
@@ -117,7 +116,7 @@ def _changed(document: StatusDocument) -> str:
 
 def _activity(document: StatusDocument, calendar: Calendar) -> str:
     if not document["quorum"]["has"]:
-        return ""  # Who sees no majority cannot know.
+        return ""  # Unknown without quorum.
     if document["activity"] == "recovering":
         return f"recovering{_under_way(document)}"
     since = document["stable_since_wall"]
@@ -127,7 +126,7 @@ def _activity(document: StatusDocument, calendar: Calendar) -> str:
 
 
 def _under_way(document: StatusDocument) -> str:
-    """Return what a node is doing right now, and how much there is beside."""
+    """Describe the first running operation and count the others."""
     operations = document.get("operations", [])
     if not operations:
         return ""
@@ -141,13 +140,13 @@ def _freshness(document: StatusDocument) -> str:
     if document["quorum"]["has"] and age is not None and age <= FRESH_WITHIN:
         return ""
     node = document["node"]
-    known = "no leader was heard" if age is None else f"{span_text(age)} old"
-    return f"as {node} knows it ({known}); the other nodes may see more"
+    known = "no contact with a leader" if age is None else f"{span_text(age)} old"
+    return f"local view of {node} ({known}); other nodes may have newer data"
 
 
 @dataclass(frozen=True, slots=True)
 class _Note:
-    """A sentence behind a sign, and what to type."""
+    """A problem or hold: a symbol, a message and a suggested command."""
 
     sign: Span
     text: str
@@ -155,9 +154,9 @@ class _Note:
 
 
 def _notes(title: str, notes: Sequence[_Note], width: int) -> Picture:
-    """Return the notes, each with its command beside it, or below where it is long.
+    """Render the notes, each with its command beside it or, if too long, below.
 
-    The commands stand in one column if there is room for that.
+    The commands are aligned in one column if there is room.
     """
     widest = max(len(each.text) for each in notes)
     hints = max(len(each.hint) for each in notes)
@@ -182,12 +181,12 @@ def _problem(problem: ProblemDocument, now: float) -> _Note:
     is_error = problem["severity"] == "error"
     sign = Span("✖", Ink.BAD) if is_error else Span("⚠", Ink.WARN)
     cause = f": {problem['cause']}" if problem["cause"] else ""
-    since = problem.get("since_wall")  # A daemon may be older than this program.
+    since = problem.get("since_wall")  # Absent from older daemons.
     ago = "" if since is None or now - since < 1 else f", {span_text(now - since)} ago"
     return _Note(sign, f"{problem['text']}{cause}{ago}", problem["next"])
 
 
-def _hold(hold: HoldDocument, now: float, look: Look) -> _Note:
+def _hold(hold: HoldDocument, now: float, layout: Look) -> _Note:
     kind = hold["kind"]
     if hold["node"] and hold["resource"]:
         what = f"{hold['resource']} {_PAIR_WORDS.get(kind, kind)} {hold['node']}"
@@ -195,25 +194,25 @@ def _hold(hold: HoldDocument, now: float, look: Look) -> _Note:
         what = f"node {hold['node']} {kind}"
     else:
         what = f"{hold['resource'] or 'cluster'} {kind}"
-    words = [what, f"since {clock_text(hold['since_wall'], now, look.calendar)}"]
+    words = [what, f"since {clock_text(hold['since_wall'], now, layout.calendar)}"]
     if hold["author"]:
         words.append(f"by {hold['author']}")
     if hold["message"]:
         words.append(f'"{hold["message"]}"')
     until = hold["until_wall"]
     if until is not None:
-        words.append(f"(ends {clock_text(until, now, look.calendar)})")
-    elif hold.get("until_reboot"):  # A daemon may be older than this program.
-        words.append("(ends when the machine is back)")
+        words.append(f"(ends {clock_text(until, now, layout.calendar)})")
+    elif hold.get("until_reboot"):  # Absent from older daemons.
+        words.append("(ends after the reboot)")
     return _Note(Span("•"), " ".join(words), hold["undo"])
 
 
-def _nodes(document: StatusDocument, look: Look) -> Picture:
-    if look.is_wide or len(document["nodes"]) > 6:
-        return nodes_picture(document["nodes"], document["now_wall"], look.width)
+def _nodes(document: StatusDocument, layout: Look) -> Picture:
+    if layout.is_wide or len(document["nodes"]) > 6:
+        return nodes_picture(document["nodes"], document["now_wall"], layout.width)
     title = Span("NODES     ", Ink.BOLD)
     first, *others = [_node(each) for each in document["nodes"]]
-    lines = flowing([(title, *first), *others], look.width, len(title.text))
+    lines = flowing([(title, *first), *others], layout.width, len(title.text))
     if document["holds"]:
         return lines
     return (*lines, line(Span("HOLDS", Ink.BOLD), "     none"))

@@ -8,8 +8,8 @@ from clusterd.state.documents import UsageDocument
 
 
 def usage_picture(usage: Sequence[UsageDocument], width: int) -> Picture:
-    """Return a line for each resource and node with its processes."""
-    header = ("PROCESSES OF", "ON", "CPU", "MEMORY", "PIDS")
+    """Render CPU time, memory and process IDs per resource and node."""
+    header = ("RESOURCE", "ON", "CPU", "MEMORY", "PIDS")
     return table(header, map(_row, usage), width)
 
 

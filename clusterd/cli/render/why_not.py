@@ -1,4 +1,4 @@
-"""Why a resource is not on a node, for people: every check until one fails."""
+"""Render `explain --why-not`: the placement checks up to the first that fails."""
 
 from collections.abc import Iterator
 
@@ -6,51 +6,54 @@ from clusterd.cli.picture import EMPTY, Ink, Line, Picture, Span, flowing, hung,
 from clusterd.policy.explain.findings import Check, Subject, WhyNot
 
 _TEXT = 20
-"""The column in which checks are told."""
+"""The column at which a check's description starts."""
 
 
-def why_not_picture(found: tuple[WhyNot, ...], width: int, *, is_live: bool) -> Picture:
-    """Return the checks of each primitive asked about; `is_live`: what to type."""
+def why_not_picture(
+    results: tuple[WhyNot, ...], width: int, *, is_live: bool
+) -> Picture:
+    """Render the checks of each instance; `is_live` adds suggested commands."""
     lines: list[Line] = []
-    for each in found:
+    for each in results:
         lines += [*_one(each, width, is_live=is_live), EMPTY]
     return tuple(part for each in lines[:-1] for part in hung(each, width, _TEXT))
 
 
-def _one(found: WhyNot, width: int, *, is_live: bool) -> Iterator[Line]:
-    blocking = found.blocking
-    yield line(Span(found.instance, Ink.BOLD), f" {_verdict(found)} Checks in order:")
-    for place, check in enumerate(found.checks):
+def _one(result: WhyNot, width: int, *, is_live: bool) -> Iterator[Line]:
+    blocking = result.blocking
+    yield line(Span(result.instance, Ink.BOLD), f" {_verdict(result)} Checks in order:")
+    for place, check in enumerate(result.checks):
         if check is blocking:
             yield _check(check, "✖", Ink.BAD, "  ← blocking")
             yield from _behind(check)
-            yield from _rest(found.checks[place + 1 :], width)
+            yield from _rest(result.checks[place + 1 :], width)
             break
         yield _check(check, "✔", Ink.GOOD, "")
     if blocking is not None and is_live:
-        yield from _advice(found, blocking)
+        yield from _advice(result, blocking)
 
 
-def _verdict(found: WhyNot) -> str:
-    """Return the answer in a sentence."""
-    name, blocked = found.node, found.blocking is not None
-    match (found.is_there, found.shall_be_there):
+def _verdict(result: WhyNot) -> str:
+    name, blocked = result.node, result.blocking is not None
+    match (result.is_there, result.shall_be_there):
         case (True, True):
-            return f"is on {name}" + (", but not well." if blocked else ", and stays.")
+            return f"is on {name}" + (
+                ", but a check fails." if blocked else ", and stays."
+            )
         case (False, True):
             return f"cannot start on {name} now." if blocked else f"starts on {name}."
         case (True, False):
-            return f"is on {name}, and is to leave."
+            return f"is on {name}, but will leave it."
         case _:
-            return f"is not to run on {name} now."
+            return f"will not run on {name} now."
 
 
-def _check(check: Check, sign: str, ink: Ink, tail: str) -> Line:
-    is_said = not check.source or check.source in check.text
-    source = "" if is_said else f" ({check.source})"
+def _check(check: Check, sign: str, style: Ink, tail: str) -> Line:
+    is_redundant = not check.source or check.source in check.text
+    source = "" if is_redundant else f" ({check.source})"
     rule = Span(f"  [{check.rule}]", Ink.DIM) if check.rule else ""
     name = f" {check.subject.value:<15} "
-    return line("  ", Span(sign, ink), name, f"{check.text}{source}", rule, tail)
+    return line("  ", Span(sign, style), name, f"{check.text}{source}", rule, tail)
 
 
 def _behind(check: Check) -> Iterator[Line]:
@@ -61,22 +64,22 @@ def _behind(check: Check) -> Iterator[Line]:
 
 
 def _rest(checks: tuple[Check, ...], width: int) -> Picture:
-    """Return what would have been asked next, in short."""
-    told = [
+    """Summarize the checks after the blocking one."""
+    labels = [
         f"{check.subject.value} ({'ok' if check.passed else check.text})"
         for check in checks
         if check.subject is not Subject.SCORE
     ]
-    if not told:
+    if not labels:
         return ()
-    first, *others = told
+    first, *others = labels
     parts = (line(f"  · not yet checked: {first}"), *(line(f"· {e}") for e in others))
     return flowing(parts, width, indent=4, gap=1)
 
 
-def _advice(found: WhyNot, blocking: Check) -> Iterator[Line]:
-    """Yield when it will be otherwise, and the next command to type."""
-    resource = found.instance.partition(":")[0]
+def _advice(result: WhyNot, blocking: Check) -> Iterator[Line]:
+    """Yield what would unblock the resource, and the command to run."""
+    resource = result.instance.partition(":")[0]
     match blocking.subject:
         case Subject.HOME:
             lost = blocking.source
@@ -84,16 +87,16 @@ def _advice(found: WhyNot, blocking: Check) -> Iterator[Line]:
             certain = f"If you are CERTAIN that {lost} is powered off:"
             yield line(f"{certain}  clusterctl node confirm-off {lost}")
         case Subject.FAILURES:
-            command = f"clusterctl cleanup {resource} --node {found.node}"
-            yield line(f"When the cause is mended:  {command}")
+            command = f"clusterctl cleanup {resource} --node {result.node}"
+            yield line(f"After fixing the cause:  {command}")
         case Subject.LOCATION if blocking.rule == "D11":  # An operator's ban.
-            command = f"clusterctl resource unban {resource} {found.node}"
+            command = f"clusterctl resource unban {resource} {result.node}"
             yield line(f"To lift the ban:  {command}")
         case Subject.NODE:
-            yield line(f"See the node:  clusterctl node show {found.node}")
+            yield line(f"To inspect the node:  clusterctl node show {result.node}")
         case Subject.MANAGED:
-            yield line(f"See what holds it:  clusterctl status {resource}")
+            yield line(f"To see why it is unmanaged:  clusterctl status {resource}")
         case Subject.QUORUM:
-            yield line("It will start when a majority of the nodes is there again.")
+            yield line("It will start when quorum is restored.")
         case _:
             return

@@ -1,7 +1,6 @@
-"""What people read when something is refused: code, what, why, what to do.
+"""Golden tests for error messages, produced through the real API server.
 
-Each is produced by the real service. `CLUSTERD_ACCEPT=1 pytest tests/golden/cli` writes
-what is said now.
+`CLUSTERD_ACCEPT=1 pytest tests/golden/cli` updates the expected output.
 """
 
 import os
@@ -17,7 +16,7 @@ from tests.fakes.console import console
 CASES = Path(__file__).parent / "cases" / "errors"
 
 
-def _well(_: FakeBackend) -> None:
+def _healthy(_: FakeBackend) -> None:
     pass
 
 
@@ -29,27 +28,27 @@ def _lost(door: FakeBackend) -> None:
     door.lose("n2")
 
 
-STORIES: dict[str, tuple[Callable[[FakeBackend], None], tuple[str, ...]]] = {
+SCENARIOS: dict[str, tuple[Callable[[FakeBackend], None], tuple[str, ...]]] = {
     "no_quorum": (_cut_off, ("standby n1", "property set batch-limit=5")),
     "unknown": (
-        _well,
+        _healthy,
         ("move vpi", "move vip n9", "status vpi", "explain vpi", "statsu"),
     ),
     "conflict": (
-        _well,
+        _healthy,
         (
             "resource update vip ip=192.0.2.7",
             "resource update vip ip=192.0.2.8 --if-version 1",
             "resource create vip clusterd:Dummy",
         ),
     ),
-    "agent": (_well, ("resource create x IPaddr ip=192.0.2.7",)),
+    "agent": (_healthy, ("resource create x IPaddr ip=192.0.2.7",)),
     "not_safe": (
         _lost,
         ("node confirm-off n1 --yes", "standby n1 n3", "resource debug vip start"),
     ),
     "not_stay": (
-        _well,
+        _healthy,
         (
             "constraint location vip prefers n1 score=1000",
             "move vip n2",
@@ -59,25 +58,24 @@ STORIES: dict[str, tuple[Callable[[FakeBackend], None], tuple[str, ...]]] = {
         ),
     ),
     "swapped": (
-        _well,
+        _healthy,
         ("move n2 vip", "resource ban n3 vip", "resource demote vip"),
     ),
-    "usage": (_well, ("standby", "wait --for nonsense", "move vip n2 --wait=soon")),
+    "usage": (_healthy, ("standby", "wait --for nonsense", "move vip n2 --wait=soon")),
 }
 
 
-@pytest.mark.parametrize("name", STORIES)
-def test_refusals_say_why_and_what_to_do(name: str, tmp_path: Path) -> None:
-    """Whoever reads it at three in the morning needs no manual."""
-    prepare, lines = STORIES[name]
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_error_output_matches_golden(name: str, tmp_path: Path) -> None:
+    prepare, lines = SCENARIOS[name]
     door = FakeBackend.with_nodes("n1", "n2", "n3")
     prepare(door)
     with ApiServerThread(door, str(tmp_path / "api.sock")).serving() as server:
-        said = console(server.path, tmp_path, *lines)
+        results = console(server.path, tmp_path, *lines)
 
     shown = "\n".join(
         f"$ clusterctl {line}\n{each.stderr}"
-        for line, each in zip(lines, said, strict=True)
+        for line, each in zip(lines, results, strict=True)
     )
     golden = CASES / f"{name}.txt"
     if os.environ.get("CLUSTERD_ACCEPT"):

@@ -1,6 +1,6 @@
-"""`explain` and `simulate` as people read them, from stories of a real state.
+"""Golden tests for `explain` and `simulate`.
 
-`CLUSTERD_ACCEPT=1 pytest tests/golden/cli` writes what is drawn now.
+`CLUSTERD_ACCEPT=1 pytest tests/golden/cli` updates the expected output.
 """
 
 import os
@@ -25,18 +25,18 @@ from tests.fakes.backend import FakeBackend
 CASES = Path(__file__).parent / "cases"
 
 
-def _is_golden(drawn: str, name: str) -> bool:
+def _is_golden(output: str, name: str) -> bool:
     golden = CASES / f"{name}.txt"
     if os.environ.get("CLUSTERD_ACCEPT"):
-        golden.write_text(f"{drawn}\n")
-    return golden.read_text() == f"{drawn}\n"
+        golden.write_text(f"{output}\n")
+    return golden.read_text() == f"{output}\n"
 
 
 def _door() -> FakeBackend:
     return FakeBackend.with_nodes("n1", "n2", "n3")
 
 
-def _scene(door: FakeBackend) -> LiveScene:
+def _scenario(door: FakeBackend) -> LiveScene:
     state = door.state().view(has_quorum=door.has_quorum, now_wall=door.now_wall())
     return LiveScene(title="prod", state=state, history=door.state().history)
 
@@ -63,43 +63,40 @@ def _failed(door: FakeBackend) -> None:
     door.settle()
 
 
-def _well(_: FakeBackend) -> None:
-    """Leave it as it is."""
+def _healthy(_: FakeBackend) -> None:
+    pass
 
 
-STORIES = {"well": _well, "banned": _banned, "lost": _lost, "failed": _failed}
+SCENARIOS = {"well": _healthy, "banned": _banned, "lost": _lost, "failed": _failed}
 
 
-@pytest.mark.parametrize("name", STORIES)
-def test_why_it_is_there(name: str) -> None:
-    """Scores with their parts, what keeps it from elsewhere, and what if."""
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_explain_matches_golden(name: str) -> None:
     door = _door()
-    STORIES[name](door)
+    SCENARIOS[name](door)
 
-    found = answer(_scene(door), "vip", None, curious=True)
+    found = answer(_scenario(door), "vip", None, with_what_if=True)
 
-    drawn = text_of(explain_picture(found, None, time.gmtime, 80))
-    assert _is_golden(drawn, f"explain_{name}")
+    output = text_of(explain_picture(found, None, time.gmtime, 80))
+    assert _is_golden(output, f"explain_{name}")
 
 
-@pytest.mark.parametrize("name", STORIES)
-def test_why_it_is_not_there(name: str) -> None:
-    """The checks in their order, the failing one, and what to type."""
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_why_not_matches_golden(name: str) -> None:
     door = _door()
-    STORIES[name](door)
+    SCENARIOS[name](door)
 
-    found = answer(_scene(door), "vip", "n2", curious=False)
+    found = answer(_scenario(door), "vip", "n2", with_what_if=False)
 
-    drawn = text_of(why_not_picture(found.asked, 80, is_live=True))
-    assert _is_golden(drawn, f"why_not_{name}")
+    output = text_of(why_not_picture(found.asked, 80, is_live=True))
+    assert _is_golden(output, f"why_not_{name}")
 
 
 @pytest.mark.parametrize("lost", [["n1"], ["n1", "n2"], ["n3"], []])
-def test_what_would_happen(lost: list[str]) -> None:
-    """Steps with their time, who is interrupted, what may still fail."""
+def test_simulate_matches_golden(lost: list[str]) -> None:
     events = [NodeEvent(change=NodeChange.FAIL, node=each) for each in lost]
 
-    found = simulation_document(simulate(_scene(_door()), events))
+    found = simulation_document(simulate(_scenario(_door()), events))
 
     name = "_".join(["simulate", *lost])
     assert _is_golden(text_of(simulation_picture(found, 80)), name)

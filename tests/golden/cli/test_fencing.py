@@ -1,4 +1,4 @@
-"""`clusterctl fencing status` as a person reads it, from a real state."""
+"""Golden tests for `clusterctl fencing status`."""
 
 import asyncio
 import re
@@ -43,7 +43,7 @@ fencing-levels:
 """
 
 
-def _drawn(door: FakeBackend) -> str:
+def _render(door: FakeBackend) -> str:
     async def ask() -> FencingDocument:
         asked = RequestContext(
             request=Request(verb="fencing"),
@@ -69,8 +69,7 @@ def _fencing(number: int, ended: float, door: FakeBackend) -> Fencing:
     )
 
 
-def test_a_site_with_levels_a_watchdog_and_a_node_nobody_can_fence() -> None:
-    """Who can be fenced, how long each step may take, and why one has to wait."""
+def test_levels_watchdog_and_unfenceable_node_match_golden() -> None:
     door = FakeBackend.with_nodes("n1", "n2", "n3", "n4", text=SITE)
     members = [
         replace(each, watchdog=6.0 if each.name == "n3" else 0.0)
@@ -81,11 +80,10 @@ def test_a_site_with_levels_a_watchdog_and_a_node_nobody_can_fence() -> None:
         door.replicated, members=tuple(members), fencings=fencings
     )
 
-    assert _is_golden(_drawn(door), CASES / "fencing_status.txt")
+    assert _is_golden(_render(door), CASES / "fencing_status.txt")
 
 
-def test_the_page_about_ipmi_shows_what_is_printed() -> None:
-    """Its configuration is accepted, and `fencing status` begins as it says."""
+def test_ipmi_howto_matches_actual_output() -> None:
     page = PAGE.read_text()
     (text,) = re.findall(r"```yaml\n(.*?)```", page, re.DOTALL)
     (shown,) = re.findall(r"```text\n(.*?)```", page, re.DOTALL)
@@ -95,4 +93,4 @@ def test_the_page_about_ipmi_shows_what_is_printed() -> None:
     assert check_fencing(
         load(text, file="page", metadata=None), text, "page", {}, nodes
     ).configuration
-    assert _drawn(door).startswith(shown.rstrip())
+    assert _render(door).startswith(shown.rstrip())

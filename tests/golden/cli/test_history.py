@@ -1,6 +1,6 @@
-"""The time line of a real cluster: a move, a standby, a kill, a pulled cable.
+"""Golden test for `history`, from a recorded move, standby, kill and link failure.
 
-`CLUSTERD_ACCEPT=1 pytest tests/golden/cli` writes what is drawn now.
+`CLUSTERD_ACCEPT=1 pytest tests/golden/cli` updates the expected output.
 """
 
 import json
@@ -12,12 +12,11 @@ from clusterd.cli.picture import EMPTY, text_of
 from clusterd.cli.render.history import incident_picture, incidents_picture
 from clusterd.state.views.incidents import incident_concerns, incidents
 
-FOLDER = Path(__file__).parent / "cases" / "history"
+CASES = Path(__file__).parent / "cases" / "history"
 
 
-def test_incidents_in_a_list_and_in_full() -> None:
-    """Causes first; what followed in a line; the whole story on demand."""
-    entries = json.loads((FOLDER / "failover.json").read_text())
+def test_incident_list_and_detail_match_golden() -> None:
+    entries = json.loads((CASES / "failover.json").read_text())
     found = incidents(entries)
     now = found[-1]["at_wall"] + 60
 
@@ -28,9 +27,9 @@ def test_incidents_in_a_list_and_in_full() -> None:
     lost = next(each for each in found if "n2 is lost" in each["what"])
     whole = incident_picture(lost, time.gmtime, 80)
 
-    drawn = text_of((*listed, EMPTY, *of_vip, EMPTY, *whole)) + "\n"
-    golden = FOLDER / "failover.txt"
+    output = text_of((*listed, EMPTY, *of_vip, EMPTY, *whole)) + "\n"
+    golden = CASES / "failover.txt"
     if os.environ.get("CLUSTERD_ACCEPT"):
-        golden.write_text(drawn)
-    assert golden.read_text() == drawn
-    assert max(map(len, drawn.splitlines())) <= 80
+        golden.write_text(output)
+    assert golden.read_text() == output
+    assert max(map(len, output.splitlines())) <= 80

@@ -1,8 +1,8 @@
-"""Pictures as text: what a person reads is exactly what stands in `cases`.
+"""Golden tests for `status`, `cluster health` and the reference page.
 
-Documents made by hand (`*.json`) show every corner of the picture; stories
-(functions below) go through the real state, views and renderers.
-`CLUSTERD_ACCEPT=1 pytest tests/golden/cli` writes what is drawn now.
+The `*.json` cases are fixed documents that cover the whole layout; the scenarios below
+go through the real state and views. `CLUSTERD_ACCEPT=1 pytest tests/golden/cli` updates
+the expected output.
 """
 
 import asyncio
@@ -34,26 +34,25 @@ CASES = Path(__file__).parent / "cases"
 PAGE = Path(__file__).parents[3] / "docs" / "reference" / "cli.md"
 
 
-def _is_golden(drawn: str, golden: Path) -> bool:
+def _is_golden(output: str, golden: Path) -> bool:
     if os.environ.get("CLUSTERD_ACCEPT"):
-        golden.write_text(f"{drawn}\n")
-    return golden.read_text() == f"{drawn}\n"
+        golden.write_text(f"{output}\n")
+    return golden.read_text() == f"{output}\n"
 
 
-def _drawn(document: StatusDocument) -> str:
-    said, code = check_line(document)
-    picture = status_picture(document, Look(calendar=time.gmtime))
-    return f"{text_of(picture)}\n\n{said}  (exit {code})"
+def _render(document: StatusDocument) -> str:
+    nagios, code = check_line(document)
+    lines = status_picture(document, Look(calendar=time.gmtime))
+    return f"{text_of(lines)}\n\n{nagios}  (exit {code})"
 
 
 @pytest.mark.parametrize("case", sorted(CASES.glob("*.json")), ids=lambda c: c.stem)
-def test_hand_made_documents(case: Path) -> None:
-    """The layout of CLI.md 6.1 and 6.2, whoever made the document."""
+def test_fixed_document_matches_golden(case: Path) -> None:
     document = cast("StatusDocument", json.loads(case.read_text()))
 
-    drawn = _drawn(document)
+    output = _render(document)
 
-    assert _is_golden(drawn, case.with_suffix(".txt"))
+    assert _is_golden(output, case.with_suffix(".txt"))
 
 
 def _all_well(door: FakeBackend) -> None:
@@ -107,7 +106,7 @@ def _no_quorum(door: FakeBackend) -> None:
     door.wall += 71
 
 
-STORIES = {
+SCENARIOS = {
     "all_well": _all_well,
     "node_lost": _node_lost,
     "recovered_elsewhere": _recovered_elsewhere,
@@ -117,45 +116,41 @@ STORIES = {
 }
 
 
-@pytest.mark.parametrize("name", STORIES)
-def test_stories_of_a_real_state(name: str) -> None:
-    """What the log holds, seen through the views and drawn."""
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_scenario_status_matches_golden(name: str) -> None:
     door = FakeBackend.with_nodes("n1", "n2", "n3")
-    STORIES[name](door)
+    SCENARIOS[name](door)
 
     document = status_document(door.state(), door.live(), door.now_wall())
 
-    assert _is_golden(_drawn(document), CASES / f"story_{name}.txt")
+    assert _is_golden(_render(document), CASES / f"story_{name}.txt")
 
 
-@pytest.mark.parametrize("name", STORIES)
+@pytest.mark.parametrize("name", SCENARIOS)
 @pytest.mark.parametrize("by", GROUPINGS)
-def test_nothing_is_wider_than_the_terminal(name: str, by: Grouping) -> None:
-    """80 columns are enough for every story, however it is grouped."""
+def test_status_fits_80_columns(name: str, by: Grouping) -> None:
     door = FakeBackend.with_nodes("n1", "n2", "n3")
-    STORIES[name](door)
+    SCENARIOS[name](door)
     document = status_document(door.state(), door.live(), door.now_wall())
 
-    drawn = text_of(status_picture(document, Look(calendar=time.gmtime, by=by)))
+    output = text_of(status_picture(document, Look(calendar=time.gmtime, by=by)))
 
-    assert max(map(len, drawn.splitlines())) <= 80
+    assert max(map(len, output.splitlines())) <= 80
 
 
-def test_wide_and_history() -> None:
-    """The wide picture shows copies and nodes in full; history tells the tale."""
+def test_wide_status_and_history_match_golden() -> None:
     door = FakeBackend.with_nodes("n1", "n2", "n3")
     document = status_document(door.state(), door.live(), door.now_wall() + 90)
 
     wide = status_picture(document, Look(calendar=time.gmtime, width=120, is_wide=True))
     by_node = status_picture(document, Look(calendar=time.gmtime, by="node"))
-    told = history_picture(history_since(door.state()), time.gmtime)
+    history = history_picture(history_since(door.state()), time.gmtime)
 
-    drawn = text_of((*wide, EMPTY, *by_node, EMPTY, *told))
-    assert _is_golden(drawn, CASES / "wide_and_history.txt")
+    output = text_of((*wide, EMPTY, *by_node, EMPTY, *history))
+    assert _is_golden(output, CASES / "wide_and_history.txt")
 
 
-def test_health_with_and_without_findings() -> None:
-    """Every check in a line; below a finding what to do about it."""
+def test_health_matches_golden() -> None:
     door = FakeBackend.with_nodes("n1", "n2", "n3")
     well = asyncio.run(door.collect_vitals())
     sick = door.vitals(NodeName("n2"))
@@ -166,14 +161,13 @@ def test_health_with_and_without_findings() -> None:
     door.unfit["n3"] = None
     found = [well, asyncio.run(door.collect_vitals())]
 
-    pictures = [
+    outputs = [
         text_of(health_picture(health_document(door.state(), each), 80))
         for each in found
     ]
 
-    assert _is_golden("\n\n".join(pictures), CASES / "health.txt")
+    assert _is_golden("\n\n".join(outputs), CASES / "health.txt")
 
 
-def test_the_reference_page_is_up_to_date() -> None:
-    """`python -m clusterd.cli.reference > docs/reference/cli.md` writes it."""
+def test_reference_page_is_up_to_date() -> None:
     assert _is_golden(reference().rstrip("\n"), PAGE)

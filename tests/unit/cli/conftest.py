@@ -1,4 +1,4 @@
-"""A cluster to talk to."""
+"""Fixture: a fake cluster behind an API socket."""
 
 from collections.abc import Iterator
 from pathlib import Path

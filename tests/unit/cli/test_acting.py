@@ -1,4 +1,4 @@
-"""Commands that do something now, against a fake cluster behind a socket."""
+"""Commands that act on the cluster, run against a fake cluster behind a socket."""
 
 from pathlib import Path
 
@@ -6,10 +6,9 @@ from tests.fakes.api_server import ApiServerThread
 from tests.fakes.console import console
 
 
-def test_a_rolling_restart_goes_on_only_while_all_is_well(
+def test_rolling_restart_stops_at_first_failed_node(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """n2 fails: n3 keeps the old copy, and somebody is told."""
     (whole,) = console(
         server.path, tmp_path, "resource restart haproxy-clone --rolling"
     )
@@ -19,15 +18,14 @@ def test_a_rolling_restart_goes_on_only_while_all_is_well(
 
     assert (whole.code, half.code) == (0, 1), whole.stderr
     assert "was restarted on n1, n2, n3" in whole.stdout
-    assert "Not touched: n3" in half.stderr
+    assert "Not restarted: n3" in half.stderr
     later = [e for e in server.backend.replicated.history if e.index > before]
     assert not [each for each in later if each.node == "n3"]
 
 
-def test_by_hand_only_while_the_cluster_looks_away(
+def test_resource_debug_needs_maintenance_and_rejects_second_instance(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """And never a second copy of what may run only once."""
     home = next(node for node, name in server.backend.running if name == "vip")
     server.on_loop(
         lambda: setattr(server.backend, "node", "n2" if home != "n2" else "n1")
@@ -44,15 +42,14 @@ def test_by_hand_only_while_the_cluster_looks_away(
     )
 
     assert (refused.code, second.code) == (7, 7)
-    assert inner.code != 7, "maintenance of a clone is that of its copies"
-    assert "the cluster looks after vip" in refused.stderr
-    assert f"vip runs on {home}" in second.stderr
+    assert inner.code != 7, "maintenance of a clone covers its instances"
+    assert "vip is managed by the cluster" in refused.stderr
+    assert f"vip is running on {home}" in second.stderr
 
 
-def test_what_is_asked_again_is_not_done_twice(
+def test_retry_with_same_request_id_is_applied_once(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Whoever got no answer repeats the line; a second restart would hurt."""
     restart = "resource restart vip --request-id CHG1"
     first, again = console(server.path, tmp_path, restart, restart)
     two, rest = console(
@@ -69,10 +66,9 @@ def test_what_is_asked_again_is_not_done_twice(
     assert kinds.count("standby") == 2
 
 
-def test_a_plan_says_who_is_interrupted_by_a_command(
+def test_move_and_standby_previews_list_interruptions(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Nobody has to guess what a move or an empty node costs."""
     home = next(node for node, name in server.backend.running if name == "vip")
     moved, emptied, done = console(
         server.path,
@@ -83,26 +79,24 @@ def test_a_plan_says_who_is_interrupted_by_a_command(
     )
 
     assert "vip is interrupted (at least 0.2 s)" in moved.stdout
-    assert "haproxy-clone: 2 of 3 copies go on" in emptied.stdout
-    assert f"{home} is empty: safe to work on" in done.stderr
+    assert "haproxy-clone: 2 of 3 instances keep running" in emptied.stdout
+    assert f"{home} is drained: safe to work on" in done.stderr
 
 
-def test_a_change_that_failed_is_not_called_done(
+def test_move_exits_1_when_start_fails_on_target(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """The cluster went on and found another place; the user wanted this one."""
     server.on_loop(lambda: server.backend.failing.add(("n3", "vip", "start")))
 
     (moved,) = console(server.path, tmp_path, "move vip n3 --wait")
 
     assert moved.code == 1
-    assert "1 of its operations failed: clusterctl explain vip" in moved.stdout
+    assert "1 operation(s) failed; see: clusterctl explain vip" in moved.stdout
 
 
-def test_the_last_of_a_dead_cluster_can_leave(
+def test_leave_without_quorum_requires_override(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Only by that name: a majority may be there, and merely not be heard."""
     server.on_loop(lambda: setattr(server.backend, "has_quorum", False))
 
     refused, left = console(
@@ -116,10 +110,7 @@ def test_the_last_of_a_dead_cluster_can_leave(
     assert "there: clusterctl node remove n1" in left.stderr
 
 
-def test_everything_stops_and_stays_so_until_it_may_start(
-    server: ApiServerThread, tmp_path: Path
-) -> None:
-    """A power cut is prepared with one command, and ended with one."""
+def test_cluster_stop_start_and_rename(server: ApiServerThread, tmp_path: Path) -> None:
     stopped, status, started = console(
         server.path,
         tmp_path,
@@ -136,10 +127,9 @@ def test_everything_stops_and_stays_so_until_it_may_start(
     assert server.backend.running
 
 
-def test_a_cluster_of_dead_nodes_is_recovered_only_by_a_clear_word(
+def test_cluster_recover_requires_confirmation(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """If the others come back, everything runs twice."""
     server.on_loop(lambda: setattr(server.backend, "has_quorum", False))
 
     asked, done = console(
@@ -147,14 +137,13 @@ def test_a_cluster_of_dead_nodes_is_recovered_only_by_a_clear_word(
     )
 
     assert (asked.code, done.code) == (64, 0)
-    assert "say --yes if n2, n3 are off and gone for good" in asked.stderr
-    assert "n1 goes on alone; removed: n2, n3" in done.stdout
+    assert "pass --yes to confirm that n2, n3 are permanently off" in asked.stderr
+    assert "n1 continues alone; removed: n2, n3" in done.stdout
 
 
-def test_a_server_behind_all_load_balancers_is_drained_by_one_command(
+def test_lb_drain_applies_to_all_instances(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Each node's HAProxy has an opinion of its own; nobody logs in to three."""
     listed, drained, shown, wrong = console(
         server.path,
         tmp_path,
@@ -164,17 +153,18 @@ def test_a_server_behind_all_load_balancers_is_drained_by_one_command(
         "lb drain haproxy-clone api/n9",
     )
 
-    assert "haproxy   n1  3 of 3 up  6" in listed.stdout
-    assert drained.stdout.startswith("api/n2 gets no new clients from haproxy-clone")
+    assert "haproxy   n1    3 of 3 up  6" in listed.stdout
+    assert drained.stdout.startswith(
+        "api/n2 receives no new connections from haproxy-clone"
+    )
     (rested,) = [line for line in shown.stdout.splitlines() if "DRAIN" in line]
     assert rested.split()[:6] == ["api", "n2", "DRAIN", "n1", "n2", "n3"]
     assert (wrong.code, "n1: No such server." in wrong.stderr) == (1, True)
 
 
-def test_what_needs_a_ticket_runs_only_where_it_is_granted(
+def test_ticket_constrained_resource_runs_only_while_granted(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Granted at one site by hand, and taken back in good order."""
     needed, gone, granted, back, rested, listed = console(
         server.path,
         tmp_path,
@@ -194,22 +184,20 @@ def test_what_needs_a_ticket_runs_only_where_it_is_granted(
     assert listed.stdout.split()[4:6] == ["payroll", "granted"]
 
 
-def test_a_secret_goes_to_all_nodes_and_says_which_it_missed(
+def test_secret_delete_reports_unreachable_nodes(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """One of them would fail to start what needs it, at the worst moment."""
     server.on_loop(lambda: server.backend.lose("n3"))
 
     (forgotten,) = console(server.path, tmp_path, "secret delete ipmi")
 
     assert (forgotten.code, server.backend.secrets) == (1, {"ipmi": None})
-    assert forgotten.stdout == "ipmi is forgotten by all nodes but n3\n"
+    assert forgotten.stdout == "ipmi deleted on all nodes except n3\n"
 
 
-def test_a_resource_is_pinned_to_one_node_at_a_time(
+def test_new_pin_replaces_old_and_safe_stop_is_idempotent(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """The newest pin counts; to stop safely what is stopped is no fault."""
     first, second, stop, again = console(
         server.path,
         tmp_path,
@@ -222,13 +210,12 @@ def test_a_resource_is_pinned_to_one_node_at_a_time(
     assert (first.code, stop.code, again.code) == (0, 0, 0)
     assert "vip is pinned to n2, no longer to n3" in second.stdout
     assert "vip started on n2" in second.stderr
-    assert "stays as it is" in again.stdout
+    assert "is unchanged" in again.stdout
 
 
-def test_what_ran_on_a_machine_that_went_down_waits_for_it(
+def test_shutdown_lock_holds_resource_until_reboot_or_unpin(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """If that is wanted, and until somebody says otherwise or it is back."""
     door = server.backend
     home = next(node for node, name in door.running if name == "vip")
 
@@ -264,10 +251,9 @@ def _states(text: str) -> set[tuple[str, ...]]:
     return {tuple(each.split()[:3:2]) for each in text.splitlines() if each[:1] != " "}
 
 
-def test_a_node_without_a_vote_is_shown_as_one(
+def test_quorum_shows_node_without_vote(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Two votes are left, and both are needed."""
     taken, again, shown = console(
         server.path,
         tmp_path,

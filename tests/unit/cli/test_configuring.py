@@ -1,4 +1,4 @@
-"""Commands that write the configuration, against a fake cluster behind a socket."""
+"""Commands that edit the configuration, run against a fake cluster."""
 
 from pathlib import Path
 
@@ -18,10 +18,9 @@ def _text(server: ApiServerThread) -> str:
     return server.backend.replicated.versions[-1].text
 
 
-def test_a_resource_is_created_once_and_deleted_with_all_about_it(
+def test_resource_create_is_idempotent_and_delete_removes_references(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Automation may repeat itself; what is there otherwise is a conflict."""
     create = "resource create db clusterd:Dummy state=/x --op monitor interval=5s"
 
     planned, made, again, other, near, deleted = console(
@@ -37,7 +36,7 @@ def test_a_resource_is_created_once_and_deleted_with_all_about_it(
 
     assert [planned.code, made.code, again.code] == [10, 0, 0]
     assert "1 to add, 0 to change, 0 to remove; " in planned.stdout
-    assert "Configuration v2 stays as it is" in again.stdout
+    assert "Configuration v2 is unchanged" in again.stdout
     assert (other.code, near.code) == (6, 5)
     assert "Did you mean db?" in near.stderr
     assert deleted.code == 0
@@ -45,10 +44,9 @@ def test_a_resource_is_created_once_and_deleted_with_all_about_it(
     assert "  db:\n    agent: clusterd:Dummy\n" in _text(server)
 
 
-def test_a_plan_says_who_is_interrupted_and_safe_refuses_it(
+def test_safe_stop_is_rejected_when_dependents_are_interrupted(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """The address is only where HAProxy runs; nothing depends on the address."""
     planned, refused, stopped, started = console(
         server.path,
         tmp_path,
@@ -60,15 +58,14 @@ def test_a_plan_says_who_is_interrupted_and_safe_refuses_it(
 
     assert "vip is interrupted (at least 0.2 s)" in planned.stdout
     assert refused.code == 7
-    assert "this would interrupt vip, too" in refused.stderr
+    assert "this would also interrupt vip" in refused.stderr
     assert (stopped.code, started.code) == (0, 0)
     assert _text(server) == CONFIGURATION
 
 
-def test_writers_who_change_different_things_do_not_disturb_each_other(
+def test_concurrent_edits_merge_unless_they_conflict(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Both based their change on v1; the third one wants what the first one took."""
     file = tmp_path / "site.yaml"
     file.write_text(f"# Ours.\n{CONFIGURATION.replace('10s', '11s', 1)}")
 
@@ -81,7 +78,7 @@ def test_writers_who_change_different_things_do_not_disturb_each_other(
     )
 
     assert (first.code, second.code, third.code) == (0, 0, 6)
-    assert "changed resources.db meanwhile: kept" in second.stderr
+    assert "merged concurrent change v2 by alice: resources.db" in second.stderr
     assert _text(server).startswith("# Ours.\n")
     assert "interval: 11s" in _text(server)
     assert "db:" in _text(server)
@@ -89,10 +86,9 @@ def test_writers_who_change_different_things_do_not_disturb_each_other(
     assert "monitor[11s]" in third.stderr
 
 
-def test_a_draft_is_prepared_in_peace_and_committed(
+def test_draft_commit_merges_concurrent_changes(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Nothing reaches the cluster before `commit`; what others do is kept."""
     begun, created, difference, back, other, committed, none = console(
         server.path,
         tmp_path,
@@ -109,13 +105,12 @@ def test_a_draft_is_prepared_in_peace_and_committed(
     assert "Only draft spring was changed" in created.stderr
     assert (difference.code, back.code, other.code) == (10, 0, 0)
     assert committed.code == 0, committed.stderr
-    assert "changed resources.cache meanwhile: kept" in committed.stderr
+    assert "merged concurrent change v2 by alice: resources.cache" in committed.stderr
     assert {"db:", "cache:"} <= set(_text(server).split())
     assert none.stdout == ""
 
 
-def test_a_rollback_is_a_new_version(server: ApiServerThread, tmp_path: Path) -> None:
-    """History is never rewritten."""
+def test_rollback_creates_new_version(server: ApiServerThread, tmp_path: Path) -> None:
     changed, undone = console(
         server.path, tmp_path, "resource update vip nic=eth1", "config rollback 1"
     )
@@ -123,14 +118,13 @@ def test_a_rollback_is_a_new_version(server: ApiServerThread, tmp_path: Path) ->
     assert "To undo: clusterctl config rollback 1" in changed.stderr
     assert undone.code == 0
     assert _text(server) == CONFIGURATION
-    assert server.backend.replicated.versions[-1].message == "back to v1"
+    assert server.backend.replicated.versions[-1].message == "rollback to v1"
 
 
-def test_every_noun_writes_the_same_file(
+def test_edits_and_their_reversal_restore_original_text(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Groups, clones, tags, constraints, properties, labels; and each takes it back."""
-    said = console(
+    results = console(
         server.path,
         tmp_path,
         "resource create db clusterd:Dummy",
@@ -147,8 +141,10 @@ def test_every_noun_writes_the_same_file(
         "constraint why location-vip-n1",
     )
 
-    assert [each.code for each in said] == [0] * len(said), [e.stderr for e in said]
-    assert 'there since v11 by alice: "router"' in said[-1].stdout
+    assert [each.code for each in results] == [0] * len(results), [
+        e.stderr for e in results
+    ]
+    assert 'added in v11 by alice: "router"' in results[-1].stdout
     text = _text(server)
     assert text.startswith(CONFIGURATION.partition("resources:")[0].rstrip())
     for line in (
@@ -178,37 +174,36 @@ def test_every_noun_writes_the_same_file(
 
 
 @pytest.mark.parametrize("example", sorted(EXAMPLES.glob("*.yaml")), ids=str)
-def test_commands_make_the_same_configuration_again(
+def test_exported_commands_recreate_configuration(
     example: Path, tmp_path: Path
 ) -> None:
-    """What `export -o commands` prints is the whole configuration."""
     wanted = load(example.read_text(), file=str(example), metadata=None).configuration
     assert wanted is not None
     door = FakeBackend.with_nodes("node1", "node2", "node3", text="")
     lines = [each.removeprefix("clusterctl ") for each in commands(example.read_text())]
 
     with ApiServerThread(door, str(tmp_path / "api.sock")).serving() as serving:
-        said = console(serving.path, tmp_path, *lines)
+        results = console(serving.path, tmp_path, *lines)
 
-    assert [each.stderr for each in said if each.code] == []
+    assert [each.stderr for each in results if each.code] == []
     made = door.replicated.configuration
     assert diff(made, wanted) == ()
 
 
-def test_relations_are_told_from_both_sides(
+def test_relations_are_listed_from_both_sides(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """What draws what along is the question before every stop."""
     vip, haproxy = console(
         server.path, tmp_path, "resource relations vip", "resource relations haproxy"
     )
 
-    assert "runs only where  haproxy-clone" in vip.stdout
-    assert "draws along  vip" in haproxy.stdout
+    assert "runs with  haproxy-clone" in vip.stdout
+    assert "is followed by  vip" in haproxy.stdout
 
 
-def test_environments_share_a_file(server: ApiServerThread, tmp_path: Path) -> None:
-    """`include` and `--var`; what is in force is the whole text."""
+def test_apply_expands_includes_and_variables(
+    server: ApiServerThread, tmp_path: Path
+) -> None:
     (tmp_path / "common.yaml").write_text(
         CONFIGURATION.replace("203.0.113.10", "${vip}")
         .replace("{ip: $", '{ip: "$', 1)
@@ -231,11 +226,10 @@ def test_environments_share_a_file(server: ApiServerThread, tmp_path: Path) -> N
     assert "name: test" in _text(server)
 
 
-def test_the_log_names_the_command_but_no_value(
+def test_config_log_records_command_without_values(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Whoever reads it next week knows what was done; a password stays secret."""
-    told = console(
+    log = console(
         server.path,
         tmp_path,
         "resource update vip password=geheim",
@@ -243,15 +237,14 @@ def test_the_log_names_the_command_but_no_value(
         "config log",
     )[-1].stdout
 
-    assert "resource update vip password\n" in told
-    assert "new certificate" in told
-    assert "geheim" not in told
+    assert "resource update vip password\n" in log
+    assert "new certificate" in log
+    assert "geheim" not in log
 
 
-def test_patterns_mean_resources_but_not_what_is_in_them(
+def test_patterns_match_only_top_level_resources(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """`hap*` is the clone; its primitive would be stopped twice."""
     stopped, restarted, nothing = console(
         server.path,
         tmp_path,
@@ -267,10 +260,9 @@ def test_patterns_mean_resources_but_not_what_is_in_them(
     assert nothing.code == 5
 
 
-def test_what_a_resource_needs_is_configured_with_it(
+def test_resource_utilization_is_set_and_removed(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """An empty value takes it back."""
     console(server.path, tmp_path, "resource utilization vip cpu=4 memory=16")
     assert "utilization:" in _text(server)
 
@@ -278,10 +270,9 @@ def test_what_a_resource_needs_is_configured_with_it(
     assert _text(server) == CONFIGURATION
 
 
-def test_a_place_can_be_named_by_what_nodes_are(
+def test_location_where_selects_nodes_by_label(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Labels outlive machines; several conditions stand side by side."""
     _, moved, banned, again = console(
         server.path,
         tmp_path,
@@ -293,14 +284,13 @@ def test_a_place_can_be_named_by_what_nodes_are(
 
     assert "move vip n1 -> n3" in moved.stdout
     assert "constraint location-vip-rack" in banned.stdout
-    assert "stays as it is" in again.stdout
+    assert "is unchanged" in again.stdout
 
 
-def test_many_resources_share_one_constraint(
+def test_set_constraint_is_idempotent_and_rejects_empty_set(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Sets are written as the file has them; a set without a member is a slip."""
-    made, again, listed, slip = console(
+    made, again, listed, invalid = console(
         server.path,
         tmp_path,
         "constraint set order kind=optional haproxy-clone sequential=false / vip",
@@ -309,17 +299,16 @@ def test_many_resources_share_one_constraint(
         "constraint set order haproxy-clone /",
     )
 
-    assert (made.code, again.code, slip.code) == (0, 0, 64), made.stderr
-    assert "stays as it is" in again.stdout
+    assert (made.code, again.code, invalid.code) == (0, 0, 64), made.stderr
+    assert "is unchanged" in again.stdout
     assert "sets:" in _text(server)
     assert "kind: optional" in _text(server)
     assert "order" in listed.stdout
 
 
-def test_a_bundle_without_a_resource_inside_runs(
+def test_bundle_without_inner_resource_runs_under_its_name(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Under the name that constraints and people call it by."""
     site = tmp_path / "site.yaml"
     site.write_text("bundles:\n  web: {image: localhost/httpd, replicas: 2}\n")
 
@@ -336,10 +325,9 @@ def test_a_bundle_without_a_resource_inside_runs(
     assert same.code == 0, same.stdout
 
 
-def test_levels_of_fencing_are_added_one_behind_the_other(
+def test_fencing_levels_are_numbered_in_order(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Management board first, then both power supplies together."""
     for name in ("ipmi", "pdu-a", "pdu-b"):
         (made,) = console(server.path, tmp_path, f"resource create {name} fence:dummy")
         assert made.code == 0, made.stderr
@@ -364,10 +352,9 @@ def test_levels_of_fencing_are_added_one_behind_the_other(
     assert "ipmi" not in rest.stdout
 
 
-def test_what_no_live_cluster_does_is_told_and_sends_nothing_astray(
+def test_unsupported_features_warn_and_do_not_affect_placement(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """A remote node would else be thought to be a place for others."""
     home = [each for each in server.backend.running if each[1] == "vip"]
 
     remote, bundle, many = console(
@@ -386,10 +373,9 @@ def test_what_no_live_cluster_does_is_told_and_sends_nothing_astray(
     assert not [each for each in server.backend.running if each[0] == "r"]
 
 
-def test_small_words_may_be_left_out_and_no_typing_error_is_a_node(
+def test_keywords_are_optional_and_unknown_nodes_are_rejected(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """`with` and `then` are there to be read."""
     _, near, order, alone, label, node = console(
         server.path,
         tmp_path,
@@ -405,5 +391,5 @@ def test_small_words_may_be_left_out_and_no_typing_error_is_a_node(
     assert "{resource: db, with: vip, score: 50}" in _text(server)
     assert "{first: haproxy-clone, then: vip, kind: optional}" in _text(server)
     assert (label.code, node.code) == (5, 5)
-    assert "there are: n1, n2, n3" in label.stderr
+    assert "available: n1, n2, n3" in label.stderr
     assert "clusterctl node show n1" in node.stderr

@@ -1,4 +1,4 @@
-"""The published schema; `tests/process/test_promotable.py` asks a live cluster."""
+"""The JSON Schema of the output; tests/process/test_promotable.py checks it live."""
 
 import json
 from typing import Any
@@ -26,8 +26,7 @@ def _status() -> StatusDocument:
     return status_document(door.state(), door.live(), door.now_wall())
 
 
-def test_an_answer_and_a_list_say_what_they_are() -> None:
-    """`kind` leads a program to the definition, also of what is in a list."""
+def test_document_and_list_match_schema() -> None:
     status = _status()
 
     assert _fits(versioned(StatusDocument, status))
@@ -44,13 +43,11 @@ def test_an_answer_and_a_list_say_what_they_are() -> None:
         {"apiVersion": "clusterd/v0"},
     ],
 )
-def test_what_the_types_forbid_is_refused(change: dict[str, object]) -> None:
-    """A schema that lets everything through would prove nothing."""
+def test_invalid_document_fails_schema(change: dict[str, object]) -> None:
     assert not _fits({**versioned(StatusDocument, _status()), **change})
 
 
-def test_no_answer_has_a_kind_of_its_own() -> None:
-    """It would take the place of the one that every answer has."""
+def test_no_top_level_document_shadows_kind_or_api_version() -> None:
     answers: list[dict[str, Any]] = [each["then"] for each in SCHEMA["allOf"]]
     whole = [each["$ref"].rpartition("/")[2] for each in answers if "$ref" in each]
 

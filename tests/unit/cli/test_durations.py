@@ -1,4 +1,4 @@
-"""Durations and times of day, as people write them."""
+"""Parsing and formatting of durations and times of day."""
 
 import time
 
@@ -29,17 +29,15 @@ NOON = 1_700_049_600.0  # 2023-11-15 12:00:00 UTC
         (" 2H ", 7200.0),
     ],
 )
-def test_durations_are_read_as_written(text: str, seconds: float) -> None:
-    """No ISO 8601 for human hands."""
+def test_valid_duration_is_parsed(text: str, seconds: float) -> None:
     assert parse_duration(text) == pytest.approx(seconds)
 
 
 @pytest.mark.parametrize(
     "text", ["", "soon", "2 fortnights", "h2", "-5s", "1h!", "5s3"]
 )
-def test_what_is_no_duration_is_refused(text: str) -> None:
-    """With a sentence, not a stack trace."""
-    with pytest.raises(ValueError, match=r"no duration|no unit"):
+def test_invalid_duration_raises_value_error(text: str) -> None:
+    with pytest.raises(ValueError, match=r"invalid duration|unknown time unit"):
         parse_duration(text)
 
 
@@ -52,8 +50,7 @@ def test_what_is_no_duration_is_refused(text: str) -> None:
         pytest.param("2h", 7200.0, id="a duration from now"),
     ],
 )
-def test_an_end_is_always_ahead(text: str, ahead: float) -> None:
-    """`--until 06:00` at noon is tomorrow morning."""
+def test_time_of_day_resolves_to_next_occurrence(text: str, ahead: float) -> None:
     assert parse_instant(text, NOON, time.gmtime) == NOON + ahead
 
 
@@ -67,13 +64,11 @@ def test_an_end_is_always_ahead(text: str, ahead: float) -> None:
         (273_600, "3d 04h"),
     ],
 )
-def test_spans_have_two_figures_at_most(seconds: float, text: str) -> None:
-    """Nobody needs the seconds of three days."""
+def test_span_has_at_most_two_units(seconds: float, text: str) -> None:
     assert span_text(seconds) == text
 
 
-def test_short_times_keep_their_tenths() -> None:
-    """A failover of 0.2 s is the point."""
+def test_short_durations_keep_tenths_of_a_second() -> None:
     assert [short_text(each) for each in (0.21, 9.94, 12.3, 600)] == [
         "0.2 s",
         "9.9 s",
@@ -82,7 +77,6 @@ def test_short_times_keep_their_tenths() -> None:
     ]
 
 
-def test_the_date_appears_only_when_it_is_another_day() -> None:
-    """Short where short is clear."""
+def test_clock_includes_date_only_when_far_from_now() -> None:
     assert clock_text(NOON, NOON + 60, time.gmtime) == "12:00"
     assert clock_text(NOON, NOON + 90_000, time.gmtime) == "2023-11-15 12:00"

@@ -1,4 +1,4 @@
-"""`clusterctl explain` and replays: from files, without a daemon."""
+"""`clusterctl explain` and transition replay, from files and without a daemon."""
 
 import json
 from pathlib import Path
@@ -25,7 +25,7 @@ def cib(tmp_path: Path) -> str:
 
 @pytest.fixture
 def saved(tmp_path: Path) -> str:
-    """Return a folder with the input of transition 4-17."""
+    """Return a directory with the saved input of transition 4-17."""
     state = _state()
     TransitionStore(tmp_path / "saved").save("4-17", state, plan(state), ("start vip",))
     return str(tmp_path / "saved")
@@ -39,8 +39,7 @@ def _call(*words: str) -> Result:
     return CliRunner().invoke(clusterctl, words, standalone_mode=False)
 
 
-def test_a_file_is_explained_without_a_daemon(cib: str) -> None:
-    """Where it is, and what would be if that node went down."""
+def test_explain_cib_shows_placement_and_what_if(cib: str) -> None:
     result = _call("explain", "db", "--cib", cib)
 
     assert result.return_value == Exit.DONE
@@ -48,8 +47,7 @@ def test_a_file_is_explained_without_a_daemon(cib: str) -> None:
     assert "n1 goes down" in result.output
 
 
-def test_programs_get_every_number_with_its_rule(cib: str) -> None:
-    """The keys are the contract; the version says which one."""
+def test_explain_json_has_instances_scores_and_what_if(cib: str) -> None:
     found = json.loads(_call("explain", "db", "--cib", cib, "-o", "json").output)
 
     assert (found["kind"], found["type"]) == ("Explanation", "primitive")
@@ -60,8 +58,7 @@ def test_programs_get_every_number_with_its_rule(cib: str) -> None:
     assert found["what_if"][0]["change"] == "fail"
 
 
-def test_why_not_names_the_blocking_check(cib: str) -> None:
-    """As data and for people."""
+def test_why_not_names_blocking_check(cib: str) -> None:
     words = ("explain", "db", "--why-not", "n2", "--cib", cib)
 
     found = json.loads(_call(*words, "-o", "json").output)
@@ -79,50 +76,46 @@ def test_why_not_names_the_blocking_check(cib: str) -> None:
         (["db", "--at", "once"], Exit.USAGE),
     ],
 )
-def test_names_and_moments_nobody_knows(cib: str, words: list[str], code: Exit) -> None:
-    """Exit codes of CLI.md 5.4."""
+def test_unknown_name_or_invalid_time_sets_exit_code(
+    cib: str, words: list[str], code: Exit
+) -> None:
     assert run(["explain", *words, "--cib", cib]) == code
 
 
-def test_a_file_that_is_not_there_is_a_usage_error() -> None:
-    """With the words of the system."""
+def test_missing_cib_is_usage_error() -> None:
     assert run(["explain", "db", "--cib", "/nowhere/cib.xml"]) == Exit.USAGE
 
 
-def test_a_saved_input_is_replayed_bit_for_bit(saved: str) -> None:
-    """The digest of the whole transition is compared."""
+def test_replay_of_saved_input_matches(saved: str) -> None:
     words = ("simulate", "--transition", "4-17", "--saved", saved)
 
     shown, data = _call(*words), json.loads(_call(*words, "-o", "json").output)
 
-    assert "replayed bit for bit: the same decision" in shown.output
+    assert "replay matches the original transition exactly" in shown.output
     assert data["items"][0]["replay"]["same"] is True
     assert data["items"][0]["replay"]["transition"] == "4-17"
 
 
-def test_another_decision_is_told(tmp_path: Path) -> None:
-    """Here the transition saved was made from something else."""
+def test_replay_reports_different_transition(tmp_path: Path) -> None:
     other = cluster(["n1"], [primitive("vip")]).state()
     TransitionStore(tmp_path).save("1-1", _state(), plan(other))
 
     result = _call("simulate", "--transition", "1-1", "--saved", str(tmp_path))
 
-    assert "NOT the same decision" in result.output
+    assert "replay DIFFERS from the original" in result.output
 
 
-def test_a_replay_takes_events_and_can_be_explained(saved: str) -> None:
-    """What if, back then."""
+def test_saved_input_accepts_events_and_explain(saved: str) -> None:
     again = ("--transition", "4-17", "--saved", saved)
 
     down = _call("simulate", *again, "--node-down", "n2")
     why = _call("explain", "vip", *again)
 
-    assert "n2 is off" in down.output
-    assert "and shall be started on n2" in why.output
+    assert "n2 is confirmed off" in down.output
+    assert "and will be started on n2" in why.output
 
 
 def test_saved_inputs_are_listed(saved: str) -> None:
-    """Newest first, with what was decided."""
     shown = _call("simulate", "--transitions", "--saved", saved)
     data = _call("simulate", "--transitions", "--saved", saved, "-o", "json")
 
@@ -131,20 +124,18 @@ def test_saved_inputs_are_listed(saved: str) -> None:
     assert json.loads(data.output)["items"][0]["transition"] == "4-17"
 
 
-def test_an_input_that_is_not_saved_is_told_with_near_ones(
+def test_unknown_transition_suggests_similar_ids(
     saved: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """And where else it may be."""
     code = run(["simulate", "--transition", "4-71", "--saved", saved])
 
     said = capsys.readouterr().err
     assert code == Exit.NOT_FOUND
-    assert "there are 4-17" in said
-    assert "coordinated" in said
+    assert "available: 4-17" in said
+    assert "was coordinator" in said
 
 
-def test_a_damaged_input_is_told(tmp_path: Path) -> None:
-    """Refused, not guessed; the list still shows the others."""
+def test_corrupt_saved_input_exits_1(tmp_path: Path) -> None:
     (tmp_path / "1-1.input").write_bytes(b"{")
 
     assert run(["simulate", "--transition", "1-1", "--saved", str(tmp_path)]) == 1

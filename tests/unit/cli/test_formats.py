@@ -1,4 +1,4 @@
-"""Whatever is read can be had as a table, as data, or as names for a script."""
+"""Every read command supports every output format."""
 
 import json
 from pathlib import Path
@@ -24,7 +24,7 @@ LISTS = (
 
 @pytest.fixture
 def lines(server: ApiServerThread, tmp_path: Path) -> dict[str, dict[str, str]]:
-    """Return what each command prints in each form."""
+    """Return the output of each command in each format."""
     forms = ("table", "wide", "json", "yaml")
     asked = [(each, form) for each in (*WHOLE, *LISTS) for form in forms]
     asked += [(each, form) for each in LISTS for form in ("tsv", "name")]
@@ -36,8 +36,7 @@ def lines(server: ApiServerThread, tmp_path: Path) -> dict[str, dict[str, str]]:
     return found
 
 
-def test_every_reading_command_has_every_form(lines: dict[str, dict[str, str]]) -> None:
-    """One name a line, and as many as there are lines of values."""
+def test_formats_agree_on_kind_and_item_count(lines: dict[str, dict[str, str]]) -> None:
     for command, shown in lines.items():
         document = json.loads(shown["json"])
         assert document["kind"] == yaml.safe_load(shown["yaml"])["kind"], command

@@ -1,4 +1,4 @@
-"""`clusterctl config import`: from a file, without a daemon."""
+"""`clusterctl config import`, without a daemon."""
 
 import json
 from pathlib import Path
@@ -42,41 +42,36 @@ def run(*words: object) -> Result:
     return CliRunner().invoke(clusterctl, arguments, standalone_mode=False)
 
 
-def test_the_configuration_goes_to_stdout_and_the_rest_to_stderr(file: Path) -> None:
-    """So it can be piped into a file."""
+def test_import_prints_yaml_on_stdout_and_report_on_stderr(file: Path) -> None:
     found = run(file)
 
     loaded = load(found.stdout, file="site.yaml", metadata=None)
     assert loaded.configuration is not None
     assert f"{file}:9: left behind: " in found.stderr
     assert f"{file}:11: left behind: alerts" in found.stderr
-    assert "2 left behind" in found.stderr
+    assert "2 not imported" in found.stderr
     assert "resources: 1" not in found.stderr
 
 
-def test_a_report_also_tells_what_was_carried_over(file: Path) -> None:
-    """Nobody has to guess what was seen."""
+def test_report_option_lists_unchanged_parts(file: Path) -> None:
     assert "carried over: resources: 1" in run(file, "--report").stderr
 
 
-def test_it_can_be_written_to_a_file(file: Path, tmp_path: Path) -> None:
-    """Then nothing goes to stdout."""
+def test_out_option_writes_file_instead_of_stdout(file: Path, tmp_path: Path) -> None:
     found = run(file, "--out", tmp_path / "site.yaml")
 
     assert "agent: pacemaker:Dummy" in (tmp_path / "site.yaml").read_text()
     assert found.stdout == ""
 
 
-def test_programs_get_configuration_and_report(file: Path) -> None:
-    """With places as numbers."""
+def test_json_output_has_configuration_and_report(file: Path) -> None:
     answer = json.loads(run(file, "-o", "json").stdout)
 
     assert "pacemaker:Dummy" in str(answer)
     assert '"line": 9' in json.dumps(answer)
 
 
-def test_what_is_no_cib_is_refused(file: Path) -> None:
-    """With place and cause, and nothing on stdout."""
+def test_invalid_cib_is_usage_error(file: Path) -> None:
     file.write_text("<cib><configuration>")
 
     found = run(file)

@@ -1,4 +1,4 @@
-"""How long a lost node keeps what it ran."""
+"""The failover delay that `simulate` and `explain` assume for a lost node."""
 
 from dataclasses import replace
 
@@ -23,7 +23,7 @@ def _wait(state: Replicated) -> float | None:
 
 
 def _after_fencing(seconds: float, text: str = FENCED) -> Replicated:
-    """Return a cluster whose nodes were all fenced before, each so quickly."""
+    """Return a state in which each node was fenced once, taking `seconds`."""
     state = FakeBackend.with_nodes("n1", "n2", text=text).replicated
     fencings = tuple(
         Fencing(
@@ -40,8 +40,7 @@ def _after_fencing(seconds: float, text: str = FENCED) -> Replicated:
     return replace(state, fencings=fencings)
 
 
-def test_a_node_is_free_of_it_when_its_lease_ends_or_it_was_fenced() -> None:
-    """Whatever is first; a device that is no longer configured fences nobody."""
+def test_wait_is_shorter_of_lease_and_last_fencing() -> None:
     by_lease = _wait(_after_fencing(9.0))
 
     assert by_lease is not None
@@ -49,8 +48,7 @@ def test_a_node_is_free_of_it_when_its_lease_ends_or_it_was_fenced() -> None:
     assert _wait(_after_fencing(0.2, CONFIGURATION)) == by_lease
 
 
-def test_nobody_knows_how_long_a_fencing_takes_that_never_was() -> None:
-    """Where no lease frees the resource."""
+def test_wait_is_unknown_for_fence_release_that_was_never_timed() -> None:
     text = FENCED.replace("release: kernel", "release: fence")
 
     assert _wait(FakeBackend.with_nodes("n1", "n2", text=text).replicated) is None

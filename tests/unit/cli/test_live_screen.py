@@ -1,10 +1,9 @@
-"""What is sent to the terminal between two looks."""
+"""Incremental screen updates of `status --watch`."""
 
 from clusterd.cli.live_screen import changes
 
 
 def test_only_changed_lines_are_written() -> None:
-    """A status that is the same costs not one byte."""
     old = ["prod  OK", "", "vip  started  9s"]
 
     assert changes(old, old) == ""
@@ -13,7 +12,6 @@ def test_only_changed_lines_are_written() -> None:
     )
 
 
-def test_lines_that_are_no_more_are_wiped() -> None:
-    """Solved problems must not stay on the screen."""
+def test_removed_lines_are_erased() -> None:
     assert changes(["a", "b", "c"], ["a"]) == "\x1b[2;1H\x1b[J"
     assert changes([], ["a"]) == "\x1b[1;1Ha\x1b[K"

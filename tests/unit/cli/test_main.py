@@ -1,4 +1,4 @@
-"""The command line as a whole, without a daemon."""
+"""Help, option parsing and command suggestions, without a daemon."""
 
 import re
 from pathlib import Path
@@ -34,7 +34,6 @@ def _commands() -> list[tuple[str, click.Command]]:
 
 @pytest.mark.parametrize(("name", "command"), _commands(), ids=str)
 def test_every_command_shows_examples(name: str, command: click.Command) -> None:
-    """People read examples first."""
     shown = CliRunner().invoke(clusterctl, [*name.split(), "--help"])
 
     assert shown.exit_code == 0, command
@@ -43,9 +42,8 @@ def test_every_command_shows_examples(name: str, command: click.Command) -> None
 
 
 def test_every_error_code_is_documented() -> None:
-    """A code in the sources without a sentence in the reference is a gap."""
-    rooms = [PACKAGE / "api", PACKAGE / "cli"]
-    files = [each for room in rooms for each in room.rglob("*.py")]
+    packages = [PACKAGE / "api", PACKAGE / "cli"]
+    files = [each for package in packages for each in package.rglob("*.py")]
     used = {
         code
         for file in files
@@ -56,7 +54,6 @@ def test_every_error_code_is_documented() -> None:
 
 
 def test_every_exit_code_is_documented() -> None:
-    """The table of CLI.md 5.4 has no holes."""
     assert set(EXIT_MEANINGS) == set(Exit)
 
 
@@ -68,7 +65,7 @@ def _sample(names: tuple[str, ...], wait: str | None) -> None:
 
 
 @pytest.mark.parametrize(
-    ("args", "said"),
+    ("args", "expected"),
     [
         (["--wait", "n1"], "('n1',) 10"),
         (["--wait=5", "n1"], "('n1',) 5"),
@@ -78,13 +75,11 @@ def _sample(names: tuple[str, ...], wait: str | None) -> None:
         (["--", "--wait"], "('--wait',) None"),
     ],
 )
-def test_an_optional_value_must_be_attached(args: list[str], said: str) -> None:
-    """`standby --wait n1` is about n1, not a wait of `n1` seconds."""
-    assert CliRunner().invoke(_sample, args).output == f"{said}\n"
+def test_optional_value_must_be_attached(args: list[str], expected: str) -> None:
+    assert CliRunner().invoke(_sample, args).output == f"{expected}\n"
 
 
-def test_help_explains_commands_and_what_went_wrong(tmp_path: Path) -> None:
-    """Also while no daemon runs."""
+def test_help_explains_commands_error_codes_and_exit_codes(tmp_path: Path) -> None:
     command, error, code, other, noun = console(
         str(tmp_path / "none"),
         tmp_path,
@@ -102,15 +97,14 @@ def test_help_explains_commands_and_what_went_wrong(tmp_path: Path) -> None:
     assert noun.stderr.startswith("Usage: clusterctl resource")
 
 
-def test_words_of_other_tools_lead_to_ours(tmp_path: Path) -> None:
-    """Each is a word we do not have; no near one is offered that does the opposite."""
+def test_unknown_command_suggests_equivalent_or_closest_name(tmp_path: Path) -> None:
     ours = {name for name, _ in _commands()}
     leads = {" ".join(each.split()[:2]) for each in WORDS.values()}
 
     assert ours.isdisjoint(WORDS)
     assert {each for each in leads if not {each, each.split()[0]} & ours} == set()
 
-    back, device, typo, near, told = console(
+    back, device, typo, near, topic = console(
         str(tmp_path / "none"),
         tmp_path,
         "node unstandby n1",
@@ -120,16 +114,15 @@ def test_words_of_other_tools_lead_to_ours(tmp_path: Path) -> None:
         "help stonith",
     )
 
-    assert (back.code, device.code, typo.code, told.code) == (64, 64, 64, 64)
+    assert (back.code, device.code, typo.code, topic.code) == (64, 64, 64, 64)
     assert "hint: clusterctl online\n" in back.stderr
     assert "hint: clusterctl cluster join TOKEN --witness\n" in device.stderr
     assert "Did you mean start?" in typo.stderr
     assert "Did you mean finalize?" in near.stderr
-    assert "hint: clusterctl fencing\n" in told.stderr
+    assert "hint: clusterctl fencing\n" in topic.stderr
 
 
-def test_names_with_a_colon_are_one_word_to_bash(tmp_path: Path) -> None:
-    """Else `clusterd:V` and the tabulator key would say `clusterd:clusterd:VIP`."""
+def test_bash_completion_does_not_split_at_colons(tmp_path: Path) -> None:
     (script,) = console(str(tmp_path / "none"), tmp_path, "completion bash")
 
     assert script.stdout.startswith("COMP_WORDBREAKS=${COMP_WORDBREAKS//:}\n")

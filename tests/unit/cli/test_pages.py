@@ -1,4 +1,4 @@
-"""What the pages tell people to type can be typed."""
+"""The `clusterctl` command lines in the documentation are valid."""
 
 import re
 import shlex
@@ -21,12 +21,12 @@ _TYPED = re.compile(r"`(clusterctl [^`\n]+)`|^(?:\w+# | {4,})(clusterctl .+)$", 
 
 def _commands(page: Path) -> list[str]:
     found = (first or second for first, second in _TYPED.findall(page.read_text()))
-    # What stands behind: another program, a comment, a file.
+    # Drop any pipe, comment or redirection after the command.
     return [re.split(r" (?:[|#&>]|&&) ?| {2,}|;", each)[0] for each in found]
 
 
 def _parse(words: list[str]) -> None:
-    """Walk down the commands; raise click.UsageError where no such word exists."""
+    """Raise click.UsageError for an unknown command or option."""
     command: click.Command = clusterctl
     context = click.Context(clusterctl, info_name="clusterctl")
     while words and words[0].startswith("-"):  # `--context NAME`, `-o json`.
@@ -46,8 +46,7 @@ def _parse(words: list[str]) -> None:
 
 
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
-def test_every_command_of_a_page_exists(page: Path) -> None:
-    """A renamed option must not live on in a page."""
+def test_documented_commands_and_options_exist(page: Path) -> None:
     for each in _commands(page):
         try:
             _parse(shlex.split(each)[1:])

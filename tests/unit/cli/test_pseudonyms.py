@@ -1,4 +1,4 @@
-"""What a report must not tell."""
+"""Secret masking and pseudonyms in diagnostic reports."""
 
 import pytest
 
@@ -15,23 +15,22 @@ from clusterd.host.masking import mask_secrets
         ("fence --ssh-key=hunter2 --plug 1", "fence --ssh-key=*** --plug 1"),
     ],
 )
-def test_values_of_secrets_are_hidden(text: str, shown: str | None) -> None:
-    """In YAML, in JSON and in command lines."""
+def test_secret_values_are_masked_in_yaml_json_and_command_lines(
+    text: str, shown: str | None
+) -> None:
     found = mask_secrets(text)
 
     assert "hunter2" not in found
     assert shown in (None, found)
 
 
-def test_what_is_no_secret_stays() -> None:
-    """A report without facts helps nobody."""
+def test_text_without_secrets_is_unchanged() -> None:
     text = "resources:\n  vip:\n    params: {ip: 203.0.113.10}\n    agent: clusterd:VIP"
 
     assert mask_secrets(text) == text
 
 
-def test_pseudonyms_are_the_same_everywhere() -> None:
-    """Two files of a report can still be compared."""
+def test_pseudonyms_are_consistent_across_texts() -> None:
     names = Pseudonyms(["ctl1", "ctl10"], ["alice", ""], "prod")
 
     found = names.apply(

@@ -1,4 +1,4 @@
-"""Names, traces, containers, and what is under way, from the command line."""
+"""`resource rename`, `resource trace`, `bundle` and `operation show`."""
 
 from pathlib import Path
 
@@ -14,10 +14,9 @@ def _text(server: ApiServerThread) -> str:
     return server.backend.replicated.versions[-1].text
 
 
-def test_a_resource_is_renamed_wherever_it_is_spoken_of(
+def test_rename_updates_references_and_is_reversible(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Every other character stays, so the way back leads to the same text."""
     done, copied, taken, unknown, *back = console(
         server.path,
         tmp_path,
@@ -36,10 +35,9 @@ def test_a_resource_is_renamed_wherever_it_is_spoken_of(
     assert _text(server) == CONFIGURATION
 
 
-def test_a_trace_is_asked_for_and_ended(
+def test_tracing_monitor_does_not_interrupt_but_tracing_start_does(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """The monitor begins anew, the service goes on; a start means a restart."""
     on, start, off, again = console(
         server.path,
         tmp_path,
@@ -57,10 +55,9 @@ def test_a_trace_is_asked_for_and_ended(
     assert _text(server) == CONFIGURATION
 
 
-def test_a_container_is_configured_by_command(
+def test_bundle_create_update_and_delete(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """As the file would have it."""
     web = "bundle create web localhost/httpd replicas=2"
 
     made, again, wrong, listed, changed, deleted = console(
@@ -75,7 +72,7 @@ def test_a_container_is_configured_by_command(
     )
 
     assert made.code == 0, made.stderr
-    assert "stays as it is" in again.stdout
+    assert "is unchanged" in again.stdout
     assert wrong.code == 64
     assert "ports: [{port: 8080, internal-port: 80}]" in listed.stdout
     assert "source-dir: /srv, target-dir: /srv, options: ro" in listed.stdout
@@ -83,10 +80,9 @@ def test_a_container_is_configured_by_command(
     assert _text(server) == CONFIGURATION
 
 
-def test_what_is_under_way_is_told_with_its_reason(
+def test_operation_show_accepts_name_or_id_and_prints_reason(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """By name, or by the ID that data have."""
     door = server.backend
     member = door.replicated.members[0]
     hanging = Operation(
@@ -111,7 +107,7 @@ def test_what_is_under_way_is_told_with_its_reason(
 
     assert shown.stdout == by_id.stdout
     assert shown.stdout.startswith("stop vip on n1\n")
-    assert "at most 1min" in shown.stdout
+    assert "timeout 1min" in shown.stdout
     assert "stop vip on n1: it moves" in shown.stdout
     assert '"kind": "OperationDetailList"' in data.stdout
     assert (shown.code, nothing.code, unknown.code) == (0, 2, 5)

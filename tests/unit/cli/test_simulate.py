@@ -1,4 +1,4 @@
-"""`clusterctl simulate`: from files, without a daemon."""
+"""`clusterctl simulate`, on CIB files and on a fake cluster."""
 
 import json
 from pathlib import Path
@@ -75,23 +75,21 @@ def _simulate(*args: str | Path) -> Result:
     return CliRunner().invoke(clusterctl, words, standalone_mode=False)
 
 
-def test_a_healthy_cluster_has_nothing_to_do(cib: Path) -> None:
-    """Exit code 0: the same as a dry run that changes nothing."""
+def test_healthy_cluster_has_no_actions(cib: Path) -> None:
     result = _simulate("--cib", cib)
 
     assert result.return_value == Exit.DONE
     assert "Nothing would be done." in result.output
 
 
-def test_people_see_steps_in_lanes_and_what_is_after(cib: Path) -> None:
-    """The whole view, for a node that goes."""
+def test_node_down_prints_steps_and_final_placement(cib: Path) -> None:
     result = _simulate("--cib", cib, "--node-down", "n1")
 
     assert result.return_value == Exit.DIFFERS
     assert result.output.replace(str(cib), "site.xml") == (
         "site.xml   at 2014-05-13 16:53:20 UTC   quorum\n"
         "\n"
-        "EVENT  n1 is off, and known to be\n"
+        "EVENT  n1 is confirmed off\n"
         "\n"
         "NODE  STATE\n"
         "n1    offline\n"
@@ -100,19 +98,18 @@ def test_people_see_steps_in_lanes_and_what_is_after(cib: Path) -> None:
         "CHANGES\n"
         "  Start      db ( n2 )\n"
         "\n"
-        " #  STEP                   ON  BECAUSE\n"
+        " #  STEP                   ON  REASON\n"
         " 1  start db               n2  it shall run\n"
         " 2  monitor db every 10 s  n2  it is to be watched in its role\n"
         "\n"
         "RESOURCE  NOW      AFTER\n"
         "db        Stopped  Started n2\n"
         "\n"
-        "2 steps, one after the other.\n"
+        "2 steps, in sequence.\n"
     )
 
 
-def test_programs_get_steps_with_what_they_wait_for(cib: Path) -> None:
-    """A failure is recovered in place: stop, then start."""
+def test_json_steps_have_waves_and_dependencies(cib: Path) -> None:
     result = _simulate(cib, "--op", "db_monitor_10000@n1=7", "-o", "json")
 
     [found] = json.loads(result.output)["items"]
@@ -126,8 +123,7 @@ def test_programs_get_steps_with_what_they_wait_for(cib: Path) -> None:
     assert found["resources"][0]["after"] == [["Started", "n1"]]
 
 
-def test_a_failure_on_the_way_is_followed_by_the_next_transition(cib: Path) -> None:
-    """The node leaves, and its database cannot start on the other."""
+def test_op_fail_also_shows_next_transition(cib: Path) -> None:
     events = ["--node-down", "n1", "--op-fail", "db_start_0@n2=1"]
     result = _simulate(cib, *events, "-o", "json")
 
@@ -138,28 +134,25 @@ def test_a_failure_on_the_way_is_followed_by_the_next_transition(cib: Path) -> N
     assert later["resources"][0]["after"] == []
 
 
-def test_an_operation_that_nobody_does_cannot_fail(cib: Path) -> None:
-    """Those of the transition are named."""
+def test_op_fail_outside_transition_lists_planned_operations(cib: Path) -> None:
     result = _simulate(cib, "--node-down", "n1", "--op-fail", "db_stop_0@n2=1")
 
     assert result.return_value == Exit.USAGE
-    assert "known: db_monitor_10000@n2, db_start_0@n2" in result.stderr
+    assert "available: db_monitor_10000@n2, db_start_0@n2" in result.stderr
 
 
-def test_of_many_names_the_nearest_are_told(cib: Path) -> None:
-    """A hundred names hide the one that was meant."""
+def test_unknown_name_suggests_at_most_ten(cib: Path) -> None:
     node = '<node id="{}" uname="rack{}"/>'
     others = "".join(node.format(n, n) for n in range(10, 60))
     cib.write_text(CIB.replace("</nodes>", f"{others}</nodes>"))
 
     result = _simulate(cib, "--node-fail", "rack-42")
 
-    assert "hint: the nearest are rack42, " in result.stderr
+    assert "hint: closest matches: rack42, " in result.stderr
     assert result.stderr.count("rack") == 11
 
 
-def test_the_corpus_format_goes_into_a_folder(cib: Path, tmp_path: Path) -> None:
-    """One document for each file, named after it; data is no "change"."""
+def test_corpus_format_writes_one_file_per_cib(cib: Path, tmp_path: Path) -> None:
     out = tmp_path / "results"
 
     result = _simulate("--cib-dir", cib.parent, "--format", "corpus", "--out", out)
@@ -170,10 +163,9 @@ def test_the_corpus_format_goes_into_a_folder(cib: Path, tmp_path: Path) -> None
     assert document["summary"] == document["actions"] == document["ordering"] == []
 
 
-def test_a_broken_file_is_told_with_its_line_and_the_others_are_shown(
+def test_invalid_cib_is_reported_and_others_are_still_shown(
     cib: Path, tmp_path: Path
 ) -> None:
-    """Nothing is lost because of one bad file."""
     broken = tmp_path / "broken.xml"
     broken.write_text("<cib>\n  <configuration>\n</cib>\n")
 
@@ -184,21 +176,19 @@ def test_a_broken_file_is_told_with_its_line_and_the_others_are_shown(
     assert "Nothing would be done." in result.stdout
 
 
-def test_a_file_that_is_not_there_is_told(tmp_path: Path) -> None:
-    """In the words of the system."""
+def test_missing_cib_is_usage_error(tmp_path: Path) -> None:
     result = _simulate("--cib", tmp_path / "none.xml")
 
     assert result.return_value == Exit.USAGE
     assert "none.xml: no such file or directory" in result.stderr
 
 
-def test_an_event_about_an_unknown_node_names_the_known_ones(cib: Path) -> None:
-    """A typing mistake must not look like an answer."""
+def test_event_on_unknown_node_lists_known_nodes(cib: Path) -> None:
     result = _simulate("--cib", cib, "--node-fail", "n3")
 
     assert result.return_value == Exit.USAGE
     assert 'no node "n3"' in result.stderr
-    assert "known: n1, n2" in result.stderr
+    assert "available: n1, n2" in result.stderr
 
 
 @pytest.mark.parametrize(
@@ -211,22 +201,19 @@ def test_an_event_about_an_unknown_node_names_the_known_ones(cib: Path) -> None:
         ["--cib-dir", "/nowhere"],
     ],
 )
-def test_what_cannot_be_understood_is_a_usage_error(cib: Path, args: list[str]) -> None:
-    """Exit 64, and nothing is decided."""
+def test_invalid_option_value_is_usage_error(cib: Path, args: list[str]) -> None:
     assert run(["simulate", "--cib", str(cib), *args]) == Exit.USAGE
 
 
-def test_without_a_file_it_is_about_the_live_cluster(tmp_path: Path) -> None:
-    """And where no daemon answers, that is said, with the code for it."""
+def test_live_simulation_without_daemon_is_unreachable(tmp_path: Path) -> None:
     socket = str(tmp_path / "none.sock")
 
     assert run(["simulate", "--socket", socket]) == Exit.UNREACHABLE
 
 
-def test_a_partition_is_seen_from_its_majority(
+def test_partition_is_simulated_from_majority_side(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Two halves of four would have none, and a part of two of three goes on."""
     parted, halved = console(
         server.path,
         tmp_path,
@@ -235,14 +222,13 @@ def test_a_partition_is_seen_from_its_majority(
     )
 
     assert "n1 is lost" in parted.stdout
-    assert "quorum 2 of 3 votes: ONE MORE NODE MAY NOT FAIL" in parted.stdout
+    assert "quorum 2 of 3 votes: ONE MORE FAILURE LOSES QUORUM" in parted.stdout
     assert "quorum is lost" in halved.stdout
 
 
-def test_a_file_is_tried_with_the_node_that_will_fail(
+def test_config_option_simulates_unapplied_configuration(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Before it is applied; one that cannot be says why."""
     (site := tmp_path / "site.yaml").write_text("resources: {db: {agent: test:Db}}\n")
     (bad := tmp_path / "bad.yaml").write_text("resources: {db: {agnt: test:Db}}\n")
 

@@ -1,4 +1,4 @@
-"""Narrowing the status document to names."""
+"""Filtering the status document by name."""
 
 import time
 
@@ -19,8 +19,7 @@ def _document() -> StatusDocument:
     return status_document(door.state(), door.live(), door.now_wall())
 
 
-def test_a_name_keeps_the_thing_and_its_problems() -> None:
-    """`status n3` is about n3 only."""
+def test_node_filter_keeps_only_that_node_and_its_problems() -> None:
     document = narrowed(_document(), ["n3"])
 
     assert [each["name"] for each in document["nodes"]] == ["n3"]
@@ -29,8 +28,7 @@ def test_a_name_keeps_the_thing_and_its_problems() -> None:
 
 
 @pytest.mark.parametrize("name", ["haproxy", "haproxy:*"])
-def test_patterns_and_copies_can_be_named(name: str) -> None:
-    """`status haproxy` looks inside clones."""
+def test_filter_matches_clone_instances(name: str) -> None:
     document = narrowed(_document(), [name])
 
     assert {each["name"] for each in document["resources"]} == {
@@ -40,14 +38,12 @@ def test_patterns_and_copies_can_be_named(name: str) -> None:
     }
 
 
-def test_an_unknown_name_is_refused_with_a_near_one() -> None:
-    """A typo must not look like an empty cluster."""
+def test_unknown_name_suggests_closest() -> None:
     with pytest.raises(ApiError, match=r"Did you mean vip\?"):
         narrowed(_document(), ["vpi"])
 
 
-def test_a_resource_alone_can_be_looked_at() -> None:
-    """Then no node is listed, and that is no reason to fail."""
+def test_resource_filter_renders_without_nodes() -> None:
     document = narrowed(_document(), ["vip"])
 
     shown = text_of(status_picture(document, Look(calendar=time.gmtime)))

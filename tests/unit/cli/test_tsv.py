@@ -1,10 +1,9 @@
-"""Documents as tab-separated lines."""
+"""Tab-separated output."""
 
 from clusterd.cli.tsv import tsv
 
 
-def test_keys_stand_first_and_lists_are_joined() -> None:
-    """`cut -f2` must find the same thing in each line."""
+def test_header_comes_first_and_lists_are_joined() -> None:
     rows: list[dict[str, object]] = [
         {"name": "vip", "nodes": ["n1", "n2"], "up": True},
         {"name": "web"},
@@ -13,8 +12,7 @@ def test_keys_stand_first_and_lists_are_joined() -> None:
     assert tsv(rows) == "name\tnodes\tup\nvip\tn1,n2\ttrue\nweb\t\t"
 
 
-def test_what_has_parts_is_left_out_and_a_line_is_a_line() -> None:
-    """An agent's words may hold tabs and line feeds."""
+def test_nested_values_are_omitted_and_whitespace_is_collapsed() -> None:
     rows: list[dict[str, object]] = [
         {"members": [{"name": "a"}], "lease": {"valid": True}, "note": "a\tb\nc"}
     ]

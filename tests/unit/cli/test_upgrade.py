@@ -1,4 +1,4 @@
-"""An upgrade is finalized when no node can fall behind any more."""
+"""`cluster upgrade`, and the features that are withheld until it is finalized."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -30,8 +30,7 @@ bundles: {web: {image: http, replicas: 2, network: {ip-range-start: 192.0.2.9}}}
 """
 
 
-def test_what_older_versions_cannot_read_is_left_out_until_then() -> None:
-    """Wherever a primitive stands."""
+def test_new_fields_are_omitted_before_finalize() -> None:
     loaded = load(TEXT, file="c.yaml", metadata={str(VIP.name): VIP}).configuration
     assert loaded is not None
 
@@ -41,8 +40,8 @@ def test_what_older_versions_cannot_read_is_left_out_until_then() -> None:
     assert b'"unique"' not in encode(old, type(old))
 
 
-def test_copies_with_names_run_when_no_older_version_is_left() -> None:
-    """Who does not know their names would start them without their addresses."""
+def test_named_replicas_run_only_after_finalize() -> None:
+    """Older nodes would start them without their addresses."""
     loaded = load(BUNDLE, file="c.yaml", metadata=None).configuration
     assert loaded is not None
     found = expand_bundles(loaded)
@@ -55,14 +54,13 @@ def test_copies_with_names_run_when_no_older_version_is_left() -> None:
     assert clone.maximum == 0
 
 
-def test_an_upgrade_is_finalized_when_every_node_has_it(
+def test_finalize_requires_all_nodes_and_is_idempotent(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    """Once; who lags behind, or is silent, is named."""
     door = server.backend
     door.replicated = replace(door.replicated, format=0)
     door.unfit = {"n3": None}
-    told, refused = console(
+    pending, refused = console(
         server.path, tmp_path, "cluster upgrade", "cluster upgrade finalize"
     )
     door.unfit = {}
@@ -76,12 +74,12 @@ def test_an_upgrade_is_finalized_when_every_node_has_it(
         "cluster upgrade status",
     )
 
-    assert (told.code, refused.code) == (10, 7)
+    assert (pending.code, refused.code) == (10, 7)
     assert "n3 does not answer" in refused.stderr
     assert "an upgrade is not finalized" in health.stdout
     assert "clusterctl cluster upgrade finalize" in due.stdout
     assert (due.code, done.code, again.code, after.code) == (10, 0, 0, 0)
-    assert "finalized already" in again.stdout
+    assert "already finalized" in again.stdout
     assert door.replicated.format == FORMAT
 
 

@@ -22,7 +22,8 @@ def digest_of(primitive: Primitive, spec: OperationSpec | None = None) -> str:
         return _hashed(parts)
     if not primitive.reloadable:
         return _hashed(parts)
-    return f"{_hashed(parts)}/{_hashed([parts[0], sorted(restart_parameters(primitive).items())])}"
+    restart = [parts[0], sorted(restart_parameters(primitive).items())]
+    return f"{_hashed(parts)}/{_hashed(restart)}"
 
 
 def restart_parameters(primitive: Primitive) -> dict[str, str]:

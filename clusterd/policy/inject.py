@@ -34,6 +34,14 @@ from clusterd.policy.world.world import World
 
 _NULL_UUID = "00000000-0000-0000-0000-000000000000"
 """Whose transition an imagined operation belongs to."""
+_ONLINE = ("true", "online", "member", "member")
+_MEMBERSHIP = {
+    NodeChange.UP: _ONLINE,
+    NodeChange.DRAIN: _ONLINE,
+    NodeChange.DOWN: ("false", "offline", "down", "down"),
+    NodeChange.FAIL: ("false", "online", "member", "member"),
+}
+"""The attributes of a node's state: in_ccm, crmd, join, expected (INP-31)."""
 
 
 class HistoryRecorder:
@@ -183,16 +191,6 @@ def _new_history(cib: Cib, name: str) -> HistoryResource:
 def _agent(primitive: CibPrimitive) -> Mapping[str, str]:
     agent = {"class": primitive.standard, "type": primitive.type}
     return {**agent, **({"provider": primitive.provider} if primitive.provider else {})}
-
-
-_ONLINE = ("true", "online", "member", "member")
-_MEMBERSHIP = {
-    NodeChange.UP: _ONLINE,
-    NodeChange.DRAIN: _ONLINE,
-    NodeChange.DOWN: ("false", "offline", "down", "down"),
-    NodeChange.FAIL: ("false", "online", "member", "member"),
-}
-"""The attributes of a node's state: in_ccm, crmd, join, expected (INP-31)."""
 
 
 def inject(cib: Cib, events: Iterable[Event], now: float) -> Cib:

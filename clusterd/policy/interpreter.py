@@ -5,6 +5,9 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+RECURSION_LIMIT = 20_000
+"""Frames. Chains of thousands of resources need more than Python's 1,000."""
+
 
 @contextmanager
 def gc_paused(*, collect_first: bool) -> Iterator[None]:
@@ -24,10 +27,6 @@ def gc_paused(*, collect_first: bool) -> Iterator[None]:
     finally:
         if was_enabled:
             gc.enable()
-
-
-RECURSION_LIMIT = 20_000
-"""Frames. Chains of thousands of resources need more than Python's 1,000."""
 
 
 @contextmanager

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from clusterd.model.score import INFINITY
 from clusterd.policy.act.actions import pseudo
 from clusterd.policy.act.primitive import create_primitive
+from clusterd.policy.assign.promotion import reset_priorities
 from clusterd.policy.output.notify import order_notifications
 from clusterd.policy.unpack.values import is_true
 from clusterd.policy.world.action import Action
@@ -131,8 +132,7 @@ def _create_promotable(w: World, clone: Resource) -> None:
     if clone.notify:
         order_notifications(w, clone, "promote", promote, promoted)
         order_notifications(w, clone, "demote", demote, demoted)
-    for instance in clone.children:
-        instance.priority = clone.priority
+    reset_priorities(clone)
 
 
 def _create_bundle(w: World, bundle: Resource) -> None:

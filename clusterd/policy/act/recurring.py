@@ -39,6 +39,7 @@ _NEVER_RECUR = frozenset(
         "migrate_from",
     }
 )
+_FOLLOWS = FIRST_FORCES_THEN | FIRST_BLOCKS_THEN
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -115,9 +116,6 @@ def cancel_recorded(
     set_reason(action, reason, rule="HIS-103", source=action.key)
     order(w, resource, None, stop_key(resource), None, action, "", ORDERED, "ACT-58")
     return action
-
-
-_FOLLOWS = FIRST_FORCES_THEN | FIRST_BLOCKS_THEN
 
 
 def create_recurring(w: World, resource: Resource) -> None:

@@ -195,23 +195,3 @@ def _order_on_guest(
             _after_start(w, connection, action, FIRST_FORCES_THEN)
         case _:
             _after_start(w, connection, action)
-
-
-_BY_THE_OLD_HOST = frozenset({"cancel", "stop", "demote", "migrate_to", "migrate_from"})
-
-
-def router_node(_: World, action: Action) -> Node | None:
-    """Return the cluster node that passes on an action for a remote one (ACT-75)."""
-    node = action.node
-    if node is None or not node.is_remote or node.connection is None:
-        return None
-    connection = node.connection
-    began, ends = current_of(connection), connection.assigned_node
-    if began is None or ends is None or began is ends:
-        return began or ends
-    if connection.launcher is None and connection.partial_target is not None:
-        return ends
-    task = action.task
-    if task == "notify":
-        task = action.meta.get("notify_operation", task)
-    return began if task in _BY_THE_OLD_HOST else ends

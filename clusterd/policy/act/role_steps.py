@@ -36,7 +36,6 @@ _TO_STOPPED = (Role.STOPPED, Step.STOP)
 _TO_UNPROMOTED = (Role.UNPROMOTED, Step.DEMOTE)
 _TO_PROMOTED = (Role.PROMOTED, Step.PROMOTE)
 _UP = (Role.UNPROMOTED, Step.START)
-
 _STEPS: dict[tuple[Role, Role], tuple[Role, Step]] = {
     (Role.STOPPED, Role.STARTED): (Role.STARTED, Step.START),
     (Role.STOPPED, Role.UNPROMOTED): _UP,

@@ -2,7 +2,6 @@
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign import dispatch
-from clusterd.policy.assign import node_assignment as settling
 from clusterd.policy.assign.bundle import assign_bundle
 from clusterd.policy.assign.clone import assign_clone
 from clusterd.policy.assign.colocation_scores import scratch_scores
@@ -14,24 +13,6 @@ from clusterd.policy.world.enums import Kind
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
-
-
-def sort_resources(w: World) -> None:
-    """Where room matters, let those with more at stake choose first (PLC-29)."""
-    if w.options.placement_strategy == "default":
-        return
-    nodes = ranked(w, {node: node.score for node in w.nodes})
-    keys = {resource: _key(w, resource, nodes) for resource in w.resources}
-    w.resources.sort(key=lambda resource: keys[resource])
-
-
-def _key(w: World, resource: Resource, nodes: list[Node]) -> tuple[int, ...]:
-    scores = scratch_scores(w, resource)
-    current = current_node(w, resource)
-    stay = -INFINITY if current is None else scores.get(current, -INFINITY)
-    elsewhere = (-scores.get(node, -INFINITY) for node in nodes)
-    return (-resource.priority, -stay, *elsewhere)
-
 
 dispatch.ASSIGNERS.update(
     {
@@ -65,8 +46,18 @@ def assign(
     return dispatch.assign(w, resource, prefer, final=final)
 
 
-def settle(
-    w: World, resource: Resource, node: Node | None, *, forced: bool, final: bool = True
-) -> bool:
-    """Give `resource` that node (PLC-39); see `settle.settle`."""
-    return settling.set_assigned_node(w, resource, node, forced=forced, final=final)
+def sort_resources(w: World) -> None:
+    """Where room matters, let those with more at stake choose first (PLC-29)."""
+    if w.options.placement_strategy == "default":
+        return
+    nodes = ranked(w, {node: node.score for node in w.nodes})
+    keys = {resource: _key(w, resource, nodes) for resource in w.resources}
+    w.resources.sort(key=lambda resource: keys[resource])
+
+
+def _key(w: World, resource: Resource, nodes: list[Node]) -> tuple[int, ...]:
+    scores = scratch_scores(w, resource)
+    current = current_node(w, resource)
+    stay = -INFINITY if current is None else scores.get(current, -INFINITY)
+    elsewhere = (-scores.get(node, -INFINITY) for node in nodes)
+    return (-resource.priority, -stay, *elsewhere)

@@ -20,6 +20,30 @@ from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
 _FLOAT = Struct("f")
+Scores = dict[Node, int]
+_MARKER = -100 * INFINITY
+"""Below every score: a node whose positive score became negative (PLC-61)."""
+
+
+class MergeMode(Flag):
+    """How wishes are merged (PLC-56, PLC-57)."""
+
+    NONE = 0
+    ACTIVE = auto()
+    """Undo a merge that leaves no available node."""
+    NONNEG = auto()
+    """Do not let a score that was positive become negative."""
+    THIS_WITH = auto()
+    """Follow primaries instead of dependents (PLC-29)."""
+
+
+@dataclass(slots=True, kw_only=True)
+class Merge:
+    """One merge: whose table it is, and how."""
+
+    w: World
+    target: Resource
+    mode: MergeMode
 
 
 def f32(value: float) -> float:
@@ -51,32 +75,6 @@ def weighted(factor: float, score: int) -> int:
     if delta == 0 and score != 0:
         return 1 if factor > 0 else -1
     return delta
-
-
-Scores = dict[Node, int]
-_MARKER = -100 * INFINITY
-"""Below every score: a node whose positive score became negative (PLC-61)."""
-
-
-class MergeMode(Flag):
-    """How wishes are merged (PLC-56, PLC-57)."""
-
-    NONE = 0
-    ACTIVE = auto()
-    """Undo a merge that leaves no available node."""
-    NONNEG = auto()
-    """Do not let a score that was positive become negative."""
-    THIS_WITH = auto()
-    """Follow primaries instead of dependents (PLC-29)."""
-
-
-@dataclass(slots=True, kw_only=True)
-class Merge:
-    """One merge: whose table it is, and how."""
-
-    w: World
-    target: Resource
-    mode: MergeMode
 
 
 def merge_dependent(w: World, c: Colocation, resource: Resource) -> None:

@@ -29,11 +29,6 @@ def active_counts(resource: Resource) -> tuple[int, int]:
     return len(resource.active), clean
 
 
-def active_nodes(resource: Resource) -> list[Node]:
-    """Return the nodes it is active on, in discovery order."""
-    return resource.active
-
-
 def assigned_nodes(resource: Resource) -> list[Node]:
     """Return the nodes it shall be on: of a collective, the union over its leaves."""
     if not resource.is_collective:

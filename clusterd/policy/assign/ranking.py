@@ -12,6 +12,7 @@ _SMALLEST = 3
 """Power of two of the smallest table."""
 _FIRST_HASH = 2
 """Smaller hashes are marks of free slots."""
+Compare = Callable[[Node, Node], int]
 
 
 def hash_order(nodes: Iterable[Node]) -> list[Node]:
@@ -49,9 +50,6 @@ def _hash(text: str) -> int:
     for byte in text.encode():
         value = (31 * value + byte - (256 if byte > 127 else 0)) % 2**32
     return max(value, _FIRST_HASH)
-
-
-Compare = Callable[[Node, Node], int]
 
 
 def merge_sorted(nodes: Sequence[Node], compare: Compare) -> list[Node]:

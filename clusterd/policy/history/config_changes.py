@@ -34,6 +34,8 @@ from clusterd.policy.world.world import World
 _CHANGED = "resource definition change"
 _STARTS = frozenset({"monitor", "promote", "migrate_from"})
 """Tasks without interval in whose place the start is done anew."""
+_COMPARED = frozenset({"monitor", "start", "promote", "migrate_from"})
+"""Operations that are compared even if they do not recur (HIS-102)."""
 
 
 def was_redefined(w: World, resource: Resource, node: Node, entry: HistoryOp) -> bool:
@@ -114,10 +116,6 @@ def schedule_cleanup(w: World, resource: Resource, node: Node) -> None:
     )
     order_resources(w, resource, "stop", resource, "delete", ORDERED, "HIS-108")
     order_resources(w, resource, "delete", resource, "start", ORDERED, "HIS-108")
-
-
-_COMPARED = frozenset({"monitor", "start", "promote", "migrate_from"})
-"""Operations that are compared even if they do not recur (HIS-102)."""
 
 
 def process_changes(w: World) -> None:

@@ -60,6 +60,23 @@ class Digests:
     """The operation has instance attributes of its own."""
 
 
+class DeferredCheckKind(Enum):
+    """What the check is for."""
+
+    ACTIVE = auto()
+    """HIS-102: is the operation still the one that is configured?"""
+    LAST_FAILURE = auto()
+    """HIS-45: do the failure's parameters still stand?"""
+
+
+@dataclass(frozen=True, slots=True)
+class DeferredCheck:
+    """A history entry to be compared later (HIS-45, HIS-102, ACT-10.1)."""
+
+    entry: HistoryOp
+    check: DeferredCheckKind
+
+
 def compare_digests(
     w: World,
     resource: Resource,
@@ -241,20 +258,3 @@ def _digest(attributes: dict[str, str]) -> str:
     text = "".join(f' {name}="{escape(value, _QUOTED)}"' for name, value in ordered)
     line = f" <parameters{text}/>\n"
     return hashlib.md5(line.encode(), usedforsecurity=False).hexdigest()
-
-
-class DeferredCheckKind(Enum):
-    """What the check is for."""
-
-    ACTIVE = auto()
-    """HIS-102: is the operation still the one that is configured?"""
-    LAST_FAILURE = auto()
-    """HIS-45: do the failure's parameters still stand?"""
-
-
-@dataclass(frozen=True, slots=True)
-class DeferredCheck:
-    """A history entry to be compared later (HIS-45, HIS-102, ACT-10.1)."""
-
-    entry: HistoryOp
-    check: DeferredCheckKind

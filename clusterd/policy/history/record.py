@@ -7,6 +7,23 @@ from functools import cmp_to_key
 from clusterd.model.cib import HistoryOp
 from clusterd.policy.unpack.values import parse_int
 
+CONSIDERED = frozenset(
+    {
+        "monitor",
+        "start",
+        "stop",
+        "promote",
+        "demote",
+        "migrate_to",
+        "migrate_from",
+        "asyncmon",
+    }
+)
+"""Operations that say something about a resource's state (HIS-40)."""
+OLDER = -1
+EQUAL = 0
+NEWER = 1
+
 
 class Status(IntEnum):
     """What became of an operation, apart from its result (HIS-40)."""
@@ -26,9 +43,6 @@ class Status(IntEnum):
     NO_SECRETS = 11
 
 
-_LAST_STATUS = max(Status)
-
-
 class Rc(IntEnum):
     """Results of resource agents that mean something here."""
 
@@ -44,33 +58,6 @@ class Rc(IntEnum):
     DEGRADED = 190
     DEGRADED_PROMOTED = 191
     UNKNOWN = 193
-
-
-_CANNOT_RUN = frozenset({Rc.NOT_INSTALLED, Rc.INVALID_PARAMETER})
-"""Results of a probe that say no more than that nothing runs (HIS-43)."""
-CONSIDERED = frozenset(
-    {
-        "monitor",
-        "start",
-        "stop",
-        "promote",
-        "demote",
-        "migrate_to",
-        "migrate_from",
-        "asyncmon",
-    }
-)
-"""Operations that say something about a resource's state (HIS-40)."""
-
-
-def interval_of(entry: HistoryOp) -> int:
-    """Return the interval of an entry in milliseconds."""
-    return parse_int(entry.get("interval")) or 0
-
-
-def expected_rc(entry: HistoryOp) -> int:
-    """Return the result that was expected, -1 if that is not recorded (HIS-41)."""
-    return _expected(entry.get("transition-key"))
 
 
 class Record:
@@ -140,6 +127,21 @@ class Record:
         return self.id.endswith("_last_failure_0")
 
 
+_LAST_STATUS = max(Status)
+_CANNOT_RUN = frozenset({Rc.NOT_INSTALLED, Rc.INVALID_PARAMETER})
+"""Results of a probe that say no more than that nothing runs (HIS-43)."""
+
+
+def interval_of(entry: HistoryOp) -> int:
+    """Return the interval of an entry in milliseconds."""
+    return parse_int(entry.get("interval")) or 0
+
+
+def expected_rc(entry: HistoryOp) -> int:
+    """Return the result that was expected, -1 if that is not recorded (HIS-41)."""
+    return _expected(entry.get("transition-key"))
+
+
 def _expected(transition_key: str | None) -> int:
     """Return the third of "action:transition:target-rc:uuid" (HIS-41)."""
     parts = (transition_key or "").split(":", 3)
@@ -150,11 +152,6 @@ def _number(text: str | None, default: int) -> int:
     """Read an integer."""
     number = parse_int(text)
     return default if number is None else number
-
-
-OLDER = -1
-EQUAL = 0
-NEWER = 1
 
 
 def oldest_first(operations: Sequence[HistoryOp]) -> list[Record]:

@@ -22,6 +22,7 @@ from clusterd.policy.world.world import World
 
 _PLAIN = frozenset({"0", "7", "8"})
 """Results that say what is, and of which nothing has to be forgotten."""
+_OF_CONSTRAINTS = ("one-or-more:", "clone-one-or-more:")
 
 
 def _with_expiring_history(w: World, dependencies: Dependencies) -> set[str]:
@@ -59,9 +60,6 @@ def _is_plain(operation: HistoryOp) -> bool:
     if get("operation") == "monitor" and get("interval") == "0":
         return True
     return int(code) == expected_rc(operation)
-
-
-_OF_CONSTRAINTS = ("one-or-more:", "clone-one-or-more:")
 
 
 def is_local(w: World) -> bool:

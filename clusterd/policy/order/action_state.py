@@ -14,8 +14,9 @@ RUNNABLE = 2
 PSEUDO = 4
 MIGRATABLE = 8
 ALWAYS_IN_GRAPH = 16
-
 EVERYTHING = OPTIONAL | RUNNABLE | PSEUDO | MIGRATABLE | ALWAYS_IN_GRAPH
+_OF_BUNDLED = frozenset({"notify", "promote", "promoted", "demote", "demoted"})
+"""Tasks of a bundle that its bundled instances do, not its containers."""
 
 
 def state(action: Action) -> int:
@@ -48,10 +49,6 @@ def make_unmigratable(action: Action, because: Action, rule: str) -> None:
     if action.migratable:
         action.migratable = False
         set_cause(action, because, "unmigrateable", rule=rule)
-
-
-_OF_BUNDLED = frozenset({"notify", "promote", "promoted", "demote", "demoted"})
-"""Tasks of a bundle that its bundled instances do, not its containers."""
 
 
 def ordering_flags(_: World, action: Action, node: Node | None) -> int:

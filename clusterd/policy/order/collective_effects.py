@@ -1,6 +1,7 @@
 """What an edge does to actions of groups, clones and bundles (ORD-42, ORD-43)."""
 
 from clusterd.policy.act.lookup import find_first
+from clusterd.policy.assign.instance_matching import instances_of
 from clusterd.policy.order.action_state import RUNNABLE, part_flags
 from clusterd.policy.order.edge_effects import apply_to_actions
 from clusterd.policy.order.interleave import interleave
@@ -40,7 +41,7 @@ def apply_to_instances(
     if _interleaved(first.resource, then.resource, then):
         return interleave(p, first, then, effect)
     changed = apply_to_actions(p, first, then, effect)
-    for instance in _instances(collective):
+    for instance in instances_of(collective):
         part = find_first(instance, then.task, effect.node)
         if part is None or not part_flags(part, effect.node) & RUNNABLE:
             continue
@@ -66,9 +67,3 @@ def _interleaved(first: Resource | None, then: Resource, action: Action) -> bool
         return False
     stopping = action.key.endswith(("_stop_0", "_demote_0"))
     return is_true((first if stopping else then).meta.get("interleave"))
-
-
-def _instances(collective: Resource) -> list[Resource]:
-    if collective.is_bundle:
-        return [replica.container for replica in collective.replicas]
-    return collective.children

@@ -36,6 +36,46 @@ class OrderKind(Enum):
     SERIALIZE = "Serialize"
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Set:
+    """A resource set whose members were found."""
+
+    id: str
+    members: tuple[Resource, ...]
+    task: str
+    sequential: bool | None
+    """None: not written (ORD-7 differs from ORD-6 there)."""
+    require_all: bool
+    kind: OrderKind
+    symmetric: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Pair:
+    """Two consecutive sets in the order in which they are to act."""
+
+    id: str
+    first: _Set
+    first_task: str
+    then: _Set
+    then_task: str
+    flags: int
+    inverted: bool
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Simple:
+    """An `rsc_order` without sets."""
+
+    id: str
+    first: Resource
+    first_task: str
+    then: Resource
+    then_task: str
+    kind: OrderKind
+    symmetric: bool
+
+
 def order_kind(w: World, get: Getter) -> OrderKind:
     """Read the kind; without one, the legacy score tells (ORD-1)."""
     written = get("kind")
@@ -161,33 +201,6 @@ def _side(w: World, constraint: CibConstraint, side: str, name: str) -> Resource
         members=(name,) if members is None else members,
         attributes=attributes,
     )
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Set:
-    """A resource set whose members were found."""
-
-    id: str
-    members: tuple[Resource, ...]
-    task: str
-    sequential: bool | None
-    """None: not written (ORD-7 differs from ORD-6 there)."""
-    require_all: bool
-    kind: OrderKind
-    symmetric: bool
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Pair:
-    """Two consecutive sets in the order in which they are to act."""
-
-    id: str
-    first: _Set
-    first_task: str
-    then: _Set
-    then_task: str
-    flags: int
-    inverted: bool
 
 
 def unpack_sets(w: World, constraint: CibConstraint) -> None:
@@ -334,19 +347,6 @@ def _following(pair: _Pair) -> tuple[Resource, ...]:
     if pair.then.sequential is not True:
         return members
     return members[-1:] if pair.inverted else members[:1]
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _Simple:
-    """An `rsc_order` without sets."""
-
-    id: str
-    first: Resource
-    first_task: str
-    then: Resource
-    then_task: str
-    kind: OrderKind
-    symmetric: bool
 
 
 def unpack_order(w: World, constraint: CibConstraint) -> None:

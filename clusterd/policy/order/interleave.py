@@ -1,8 +1,8 @@
 """Interleaved clones: each instance with its partner on the same node (ORD-44)."""
 
 from clusterd.policy.act.lookup import find_first
-from clusterd.policy.assign.assignment import settle
-from clusterd.policy.assign.instance_matching import compatible_instance
+from clusterd.policy.assign.instance_matching import compatible_instance, instances_of
+from clusterd.policy.assign.node_assignment import set_assigned_node
 from clusterd.policy.order.action_state import notified_task, part_flags
 from clusterd.policy.order.edges import add_edge
 from clusterd.policy.order.keys import uncompleted
@@ -28,7 +28,7 @@ def interleave(p: Propagation, first: Action, then: Action, effect: EdgeEffect) 
         return 0
     current = first.key.endswith(("_stopped_0", "_demoted_0"))
     changed = 0
-    for instance in _instances(following):
+    for instance in instances_of(following):
         partner = compatible_instance(
             p.w, instance, leading, Role.UNKNOWN, current=current
         )
@@ -46,7 +46,7 @@ def _without_partner(
     """Leave an instance unassigned that would start beside nobody (TRP-20)."""
     if not effect.type & (FIRST_BLOCKS_THEN | FIRST_FORCES_THEN):
         return 0
-    if not settle(p.w, instance, None, forced=True):
+    if not set_assigned_node(p.w, instance, None, forced=True):
         return 0
     if p.w.trail:
         for leaf in instance.leaves():
@@ -102,9 +102,3 @@ def _bundled(instance: Resource) -> Resource | None:
     if replica is None or replica.container is not instance:
         return None
     return replica.child
-
-
-def _instances(collective: Resource) -> list[Resource]:
-    if collective.is_bundle:
-        return [replica.container for replica in collective.replicas]
-    return collective.children

@@ -53,26 +53,6 @@ from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
 _COMPLETED = COMPLETION | {done: done for done in COMPLETION.values()}
-
-
-def completion_of(action: Action) -> Action:
-    """Return the action that says a collective's action is complete, or itself.
-
-    With `notify` that is the end of the notifications, which only clones and what is
-    at the top have: where they are missing after all, the action stands for itself.
-    """
-    resource = action.resource
-    if resource is None or not resource.is_collective or "notify" in action.task:
-        return action
-    completed = _COMPLETED.get(action.task)
-    if completed is None:
-        return action
-    if resource.notify and (resource.is_clone or resource.parent is None):
-        completed = f"confirmed-post_notify_{completed}"
-    found = resource.actions_by_key.get(f"{resource.id}_{completed}_0".lower())
-    return found[-1] if found else action
-
-
 _EFFECTS = (
     (FIRST_FORCES_THEN, OPTIONAL, OPTIONAL),
     (STOP_BETWEEN, OPTIONAL | RUNNABLE, EVERYTHING),
@@ -86,7 +66,6 @@ _EFFECTS = (
     (ASYMMETRIC, RUNNABLE, EVERYTHING),
 )
 """Flags in the order of ORD-31: flag, filter, which bits of the first it may see."""
-
 _ON_PLAIN = (
     FIRST_FORCES_THEN
     | STOP_BETWEEN
@@ -105,8 +84,25 @@ _ON_PLAIN = (
     | NESTED_PROBE
 )
 """Flags that can mean anything if neither end is a collective's action."""
-
 _STUCK = FIRST_FORCES_THEN | THEN_FORCES_FIRST | STOP_BETWEEN
+
+
+def completion_of(action: Action) -> Action:
+    """Return the action that says a collective's action is complete, or itself.
+
+    With `notify` that is the end of the notifications, which only clones and what is
+    at the top have: where they are missing after all, the action stands for itself.
+    """
+    resource = action.resource
+    if resource is None or not resource.is_collective or "notify" in action.task:
+        return action
+    completed = _COMPLETED.get(action.task)
+    if completed is None:
+        return action
+    if resource.notify and (resource.is_clone or resource.parent is None):
+        completed = f"confirmed-post_notify_{completed}"
+    found = resource.actions_by_key.get(f"{resource.id}_{completed}_0".lower())
+    return found[-1] if found else action
 
 
 def update(w: World, action: Action) -> None:

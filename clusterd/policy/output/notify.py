@@ -23,6 +23,29 @@ _STATES = {
 }
 _LEGACY = {"promoted": "master", "unpromoted": "slave"}
 _NODELESS = ("inactive",)
+KINDS = ("start", "promote", "stop", "demote")
+_COMPLETIONS = {
+    "start": "running",
+    "stop": "stopped",
+    "promote": "promoted",
+    "demote": "demoted",
+}
+_BETWEEN = (
+    ("stop", "start"),
+    ("stop", "promote"),
+    ("start", "promote"),
+    ("demote", "promote"),
+    ("demote", "start"),
+    ("demote", "stop"),
+)
+"""The first's confirmed-post comes before the second's pre (ACT-100)."""
+_META = (
+    "notify_type",
+    "notify_operation",
+    "notify_key_type",
+    "notify_key_operation",
+)
+"""The last two are the words in keys that are built from a history name."""
 
 
 @dataclass(slots=True)
@@ -38,6 +61,23 @@ class NotifyLists:
     def note(self, word: str, resource: Resource, node: Node | None) -> None:
         """Add an entry under `word`."""
         self.entries.setdefault(word, []).append((resource, node))
+
+
+@dataclass(slots=True)
+class Boundaries:
+    """The pseudo-actions around the notifications of one kind (ACT-100)."""
+
+    kind: str
+    post: Action
+    post_done: Action
+    pre: Action | None = None
+    pre_done: Action | None = None
+
+    @property
+    def actions(self) -> tuple[Action, ...]:
+        """Return those that exist."""
+        every = (self.pre, self.pre_done, self.post, self.post_done)
+        return tuple(each for each in every if each is not None)
 
 
 def collect_lists(resource: Resource, lists: NotifyLists, *, activity: bool) -> None:
@@ -112,32 +152,6 @@ def _host(node: Node) -> Node:
     if launcher is None or not launcher.active:
         return node
     return launcher.active[0]
-
-
-KINDS = ("start", "promote", "stop", "demote")
-_COMPLETIONS = {
-    "start": "running",
-    "stop": "stopped",
-    "promote": "promoted",
-    "demote": "demoted",
-}
-
-
-@dataclass(slots=True)
-class Boundaries:
-    """The pseudo-actions around the notifications of one kind (ACT-100)."""
-
-    kind: str
-    post: Action
-    post_done: Action
-    pre: Action | None = None
-    pre_done: Action | None = None
-
-    @property
-    def actions(self) -> tuple[Action, ...]:
-        """Return those that exist."""
-        every = (self.pre, self.pre_done, self.post, self.post_done)
-        return tuple(each for each in every if each is not None)
 
 
 def order_notifications(
@@ -215,17 +229,6 @@ def _pseudo(
 def _follow(w: World, complete: Action, post: Action, post_done: Action) -> None:
     add_edge(w, complete, post, FIRST_FORCES_THEN, "ACT-100")
     add_edge(w, post, post_done, FIRST_FORCES_THEN, "ACT-100")
-
-
-_BETWEEN = (
-    ("stop", "start"),
-    ("stop", "promote"),
-    ("start", "promote"),
-    ("demote", "promote"),
-    ("demote", "start"),
-    ("demote", "stop"),
-)
-"""The first's confirmed-post comes before the second's pre (ACT-100)."""
 
 
 def _order_kinds(w: World, clone: Resource, new: str) -> None:
@@ -354,12 +357,3 @@ def _notify(
     add_edge(w, parent, action, ORDERED, "ACT-104")
     add_edge(w, action, done, ORDERED, "ACT-104")
     return action
-
-
-_META = (
-    "notify_type",
-    "notify_operation",
-    "notify_key_type",
-    "notify_key_operation",
-)
-"""The last two are the words in keys that are built from a history name."""

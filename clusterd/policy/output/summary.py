@@ -43,6 +43,14 @@ class Change:
         return newest_on(self.resource, "stop", node)
 
 
+@dataclass(frozen=True, slots=True)
+class _Cause:
+    """The action a line is about, and the one whose reason it tells."""
+
+    action: Action | None
+    because: Action | None
+
+
 def change_of(w: World, resource: Resource) -> Change | None:
     """Return what `resource` will do; None: not worth a line."""
     current, assigned = current_node(w, resource), resource.assigned_node
@@ -240,14 +248,6 @@ def _leaving(
     c: Change, node: Node | None, action: Action | None, because: Action | None
 ) -> ResourceLine:
     return _line(c, Verb.STOP, node, None, _Cause(action, because))
-
-
-@dataclass(frozen=True, slots=True)
-class _Cause:
-    """The action a line is about, and the one whose reason it tells."""
-
-    action: Action | None
-    because: Action | None
 
 
 def _line(

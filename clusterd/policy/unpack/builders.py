@@ -15,6 +15,8 @@ from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.scores import record_node_score
 from clusterd.policy.world.world import World
 
+_REMOTE_AGENT = ("ocf", "pacemaker", "remote")
+
 
 def init_score_table(w: World, resource: Resource) -> None:
     """Allow every node known at this moment, in a symmetric cluster.
@@ -38,9 +40,6 @@ def _allow(w: World, resource: Resource, nodes: Iterable[Node]) -> None:
         if node not in scores:
             scores[node] = node.score
             record_node_score(w, resource, node)
-
-
-_REMOTE_AGENT = ("ocf", "pacemaker", "remote")
 
 
 def build_primitive(

@@ -14,6 +14,20 @@ from clusterd.policy.world.enums import Role
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
+_OUTSIDE_SETS = ("rsc", "with-rsc", "rsc-role", "with-rsc-role")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _ResolvedSet:
+    """A resource set with everything resolved."""
+
+    members: tuple[Resource, ...]
+    role: Role
+    score: int
+    sequential: bool
+    reverse: bool
+    """The legacy attribute `ordering` is not "group": the previous with the next."""
+
 
 def add_colocation(
     w: World,
@@ -75,21 +89,6 @@ def _rank(resource: Resource) -> tuple[int, int, bool, str]:
     """Order of PLC-44a: smaller ranks come first."""
     plain_clone = resource.is_clone and not resource.promotable
     return (-resource.priority, -resource.kind, plain_clone, resource.id)
-
-
-_OUTSIDE_SETS = ("rsc", "with-rsc", "rsc-role", "with-rsc-role")
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _ResolvedSet:
-    """A resource set with everything resolved."""
-
-    members: tuple[Resource, ...]
-    role: Role
-    score: int
-    sequential: bool
-    reverse: bool
-    """The legacy attribute `ordering` is not "group": the previous with the next."""
 
 
 def unpack_colocation(w: World, constraint: CibConstraint) -> None:

@@ -26,6 +26,11 @@ _CLASSES = {
     "[:punct:]": r"!-/:-@\[-`{-~",
     "[:xdigit:]": "0-9A-Fa-f",
 }
+_PROBE_MODES = {
+    "always": ProbeMode.ALWAYS,
+    "never": ProbeMode.NEVER,
+    "exclusive": ProbeMode.EXCLUSIVE,
+}
 
 
 def match_resources(
@@ -54,13 +59,6 @@ def _translate_posix_classes(pattern: str) -> str:
     for name, members in _CLASSES.items():
         pattern = pattern.replace(name, members)
     return pattern
-
-
-_PROBE_MODES = {
-    "always": ProbeMode.ALWAYS,
-    "never": ProbeMode.NEVER,
-    "exclusive": ProbeMode.EXCLUSIVE,
-}
 
 
 def unpack_location(w: World, constraint: CibConstraint) -> None:

@@ -17,6 +17,13 @@ from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
 _CLONE_STICKINESS = "1"
+_MULTIPLE = {each.value: each for each in MultipleActive}
+_REQUIRES = {
+    "nothing": Requires.NOTHING,
+    "quorum": Requires.QUORUM,
+    "fencing": Requires.FENCING,
+    "unfencing": Requires.UNFENCING,
+}
 
 
 def final_meta(w: World, resource: Resource) -> dict[str, str]:
@@ -45,15 +52,6 @@ def meta_value(resource: Resource, name: str) -> str | None:
     """Return a meta-attribute; the word "default" means unset (INP-42)."""
     value = resource.meta.get(name)
     return None if value is None or value.lower() == "default" else value
-
-
-_MULTIPLE = {each.value: each for each in MultipleActive}
-_REQUIRES = {
-    "nothing": Requires.NOTHING,
-    "quorum": Requires.QUORUM,
-    "fencing": Requires.FENCING,
-    "unfencing": Requires.UNFENCING,
-}
 
 
 def apply_meta_attributes(w: World, resource: Resource) -> None:

@@ -13,6 +13,7 @@ from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
 _RUN = re.compile(r"(\d+)", re.ASCII)
+_KINDS = {"member": NodeKind.CLUSTER, "remote": NodeKind.REMOTE}
 
 
 def node_rank(name: str) -> tuple[tuple[int, int, int, str], ...]:
@@ -27,9 +28,6 @@ def node_rank(name: str) -> tuple[tuple[int, int, int, str], ...]:
         else:
             ranks.extend((ord(letter), 0, 0, letter) for letter in part)
     return tuple(ranks)
-
-
-_KINDS = {"member": NodeKind.CLUSTER, "remote": NodeKind.REMOTE}
 
 
 def unpack_nodes(w: World) -> None:
@@ -112,7 +110,6 @@ def set_builtin_attributes(w: World, node: Node) -> None:
 def _unpack_node(w: World, cib_node: CibNode, kind: NodeKind) -> None:
     score = parse_score(w, cib_node.score)
     node = add_node(w, cib_node.id, cib_node.name, kind, score)
-    node.cib_line = cib_node.line
     node.attributes.update(flatten(w, cib_node.attributes))
     set_builtin_attributes(w, node)
     set_capacity(w, node, cib_node.utilization)

@@ -33,6 +33,18 @@ _TYPES = frozenset({"string", "integer", "number", "version"})
 _NUMBER = re.compile(r"\s*([+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?)", re.ASCII)
 _VERSION = re.compile(r"\d+(?:\.\d+)*", re.ASCII)
 _SUBMATCH = re.compile(r"%(\d)", re.ASCII)
+_PARTS: dict[str, Callable[[datetime], int]] = {
+    "years": lambda now: now.year,
+    "months": lambda now: now.month,
+    "monthdays": lambda now: now.day,
+    "hours": lambda now: now.hour,
+    "minutes": lambda now: now.minute,
+    "seconds": lambda now: now.second,
+    "yeardays": lambda now: now.timetuple().tm_yday,
+    "weekyears": lambda now: now.isocalendar().year,
+    "weeks": lambda now: now.isocalendar().week,
+    "weekdays": lambda now: now.isoweekday(),
+}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -48,6 +60,16 @@ class RuleContext:
     """What `value-source=param` looks into."""
     submatches: Sequence[str] = ()
     """%0 to %9 of the resource pattern."""
+
+
+class RuleInput(TypedDict, total=False):
+    """What rules are evaluated for; the fields of `Context`."""
+
+    node: Node | None
+    resource: Resource | None
+    op: tuple[str, int] | None
+    params: Mapping[str, str] | None
+    submatches: Sequence[str]
 
 
 def expression_passes(expression: Expression, context: RuleContext) -> bool:
@@ -179,20 +201,6 @@ def _textual(left: str, right: str) -> int:
     return (one > other) - (one < other)
 
 
-_PARTS: dict[str, Callable[[datetime], int]] = {
-    "years": lambda now: now.year,
-    "months": lambda now: now.month,
-    "monthdays": lambda now: now.day,
-    "hours": lambda now: now.hour,
-    "minutes": lambda now: now.minute,
-    "seconds": lambda now: now.second,
-    "yeardays": lambda now: now.timetuple().tm_yday,
-    "weekyears": lambda now: now.isocalendar().year,
-    "weeks": lambda now: now.isocalendar().week,
-    "weekdays": lambda now: now.isoweekday(),
-}
-
-
 def date_expression_passes(w: World, expression: DateExpression) -> bool:
     """INP-102; what time alone will change is noted as a recheck (INP-106)."""
     w.time_dependent = True
@@ -286,16 +294,6 @@ def _before_end(w: World, expression: DateExpression, now: datetime) -> bool:
     if now < end:
         w.note_recheck(end.timestamp())
     return now < end
-
-
-class RuleInput(TypedDict, total=False):
-    """What rules are evaluated for; the fields of `Context`."""
-
-    node: Node | None
-    resource: Resource | None
-    op: tuple[str, int] | None
-    params: Mapping[str, str] | None
-    submatches: Sequence[str]
 
 
 def rules_pass(w: World, rules: Iterable[Rule], **given: Unpack[RuleInput]) -> bool:

@@ -65,7 +65,6 @@ class Action:
     """Task of the recurring operation a cancel ends."""
     call_id: str = ""
     in_graph: bool = False
-    dumped: bool = False
     notify_tables: dict[str, str] = field(default_factory=dict)
     """The notify_* meta (ACT-105)."""
     op: object | None = None
@@ -74,7 +73,6 @@ class Action:
     """off, reboot or on, of a fence op."""
     priority_delay: int | None = None
     visited: int = 0
-    blocked_done: bool = False
 
     @property
     def required(self) -> bool:

@@ -61,7 +61,6 @@ class Node:
     """Cache of digest comparisons (HIS-105)."""
     fenced_reason: str = ""
     """Why it became unclean, for people."""
-    cib_line: int = 0
 
     @property
     def is_remote(self) -> bool:

@@ -139,7 +139,6 @@ class Resource:
     restarting: bool = False
     exclusive_probes: bool = False
     """Marked "exclusive discovery" (PLC-17)."""
-    stop_unless_migrating: bool = False
     table: ScoreTable = field(default_factory=ScoreTable)
     assigned: bool = False
     assigned_node: "Node | None" = None
@@ -220,11 +219,6 @@ class Resource:
         """Tell whether it is one of a clone's copies of which each is configured."""
         is_copy = self.parent is not None and self.parent.is_clone
         return is_copy and self.id == self.base_id
-
-    @property
-    def is_guest_connection(self) -> bool:
-        """Tell whether it is the connection of a guest or bundle node."""
-        return self.remote_connection and self.launcher is not None
 
     def leaves(self) -> Iterator["Resource"]:
         """Yield the primitives at and below it, depth first in the child order."""

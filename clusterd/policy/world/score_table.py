@@ -38,8 +38,3 @@ class ScoreTable:
     def count(self, node: Node) -> int:
         """Return the instance counter of `node`'s entry."""
         return self.counts.get(node, 0)
-
-    @property
-    def any_avail(self) -> bool:
-        """PLC-13: some entry is avail and not negative."""
-        return any(score >= 0 and node.avail for node, score in self.scores.items())

@@ -126,7 +126,6 @@ class World:
     """Collect `score_parts`, `reasons` and `notes`."""
     notices: list[str] = field(default_factory=list)
     """Configuration errors and warnings."""
-    ops_cache: dict[tuple[str, str, int], Op | None] = field(default_factory=dict)
     parameters_cache: dict[tuple[Resource, Node | None], dict[str, str]] = field(
         default_factory=dict
     )

@@ -1,13 +1,10 @@
 """What happens on remote nodes goes through their connections."""
 
-import pytest
-
 from clusterd.policy.act.actions import clear_failcount, ensure_action, start, stop
 from clusterd.policy.act.remote import (
     RemoteState,
     order_remote_actions,
     remote_state,
-    router_node,
 )
 from clusterd.policy.world.enums import Role
 from clusterd.policy.world.order_flags import (
@@ -134,40 +131,3 @@ def test_on_a_guest_everything_waits_for_launcher_and_connection() -> None:
         ("g_start_0", "r_start_0", _AFTER),
         ("r_stop_0", "g_stop_0", GUEST_OK),
     }
-
-
-@pytest.mark.parametrize(
-    ("task", "host"),
-    [("stop", "n1"), ("demote", "n1"), ("migrate_to", "n1"), ("start", "n2")],
-)
-def test_actions_go_through_the_host_that_still_has_the_connection(
-    task: str, host: str
-) -> None:
-    """ACT-75."""
-    w = world("n1", "n2")
-    _, node = remote(w, "rem", on=w.nodes[0], to=w.nodes[1])
-    r = primitive(w, "r", on=node)
-    action = ensure_action(w, r, f"r_{task}_0", task, node, optional=True)
-
-    found = router_node(w, action)
-
-    assert found is not None
-    assert found.name == host
-
-
-def test_a_connection_in_the_middle_of_a_migration_is_asked_at_its_target() -> None:
-    """ACT-75."""
-    w = world("n1", "n2")
-    connection, node = remote(w, "rem", on=w.nodes[0], to=w.nodes[1])
-    connection.partial_source, connection.partial_target = w.nodes[:2]
-    r = primitive(w, "r", on=node)
-
-    assert router_node(w, stop(w, r, node, optional=True)) is w.nodes[1]
-
-
-def test_cluster_nodes_need_no_router() -> None:
-    """ACT-75."""
-    w = world("n1")
-    r = primitive(w, "r")
-
-    assert router_node(w, stop(w, r, w.nodes[0], optional=True)) is None

@@ -1,1 +1,1 @@
-"""What to do next: `ClusterState` in, `Transition` out, as a pure function."""
+"""The scheduler: a pure function from `ClusterState` to the next `Transition`."""

@@ -1,4 +1,4 @@
-"""The scheduler: from a CIB to what shall be done. The table of contents (OVR-2)."""
+"""Run the scheduler on a CIB: `decide` and its sequence of phases (OVR-2)."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -23,12 +23,12 @@ from clusterd.policy.unpack.values import parse_int
 from clusterd.policy.world.world import World
 
 LARGE_CLUSTER = 5_000
-"""Nodes times top-level resources: from here on a decision is worth a collection."""
+"""Above this product of nodes and top-level resources, collect garbage first."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Decision:
-    """What was decided, and the working memory it was decided in."""
+    """The result of a scheduler run, with the working set that produced it."""
 
     world: World
     summary: tuple[Line, ...]
@@ -43,13 +43,13 @@ def decide(
     scores: bool = False,
     sanitized: bool = False,
 ) -> Decision:
-    """Decide what shall be done. Pure: equal input, equal output (OVR-1).
+    """Compute the transition for a CIB. Equal input gives equal output (OVR-1).
 
-    `now`: seconds since 1970; the CIB's own `execution-date` if None (INP-2).
-    `trail`: collect why; `scores`: collect the lines of OUT-50; `sanitized`: the CIB
-    may have been stripped of passwords, so changes of private parameters do not count
+    `now` is in Unix seconds and defaults to the CIB's `execution-date` (INP-2);
+    ValueError is raised if neither is given. `trail` records reasons for `explain`.
+    `scores` collects the allocation score lines (OUT-50). `sanitized` means that
+    passwords may be masked in the CIB, so changes to private parameters are ignored
     (OVR-31).
-    Raises ValueError if it is nowhere said when "now" is.
     """
     w = World(cib=cib, now=decision_time(cib, now), trail=trail, sanitized=sanitized)
     w.score_lines = [] if scores else None
@@ -58,39 +58,40 @@ def decide(
 
 
 def run_phases(w: World, place: Callable[[World], None]) -> Decision:
-    """Go through the phases; `place` assigns the resources (10)."""
+    """Run all scheduler phases; `place` performs the assignment phase."""
     unpack_configuration(w)  # 1-4: options, nodes, resources, tags
     unpack_status(w)  # 5: tickets, node states, histories
     unpack_constraints(w)  # 6: health, constraints
     apply_initial_scores(w)  # 7: locks, locations, stickiness, thresholds
     internal_constraints(w)  # 8: orderings and colocations of every type
     process_changes(w)  # 9: configuration against history
-    place(w)  # 10: places and promotions
+    place(w)  # 10: node assignment and promotion
     process_deferred(w)  # 11: actions, fencing, shutdown
     create_actions(w)
     apply_orderings(w)  # 12: edges, propagation
-    graph = build_graph(w)  # 13: the graph, and what is said about it
-    # Not earlier: its look-ups give actions without a node one (OUT-56).
+    graph = build_graph(w)  # 13: transition graph and summary
+    # The summary must come last: its lookups assign a node to actions that have none
+    # (OUT-56).
     summary = tuple(summarize(w))
     return Decision(world=w, summary=summary, graph=graph)
 
 
 def _is_large(cib: Cib) -> bool:
-    """Tell whether a decision takes so much memory that two would be too many."""
+    """Return whether two runs' working sets should not be in memory together."""
     return len(cib.nodes) * len(cib.resources) > LARGE_CLUSTER
 
 
 def decision_time(cib: Cib, now: float | None) -> float:
-    """Return the time of the decision (INP-2). A pure room has no clock."""
+    """Return `now`, or else the CIB's `execution-date` (INP-2)."""
     if now is not None:
         return now
     written = execution_date(cib)
     if written is None:
-        raise ValueError("neither `now` nor the CIB's execution-date is given")
+        raise ValueError("no time given, and the CIB has no execution-date")
     return written
 
 
 def execution_date(cib: Cib) -> float | None:
-    """Return when the CIB itself says it is, in seconds since 1970, if it does."""
+    """Return the CIB's `execution-date` in Unix seconds, if it has one."""
     seconds = parse_int(cib.get("execution-date"))
     return None if seconds is None else float(seconds)

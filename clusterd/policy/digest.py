@@ -1,4 +1,4 @@
-"""A stable hash of what an operation was configured with (HIS-105)."""
+"""Parameter digests that detect configuration changes in a live cluster (HIS-105)."""
 
 from hashlib import sha256
 from json import dumps
@@ -7,12 +7,11 @@ from clusterd.model.resource import OperationSpec, Primitive
 
 
 def digest_of(primitive: Primitive, spec: OperationSpec | None = None) -> str:
-    """Return the digest of agent and parameters; equal text, equal configuration.
+    """Return a stable digest of the resource's agent and parameters.
 
-    A recurring operation adds its own parameters and its time limit, so that a
-    change of these begins it anew and nothing else. Where the agent can take over
-    some parameters while the resource runs, a second digest follows behind a slash:
-    of the others, whose change means a restart.
+    A recurring operation adds its own parameters and its timeout, so that changing them
+    reschedules only that operation. If the agent has reloadable parameters, a second
+    digest follows after a slash; it covers the parameters that need a restart.
     """
     parts: list[object] = [str(primitive.agent), sorted(primitive.params.items())]
     if spec is not None and spec.params:
@@ -27,18 +26,18 @@ def digest_of(primitive: Primitive, spec: OperationSpec | None = None) -> str:
 
 
 def restart_parameters(primitive: Primitive) -> dict[str, str]:
-    """Return the parameters whose change means a restart."""
+    """Return the parameters that cannot be changed without a restart."""
     reloadable = primitive.reloadable
     return {k: v for k, v in primitive.params.items() if k not in reloadable}
 
 
 def is_same(recorded: str, today: str) -> bool:
-    """Tell whether nothing at all was changed."""
+    """Return whether the two digests describe the same configuration."""
     return recorded.partition("/")[0] == today.partition("/")[0]
 
 
 def is_reloadable(recorded: str, today: str) -> bool:
-    """Tell whether only what the agent takes over while it runs was changed."""
+    """Return whether the digests differ at most in reloadable parameters."""
     before = recorded.partition("/")[2]
     return bool(before) and before == today.partition("/")[2]
 

@@ -1,4 +1,4 @@
-"""What may happen to a cluster: imagined, or the outcome of a plan."""
+"""Cluster events that a simulation can inject into a CIB."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -7,19 +7,19 @@ from typing import TypeAlias
 
 
 class NodeChange(Enum):
-    """What becomes of a node."""
+    """The new state of a node."""
 
     UP = "up"
     DOWN = "down"
-    """It is off, and known to be: it has forgotten everything."""
+    """Confirmed off; its operation history is cleared."""
     FAIL = "fail"
-    """It vanished from the membership and nobody knows what it does."""
+    """Dropped out of the membership, in an unknown state."""
     DRAIN = "drain"
-    """It is there, and in standby: everything leaves it in good order."""
+    """Online and in standby, so its resources move away."""
 
 
 class TicketChange(Enum):
-    """What becomes of a ticket."""
+    """The new state of a ticket."""
 
     GRANT = "grant"
     REVOKE = "revoke"
@@ -28,7 +28,7 @@ class TicketChange(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeEvent:
-    """A cluster node comes, goes or is lost."""
+    """A cluster node joins, leaves, fails or enters standby."""
 
     change: NodeChange
     node: str
@@ -36,10 +36,10 @@ class NodeEvent:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OperationEvent:
-    """An operation ended with `code` (of OCF) on `node`."""
+    """An operation finished on `node` with the OCF exit code `code`."""
 
     resource: str
-    """The name in the history: an anonymous clone's instances share theirs."""
+    """The name in the history, which the instances of an anonymous clone share."""
     task: str
     interval: int
     """Milliseconds; 0: not recurring."""
@@ -48,23 +48,26 @@ class OperationEvent:
     expected: int = 0
     """The exit code that would have been success."""
     source: str = ""
-    """Of a live migration: the node it leaves."""
+    """The source node of a live migration."""
     target: str = ""
-    """Of a live migration: the node it goes to."""
+    """The target node of a live migration."""
 
 
 class HistoryScope(Enum):
-    """What a node can forget about a resource."""
+    """The part of a resource's history that a `ClearHistoryEvent` removes."""
 
     OPERATION = "operation"
-    """One recurring operation: it has ended."""
+    """One recurring operation that was cancelled."""
     FAILURES = "failures"
     EVERYTHING = "everything"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClearHistoryEvent:
-    """A node forgets something; `task` and `interval` (ms) name an operation."""
+    """Part of a resource's history on a node is cleared.
+
+    For the scope OPERATION, `task` and `interval` (ms) identify the operation.
+    """
 
     scope: HistoryScope
     resource: str
@@ -82,7 +85,7 @@ class QuorumEvent:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TicketEvent:
-    """A ticket of the geo cluster changes."""
+    """A ticket is granted, revoked or put in standby."""
 
     change: TicketChange
     ticket: str
@@ -94,7 +97,7 @@ Event: TypeAlias = (
 
 
 class UnknownObjectError(Exception):
-    """An event is about something the CIB does not have; `known` are the names."""
+    """An event names an object that the CIB lacks; `known` lists the valid names."""
 
     def __init__(self, what: str, name: str, known: Iterable[str]) -> None:
         super().__init__(f'no {what} "{name}"')

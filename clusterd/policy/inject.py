@@ -1,4 +1,4 @@
-"""What if: a CIB in which something happened that did not (pure)."""
+"""Inject simulated events (node failures, operation results) into a CIB."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
@@ -33,7 +33,7 @@ from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
 _NULL_UUID = "00000000-0000-0000-0000-000000000000"
-"""Whose transition an imagined operation belongs to."""
+"""The transition UUID of injected operations."""
 _ONLINE = ("true", "online", "member", "member")
 _MEMBERSHIP = {
     NodeChange.UP: _ONLINE,
@@ -41,17 +41,13 @@ _MEMBERSHIP = {
     NodeChange.DOWN: ("false", "offline", "down", "down"),
     NodeChange.FAIL: ("false", "online", "member", "member"),
 }
-"""The attributes of a node's state: in_ccm, crmd, join, expected (INP-31)."""
+"""Values of the node state attributes in_ccm, crmd, join and expected (INP-31)."""
 
 
 class HistoryRecorder:
-    """Writes histories as if everything happened at one moment.
-
-    `cib`: what is configured. `now`: seconds since 1970.
-    """
+    """Updates the operation histories of `cib`, all at the Unix time `now`."""
 
     def __init__(self, cib: Cib, now: float) -> None:
-        """Read the configuration only when it is needed."""
         self.now = now
         self._cib = cib
 
@@ -63,7 +59,7 @@ class HistoryRecorder:
 
     @cached_property
     def _by_name(self) -> dict[str, Resource]:
-        """Primitives by all that histories call them."""
+        """Primitives by id, with and without the instance number."""
         found: dict[str, Resource] = {}
         for each in self._world.by_id.values():
             if not each.is_collective:
@@ -72,7 +68,7 @@ class HistoryRecorder:
         return found
 
     def record_operation(self, state: NodeState, event: OperationEvent) -> NodeState:
-        """Return the node's state after an operation. Raises NoSuchThing."""
+        """Return `state` with the result added. Raises UnknownObjectError."""
         known = next((r for r in state.resources if r.id == event.resource), None)
         history = known or _new_history(self._cib, event.resource)
         latest = (parse_int(op.get("call-id")) or 0 for op in history.operations)
@@ -86,7 +82,7 @@ class HistoryRecorder:
         return _count_failure(replace(state, resources=resources), event, self.now)
 
     def _digest(self, event: OperationEvent) -> dict[str, str]:
-        """Return the digest of the operation as it is configured: it ran just now."""
+        """Return the digest of the operation's current configuration."""
         resource = self._by_name.get(event.resource)
         node = self._world.node(event.node)
         if resource is None or node is None:
@@ -95,7 +91,7 @@ class HistoryRecorder:
         return {"op-digest": found.main}
 
     def clear_history(self, state: NodeState, event: ClearHistoryEvent) -> NodeState:
-        """Return the node's state without what it forgot."""
+        """Return `state` without the history that the event clears."""
         if event.scope is not HistoryScope.OPERATION:
             state = _without_failures(state, event.resource)
         if event.scope is HistoryScope.EVERYTHING:
@@ -118,7 +114,7 @@ def _without(operations: tuple[HistoryOp, ...], name: str) -> tuple[HistoryOp, .
 
 
 def _without_failures(state: NodeState, resource: str) -> NodeState:
-    """Forget how often it failed, and when (HIS-85)."""
+    """Remove the resource's fail-count and last-failure attributes (HIS-85)."""
     starts = (f"fail-count-{resource}#", f"last-failure-{resource}#")
     blocks = (
         replace(b, pairs=tuple(p for p in b.pairs if not p[0].startswith(starts)))
@@ -130,7 +126,7 @@ def _without_failures(state: NodeState, resource: str) -> NodeState:
 def _entries(
     event: OperationEvent, call: int, now: float, digest: Mapping[str, str]
 ) -> list[HistoryOp]:
-    """Return what a node remembers: the operation, and its last failure apart."""
+    """Return the history entry, plus a last-failure entry if the operation failed."""
     key = f"{event.resource}_{event.task}_{event.interval}"
     planned = f"0:0:{event.expected}:{_NULL_UUID}"
     recorded = {
@@ -155,13 +151,13 @@ def _entries(
 
 
 def _failed(event: OperationEvent) -> bool:
-    """Tell whether it counts as a failure: a probe only finds what is the case."""
+    """Return whether the result is a failure. A probe result never is."""
     probe = (event.task, event.interval) == ("monitor", 0)
     return event.code != event.expected and not probe
 
 
 def _count_failure(state: NodeState, event: OperationEvent, now: float) -> NodeState:
-    """Return the node's state with a failure counted, if it is one (HIS-85)."""
+    """Update the fail count attributes if the operation failed (HIS-85)."""
     if not _failed(event):
         return state
     suffix = f"{event.resource}#{event.task}_{event.interval}"
@@ -194,9 +190,9 @@ def _agent(primitive: CibPrimitive) -> Mapping[str, str]:
 
 
 def inject(cib: Cib, events: Iterable[Event], now: float) -> Cib:
-    """Return `cib` after `events`, in their order. Raises NoSuchThing.
+    """Return a copy of `cib` with `events` applied in order at Unix time `now`.
 
-    `now`: seconds since 1970, when they happened.
+    Raises UnknownObjectError for an unknown node, resource or ticket.
     """
     recorder = HistoryRecorder(cib, now)
     return reduce(
@@ -239,7 +235,7 @@ def _with_node(cib: Cib, event: NodeEvent) -> Cib:
 
 
 def _node_state(cib: Cib, name: str) -> NodeState:
-    """Return the node's state; that of a node never seen is made."""
+    """Return the node's state, or an empty one if the node was never seen."""
     wanted = name.lower()
     for state in cib.node_states:
         if (state.get("uname") or "").lower() == wanted:

@@ -1,4 +1,4 @@
-"""The cyclic garbage collector, kept out of the way of one decision."""
+"""Garbage collector and recursion settings for the duration of a scheduler run."""
 
 import gc
 import sys
@@ -6,17 +6,17 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 RECURSION_LIMIT = 20_000
-"""Frames. Chains of thousands of resources need more than Python's 1,000."""
+"""Propagation recurses along chains of thousands of orderings (OVR-4)."""
 
 
 @contextmanager
 def gc_paused(*, collect_first: bool) -> Iterator[None]:
-    """Let no collection run meanwhile.
+    """Disable the cyclic garbage collector inside the block.
 
-    A decision makes very many objects and drops almost none before its end: each
-    collection would walk through all of them and free nothing. That was a third of
-    the time of a large plan. `collect_first`: free what earlier decisions left, so
-    that two of them are never in memory.
+    A scheduler run allocates many objects and drops almost none before it ends, so a
+    collection would scan them all and free nothing; this took a third of the time of a
+    large plan. `collect_first` frees the previous run's objects first, so that two runs
+    are never in memory together.
     """
     if collect_first:
         gc.collect()
@@ -31,7 +31,7 @@ def gc_paused(*, collect_first: bool) -> Iterator[None]:
 
 @contextmanager
 def deep_recursion() -> Iterator[None]:
-    """Allow deep recursion meanwhile, and leave the process as it was."""
+    """Raise Python's recursion limit inside the block."""
     before = sys.getrecursionlimit()
     sys.setrecursionlimit(max(before, RECURSION_LIMIT))
     try:

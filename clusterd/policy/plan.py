@@ -1,4 +1,4 @@
-"""`plan`: what the live cluster shall do next."""
+"""Compute the next transition of the live cluster."""
 
 from clusterd.model.cluster import ClusterState
 from clusterd.model.transition import Transition
@@ -8,9 +8,9 @@ from clusterd.policy.live.transition import to_transition
 
 
 def plan(state: ClusterState) -> Transition:
-    """Return what to do next, as a function of `state` alone.
+    """Return the next transition, as a pure function of `state`.
 
-    Equal input gives equal output. An empty plan means: all is as it can be until
-    something happens, or until `recheck_wall`.
+    A transition without actions means that there is nothing to do until the state
+    changes or `recheck_wall` is reached.
     """
     return to_transition(state, decide(to_cib(state), state.now_wall))

@@ -1,4 +1,4 @@
-"""A transition as stable text, for goldens, logs and dry runs."""
+"""Format a transition as stable text for dry runs, logs and golden tests."""
 
 from collections.abc import Iterator
 
@@ -7,11 +7,11 @@ from clusterd.model.score import INFINITY, score_text
 from clusterd.model.transition import Action, ActionKind, Summary, Transition
 
 _REASONS_SHOWN = 2
-"""In a line for people: the nearest cause and the one behind it."""
+"""A summary line shows the direct cause and the one behind it."""
 
 
 def render_plan(transition: Transition) -> str:
-    """Return one line per action: number, kind, what, where, after which."""
+    """Return one line per action: number, kind, resource, node and predecessors."""
     rows = [_row(action) for action in transition.actions]
     if not rows:
         return "nothing to do\n"
@@ -31,12 +31,12 @@ def render_plan(transition: Transition) -> str:
 
 
 def render_summary(transition: Transition) -> str:
-    """Return one line per thing that happens to a node or resource, with its cause."""
+    """Return one line per change to a node or resource, with its cause."""
     return "".join(f"{summary_line(each)}\n" for each in transition.summary)
 
 
 def summary_line(summary: Summary) -> str:
-    """Return `move vip: n1 -> n2 (n1 is in standby)`."""
+    """Format one change, such as `move vip: n1 -> n2 (n1 is in standby)`."""
     if summary.source is not None and summary.target not in (None, summary.source):
         where = f": {summary.source} -> {summary.target}"
     else:
@@ -48,7 +48,7 @@ def summary_line(summary: Summary) -> str:
 
 
 def render_placement(placement: Placement) -> str:
-    """Return one line per node: its score and what it is made of."""
+    """Return one line per node, with its score and the score's components."""
     rows = [_score_row(each, placement) for each in placement.scores]
     names = max((len(row[0]) for row in rows), default=0)
     scores = max((len(row[1]) for row in rows), default=0)

@@ -1,1 +1,1 @@
-"""Actions: what each resource's next role takes (chapter ACT)."""
+"""Create the actions that take resources to their next role and node (ACT rules)."""

@@ -1,4 +1,4 @@
-"""Finding or creating actions, and whether they can run (ACT-2 to ACT-7, ACT-110)."""
+"""Find or create an action, and decide whether it is runnable (ACT-2..7)."""
 
 from clusterd.policy.act.fence import can_fence, fence
 from clusterd.policy.act.lookup import find_actions
@@ -42,7 +42,7 @@ def ensure_action(
     key: str,
     task: str,
     node: Node | None,
-    optional: bool,  # noqa: FBT001  # part of what is asked for, as in the rules
+    optional: bool,  # noqa: FBT001  # mirrors Action.optional
 ) -> Action:
     """Find the action with that key on that node, or create it (ACT-2).
 
@@ -60,7 +60,7 @@ def ensure_action(
 def _existing(
     w: World, resource: Resource | None, key: str, node: Node | None
 ) -> Action | None:
-    """Return the newest existing action that answers the request."""
+    """Return the newest existing action with this key and a matching node."""
     if resource is not None:
         found = find_actions(resource, key, node)
         return found[0] if found else None
@@ -72,7 +72,7 @@ def _existing(
 
 
 def _update_optional(action: Action, *, optional: bool) -> None:
-    """Keep hands off unmanaged resources, else grant a required action (ACT-3)."""
+    """Make it required on request, except for an unmanaged resource (ACT-3)."""
     resource = action.resource
     hands_off = (
         resource is not None
@@ -88,7 +88,7 @@ def _update_optional(action: Action, *, optional: bool) -> None:
 
 
 def update_runnable(w: World, action: Action) -> None:
-    """Decide anew whether a resource's action can run; first match (ACT-5)."""
+    """Recompute whether a resource's action is runnable (ACT-5)."""
     if action.pseudo or action.resource is None:
         return
     node = action.node
@@ -110,7 +110,7 @@ def update_runnable(w: World, action: Action) -> None:
 
 
 def _node_is_offline(node: Node, action: Action) -> bool:
-    """Tell whether an offline node keeps the action from running (ACT-5.2)."""
+    """Return whether an offline node keeps the action from running (ACT-5.2)."""
     if node.online or action.task == "lrm_delete":
         return False
     return not node.is_guest or node.needs_reset
@@ -135,13 +135,13 @@ def _run_without_quorum(w: World, action: Action, resource: Resource) -> None:
 
 
 def _block(action: Action, why: str) -> None:
-    """Make the action unrunnable for want of quorum."""
+    """Make the action unrunnable because quorum is missing."""
     action.runnable = False
     set_reason(action, why, overwrite=True, rule="ACT-5", source="no-quorum-policy")
 
 
 def _fully_active(resource: Resource) -> bool:
-    """Tell whether every part of the resource runs somewhere."""
+    """Return whether every part of the resource runs somewhere."""
     return all(leaf.active for leaf in resource.leaves())
 
 
@@ -149,7 +149,7 @@ def stop(
     w: World,
     resource: Resource,
     node: Node | None,
-    optional: bool,  # noqa: FBT001  # see act()
+    optional: bool,  # noqa: FBT001  # see ensure_action()
 ) -> Action:
     """Return the resource's stop on the node."""
     return ensure_action(w, resource, stop_key(resource), "stop", node, optional)
@@ -159,7 +159,7 @@ def start(
     w: World,
     resource: Resource,
     node: Node | None,
-    optional: bool,  # noqa: FBT001  # see act()
+    optional: bool,  # noqa: FBT001  # see ensure_action()
 ) -> Action:
     """Return the resource's start on the node."""
     return ensure_action(w, resource, start_key(resource), "start", node, optional)
@@ -169,7 +169,7 @@ def promote(
     w: World,
     resource: Resource,
     node: Node | None,
-    optional: bool,  # noqa: FBT001  # see act()
+    optional: bool,  # noqa: FBT001  # see ensure_action()
 ) -> Action:
     """Return the resource's promote on the node."""
     return ensure_action(w, resource, promote_key(resource), "promote", node, optional)
@@ -179,7 +179,7 @@ def demote(
     w: World,
     resource: Resource,
     node: Node | None,
-    optional: bool,  # noqa: FBT001  # see act()
+    optional: bool,  # noqa: FBT001  # see ensure_action()
 ) -> Action:
     """Return the resource's demote on the node."""
     return ensure_action(w, resource, demote_key(resource), "demote", node, optional)
@@ -198,7 +198,7 @@ def pseudo(
     optional: bool,
     runnable: bool,
 ) -> Action:
-    """Return an ordering point of a collective (ACT-7)."""
+    """Find or create a collective's pseudo-action (ACT-7)."""
     key = op_key(resource.id, task)
     action = ensure_action(w, resource, key, task, None, optional)
     action.pseudo = True
@@ -218,7 +218,7 @@ def named_pseudo(w: World, name: str) -> Action:
 
 
 def clear_failcount(w: World, resource: Resource, node: Node, reason: str) -> Action:
-    """Return the required deletion of the resource's failures (ACT-110)."""
+    """Schedule clearing the resource's fail count on the node (ACT-110)."""
     key = op_key(resource.id, "clear_failcount")
     action = ensure_action(w, resource, key, "clear_failcount", node, optional=False)
     action.meta["op_no_wait"] = "true"
@@ -227,6 +227,6 @@ def clear_failcount(w: World, resource: Resource, node: Node, reason: str) -> Ac
 
 
 def lrm_delete(w: World, resource: Resource, node: Node) -> Action:
-    """Return the clearing of a history entry; runs on the DC (ACT-110)."""
+    """Schedule deleting a history entry, which the DC does (ACT-110)."""
     key = op_key(resource.id, "lrm_delete")
     return ensure_action(w, resource, key, "lrm_delete", node, optional=False)

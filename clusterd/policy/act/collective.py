@@ -1,4 +1,4 @@
-"""Groups, clones and bundles: ordering points around their parts (ACT-32 to ACT-35)."""
+"""Create the pseudo-actions of groups, clones and bundles (ACT-32..35)."""
 
 from dataclasses import dataclass
 
@@ -16,7 +16,7 @@ from clusterd.policy.world.world import World
 
 @dataclass(slots=True)
 class _Changes:
-    """What happens to the primitives within the instances of a collective (ACT-33)."""
+    """The activity of the primitives in a collective's instances (ACT-33)."""
 
     active: bool = False
     starting: bool = False
@@ -39,7 +39,7 @@ def create_resource(w: World, resource: Resource) -> None:
 
 
 def _create_group(w: World, group: Resource) -> None:
-    """Create the members' actions and the group's ordering points (ACT-32)."""
+    """Create the members' actions and the group's pseudo-actions (ACT-32)."""
     for member in group.children:
         create_resource(w, member)
     tasks = ["start", "running", "stop", "stopped"]
@@ -59,7 +59,7 @@ def _create_clone(w: World, clone: Resource) -> None:
 def _create_instances(
     w: World, collective: Resource, instances: list[Resource], *, notify: bool
 ) -> None:
-    """Create the instances' actions and what surrounds them (ACT-33)."""
+    """Create the instances' actions and the enclosing pseudo-actions (ACT-33)."""
     for instance in instances:
         create_resource(w, instance)
     changes = _changes_within(instances)
@@ -79,9 +79,9 @@ def _pseudo_pair(
     collective: Resource,
     task: str,
     completion: str,
-    needed: bool,  # noqa: FBT001  # what the parts do decides it
+    needed: bool,  # noqa: FBT001  # computed by the caller
 ) -> tuple[Action, Action]:
-    """Return a collective's ordering points of a task and of its completion."""
+    """Return a collective's pseudo-actions for a task and for its completion."""
     first = pseudo(w, collective, task, optional=not needed, runnable=True)
     last = pseudo(w, collective, completion, optional=not needed, runnable=False)
     last.priority = INFINITY
@@ -89,7 +89,6 @@ def _pseudo_pair(
 
 
 def _changes_within(instances: list[Resource]) -> _Changes:
-    """Look at the primitives of the instances (ACT-33)."""
     changes = _Changes()
     for instance in instances:
         for leaf in instance.leaves():
@@ -98,7 +97,7 @@ def _changes_within(instances: list[Resource]) -> _Changes:
 
 
 def _note_changes(leaf: Resource, changes: _Changes) -> None:
-    """Add one primitive's activity to the picture."""
+    """Add one primitive's activity to `changes`."""
     changes.active = changes.active or bool(leaf.active)
     starting = stopping = False
     for action in leaf.actions:
@@ -114,7 +113,7 @@ def _note_changes(leaf: Resource, changes: _Changes) -> None:
 
 
 def _create_promotable(w: World, clone: Resource) -> None:
-    """Create what promotes and demotes a clone's instances (ACT-34)."""
+    """Create a promotable clone's promote and demote pseudo-actions (ACT-34)."""
     for instance in clone.children:
         create_resource(w, instance)
     required = {
@@ -136,7 +135,7 @@ def _create_promotable(w: World, clone: Resource) -> None:
 
 
 def _create_bundle(w: World, bundle: Resource) -> None:
-    """Create the actions of a bundle's parts and its ordering points (ACT-35)."""
+    """Create the actions of a bundle's parts and its pseudo-actions (ACT-35)."""
     for replica in bundle.replicas:
         for part in (replica.ip, replica.container, replica.connection):
             if part is not None:

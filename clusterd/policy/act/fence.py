@@ -1,6 +1,6 @@
-"""Deciding that a node must be fenced, and the fence op (ACT-80 to ACT-84, ACT-88).
+"""Mark nodes unclean and create fencing and unfencing actions (ACT-80..97).
 
-Unfencing, which is a fence op with action "on", is here as well (ACT-96, ACT-97).
+Unfencing is a fencing action with the mode "on".
 """
 
 from clusterd.policy.act.reasons import set_reason
@@ -16,9 +16,9 @@ from clusterd.policy.world.world import World
 
 
 def note_device_digests(w: World, node: Node, op: Action) -> bool:
-    """Write the devices' digests into a new fence op's meta (ACT-84).
+    """Store the unfencing devices' digests in a new fencing action (ACT-84).
 
-    Returns whether the node was unfenced by a device that has changed since.
+    Return whether a device has changed since the node was last unfenced.
     """
     changed = False
     texts_all: list[str] = []
@@ -50,7 +50,7 @@ def _unfencing_devices(w: World) -> list[Resource]:
 
 
 def _differs(node: Node, every: str, secure: str) -> bool:
-    """Tell whether the node's record names neither digest (substring test)."""
+    """Return whether the node's recorded digests contain neither of these."""
     recorded = node.attributes.get("#digests-all")
     if recorded is None or every in recorded:
         return False
@@ -58,7 +58,7 @@ def _differs(node: Node, every: str, secure: str) -> bool:
 
 
 def fence(w: World, node: Node, reason: str, *, priority_delay: bool = False) -> None:
-    """Make the node unclean with a fence op, or its guest's launcher fail (ACT-80)."""
+    """Mark the node unclean, or for a guest node fail its launcher (ACT-80)."""
     connection = node.connection
     if connection is not None and connection.launcher is not None:
         _recover_launcher(node, connection.launcher, reason)
@@ -74,7 +74,7 @@ def fence(w: World, node: Node, reason: str, *, priority_delay: bool = False) ->
 
 
 def _recover_launcher(node: Node, launcher: Resource, reason: str) -> None:
-    """Fence a guest by recovering what runs it."""
+    """Fence a guest node by recovering its launcher."""
     if launcher.failed or not launcher.managed:
         return
     node.needs_reset = True
@@ -83,14 +83,14 @@ def _recover_launcher(node: Node, launcher: Resource, reason: str) -> None:
 
 
 def _mark_unclean(w: World, node: Node, reason: str) -> None:
-    """Note that the node's state is unsafe; ACT-85 decides whether to fence it."""
+    """Mark the node unclean; ACT-85 later decides whether it is fenced."""
     node.unclean = True
     node.fenced_reason = node.fenced_reason or reason
     fence_op(w, node, None, optional=True, reason=reason)
 
 
 def can_fence(w: World, node: Node) -> bool:
-    """Tell whether the cluster could fence the node now (ACT-82)."""
+    """Return whether the cluster could fence the node now (ACT-82)."""
     connection = node.connection
     if connection is not None and connection.launcher is not None:
         hosts = connection.launcher.active
@@ -103,7 +103,7 @@ def can_fence(w: World, node: Node) -> bool:
 
 
 def _may_be_reached_elsewhere(w: World, node: Node) -> bool:
-    """Tell whether the other side of a split may run a remote node's connection."""
+    """Return whether another partition may be running the node's connection."""
     connection = node.connection
     if not node.is_remote or w.options.fence_remote_without_quorum:
         return False
@@ -116,12 +116,12 @@ def fence_op(
     w: World,
     node: Node,
     action: str | None,
-    optional: bool,  # noqa: FBT001  # a plain fact about the action, as in act()
+    optional: bool,  # noqa: FBT001  # mirrors Action.optional
     reason: str,
 ) -> Action:
-    """Return the one fence op of that kind for the node (ACT-83).
+    """Find or create the node's fencing action (ACT-83).
 
-    `action`: off, reboot or on; None: the configured fencing-action.
+    `action` is off, reboot or on; None means the configured `fencing-action`.
     """
     mode = action or w.options.fencing_action
     key = f"stonith-{node.name}-{mode}"
@@ -153,7 +153,7 @@ def _new_fence_op(w: World, node: Node, key: str, mode: str) -> Action:
 
 
 def _delay_by_priority(w: World, node: Node, op: Action) -> None:
-    """Record the delay that lets the more important half of a split win (ACT-88)."""
+    """Set the delay that lets the higher-priority partition win a split (ACT-88)."""
     configured = w.options.priority_fencing_delay
     if configured > 0 and node.lost_membership:
         op.priority_delay = _priority_delay(w, node)
@@ -189,14 +189,14 @@ def unfence_required(
 
 
 def _can_be_unfenced(node: Node) -> bool:
-    """Tell whether the node is online, clean and staying."""
+    """Return whether the node is online, clean and staying."""
     return node.online and not node.unclean and not node.shutdown
 
 
 def order_unfence(
     w: World, resource: Resource, node: Node, action: Action, flags: int
 ) -> None:
-    """Let the action wait until its node is unfenced, if it has to be (ACT-97)."""
+    """Order the action after its node's unfencing, if that is needed (ACT-97)."""
     if resource.requires is not Requires.UNFENCING and not (
         resource.fence_device and w.unfencing
     ):

@@ -1,4 +1,4 @@
-"""What waits for fencing and what fencing implies (ACT-87, ACT-90)."""
+"""Schedule node fencing and shutdown, and order actions around them (ACT-85..92)."""
 
 import itertools
 
@@ -22,7 +22,7 @@ from clusterd.policy.world.world import World
 
 
 def fence_guest(w: World, node: Node, leaves: list[Resource]) -> None:
-    """Recover a guest's launcher and call that fencing (ACT-90)."""
+    """Create a guest's pseudo-fencing, which follows its launcher's stop (ACT-90)."""
     connection = node.connection
     assert connection is not None, "guests have a connection"
     launcher = connection.launcher
@@ -55,7 +55,7 @@ def order_by_fencing(w: World, op: Action, leaves: list[Resource]) -> None:
 
 
 def _order_starts(w: World, op: Action, leaf: Resource, target: Node) -> None:
-    """Let what needs fencing, or might run twice, wait for it (ACT-87)."""
+    """Order starts after fencing if they require it or may run twice (ACT-87)."""
     for action in reversed(leaf.actions):
         needs = action.needs
         if needs is Requires.FENCING:
@@ -70,7 +70,7 @@ def _order_starts(w: World, op: Action, leaf: Resource, target: Node) -> None:
 
 
 def _is_known(leaf: Resource, node: Node) -> bool:
-    """Tell whether the resource's state on the node is known (ACT-87)."""
+    """Return whether the resource's state on the node is known (ACT-87)."""
     if node in leaf.probed:
         return True
     parent = leaf.parent
@@ -80,7 +80,7 @@ def _is_known(leaf: Resource, node: Node) -> bool:
 
 
 def _imply_stops(w: World, op: Action, leaf: Resource, target: Node) -> None:
-    """Turn stops and demotes on the fenced node into consequences (ACT-87)."""
+    """Turn stops and demotes on the fenced node into pseudo-actions (ACT-87)."""
     after = leaf.needs_fencing or target.is_guest
     top = leaf.top_below_bundle
     bundled = top.parent is not None
@@ -103,7 +103,7 @@ def _imply_stops(w: World, op: Action, leaf: Resource, target: Node) -> None:
 
 
 def fence_and_shut_down(w: World) -> None:
-    """Fence what is unclean and shut down what asks for it (ACT-85)."""
+    """Fence unclean nodes and shut down the nodes that request it (ACT-85)."""
     leaves = [leaf for top in w.resources for leaf in top.leaves()]
     may_fence = any(each.managed for top in w.resources for each in top.subtree())
     fencings: list[Action] = []
@@ -136,7 +136,7 @@ def _shut_down(w: World, node: Node) -> Action:
 
 
 def _must_stop(stop: Action) -> bool:
-    """Tell whether the stopped resource is the cluster's to stop (ACT-92)."""
+    """Return whether the node's shutdown must wait for this stop (ACT-92)."""
     resource = stop.resource
     if resource is None or resource.in_maintenance:
         return False
@@ -144,7 +144,7 @@ def _must_stop(stop: Action) -> bool:
 
 
 def _order_by_dc(w: World, fencings: list[Action], shutdowns: list[Action]) -> None:
-    """Let the DC go last, so that it is elected once (ACT-86)."""
+    """Fence or shut down the DC last, so that only one election follows (ACT-86)."""
     others = [op for op in fencings if not _is_on_dc(op)]
     if not w.options.concurrent_fencing:
         for first, then in itertools.pairwise(others):
@@ -162,5 +162,4 @@ def _order_by_dc(w: World, fencings: list[Action], shutdowns: list[Action]) -> N
 
 
 def _is_on_dc(action: Action) -> bool:
-    """Tell whether the action takes the DC away."""
     return action.node is not None and action.node.is_dc

@@ -1,4 +1,4 @@
-"""Finding actions of a resource again by key, task and node (ACT-2)."""
+"""Look up a resource's actions by key, task and node (ACT-2)."""
 
 from collections.abc import Sequence
 
@@ -11,9 +11,10 @@ _SEVERAL_KEYS = frozenset({"monitor", "notify", "notified", "cancel"})
 
 
 def find_actions(resource: Resource, key: str, node: Node | None) -> list[Action]:
-    """Return the actions with that key, newest first.
+    """Return the actions with this key, newest first.
 
-    With a node: those on it; an action whose node is still unset gets it (ACT-2).
+    If `node` is given, only those on it are returned, and an action without a node is
+    assigned to it as a side effect (ACT-2).
     """
     found = resource.actions_by_key.get(key.lower())
     if not found:
@@ -30,9 +31,9 @@ def find_actions(resource: Resource, key: str, node: Node | None) -> list[Action
 
 
 def find_first(resource: Resource, wanted: str, node: Node | None) -> Action | None:
-    """Return the newest action with that key or task, on `node` if one is given.
+    """Return the newest action with this key or task, on `node` if one is given.
 
-    An action without a node is on no node here, and is left alone.
+    Unlike `find_actions`, this never assigns a node to an action.
     """
     for action in reversed(_candidates(resource, wanted)):
         if node is None or action.node is node:
@@ -41,9 +42,9 @@ def find_first(resource: Resource, wanted: str, node: Node | None) -> Action | N
 
 
 def _candidates(resource: Resource, wanted: str) -> Sequence[Action]:
-    """Return the actions by key (it ends in the interval), else by task, oldest first.
+    """Return the actions for a key (it ends in a digit) or a task, oldest first.
 
-    Asked very often while orderings spread, so no list is made where an index serves.
+    This is on propagation's hot path, so it uses the index where possible.
     """
     if wanted[-1:].isdigit():
         return resource.actions_by_key.get(wanted.lower(), ())

@@ -1,4 +1,4 @@
-"""Live migration: a decoration of a stop and a start (ACT-60 to ACT-63)."""
+"""Add live migration actions to a resource's stop and start (ACT-60..63)."""
 
 from clusterd.policy.act.actions import ensure_action, op_key, start, stop
 from clusterd.policy.order.orderings import order_resources
@@ -14,7 +14,7 @@ _RULE = "ACT-62"
 def can_migrate(
     resource: Resource, current: Node | None, assigned: Node | None
 ) -> bool:
-    """Tell whether the resource itself allows live migration now (ACT-60)."""
+    """Return whether the resource itself allows live migration now (ACT-60)."""
     return (
         resource.migratable
         and resource.managed
@@ -52,7 +52,7 @@ def create_migration(
 
 
 def _migrate(w: World, resource: Resource, task: str, node: Node) -> Action:
-    """Return one half of the migration, optional until stop and start are not."""
+    """Create migrate_to or migrate_from; orderings later make it required."""
     key = op_key(resource.id, task)
     action = ensure_action(w, resource, key, task, node, optional=True)
     action.migratable = True
@@ -60,20 +60,23 @@ def _migrate(w: World, resource: Resource, task: str, node: Node) -> Action:
 
 
 def _set_endpoints(action: Action, source: Node, target: Node) -> None:
-    """Tell the agent both ends (ACT-63)."""
+    """Pass the source and target nodes to the agent (ACT-63)."""
     action.meta["migrate_source"] = source.name
     action.meta["migrate_target"] = target.name
 
 
 def _order_migrate_to(w: World, resource: Resource) -> None:
-    """Probe, then leave, then arrive (ACT-62)."""
+    """Order the probe, migrate_to and migrate_from (ACT-62)."""
     order_resources(w, resource, "monitor", resource, "migrate_to", ORDERED, _RULE)
     flags = ORDERED | MIG_CHAIN
     order_resources(w, resource, "migrate_to", resource, "migrate_from", flags, _RULE)
 
 
 def _order_migrate_from(w: World, resource: Resource) -> None:
-    """Arrive, then stop here and start there, for real if arriving fails (ACT-62)."""
+    """Order migrate_from before the stop and the pseudo-start (ACT-62).
+
+    The start becomes real if migrate_from is unrunnable.
+    """
     flags = ORDERED | MIG_CHAIN
     order_resources(w, resource, "migrate_from", resource, "stop", flags, _RULE)
     flags = ORDERED | MIG_CHAIN | ELSE_REAL

@@ -1,4 +1,4 @@
-"""What a primitive's next role and node take (ACT-13 to ACT-25)."""
+"""Create a primitive's start, stop, promote and demote actions (ACT-13..25)."""
 
 from dataclasses import dataclass
 
@@ -15,13 +15,13 @@ from clusterd.policy.world.world import World
 
 @dataclass(slots=True, kw_only=True)
 class _Movement:
-    """From where to where a resource goes, and what it must do on its way."""
+    """A resource's current and assigned nodes, and the steps it needs."""
 
     current: Node | None
     assigned: Node | None
     moving: bool
     migrating: bool = False
-    """It may migrate live."""
+    """Whether live migration is possible."""
     need_stop: bool = False
     need_promote: bool = False
 
@@ -46,14 +46,14 @@ def create_primitive(w: World, resource: Resource) -> None:
 
 
 def _default_next_role(resource: Resource) -> None:
-    """Start what was given a node, stop what was not (ACT-13)."""
+    """Default to Started with an assigned node and Stopped without (ACT-13)."""
     if resource.next_role is Role.UNKNOWN:
         placed = resource.assigned_node is not None
         resource.next_role = Role.STARTED if placed else Role.STOPPED
 
 
 def _plan_movement(w: World, resource: Resource) -> _Movement:
-    """Compare where it is to where it shall be (ACT-14, ACT-16)."""
+    """Compare the current node with the assigned node (ACT-14, ACT-16)."""
     current, assigned = current_node(w, resource), resource.assigned_node
     moving = (
         current is not None
@@ -71,7 +71,7 @@ def _plan_movement(w: World, resource: Resource) -> _Movement:
 
 
 def _check_activity(resource: Resource, movement: _Movement) -> None:
-    """Look at a partial migration, or at being multiply active (ACT-17 to ACT-20)."""
+    """Handle a partial migration or a multiply active resource (ACT-17..20)."""
     total, clean = active_counts(resource)
     source, target = resource.partial_source, resource.partial_target
     multiply_active = False
@@ -94,7 +94,7 @@ def _check_activity(resource: Resource, movement: _Movement) -> None:
 
 
 def _check_state(w: World, resource: Resource, movement: _Movement) -> None:
-    """Restart or promote again what failed and stays (ACT-22)."""
+    """Decide whether a resource that stays must restart or re-promote (ACT-22)."""
     if resource.failed:
         if resource.must_stop:
             movement.need_stop = True
@@ -108,9 +108,9 @@ def _check_state(w: World, resource: Resource, movement: _Movement) -> None:
 
 
 def _chain_restart(w: World, resource: Resource, movement: _Movement) -> None:
-    """Go down to Stopped and up to the original role (ACT-23).
+    """Create the steps down to Stopped and back up to the current role (ACT-23).
 
-    What simply stays gets optional actions, which orderings may make required.
+    They are optional for a resource that needs no restart; orderings may require them.
     """
     resource.restarting = True
     role = resource.role
@@ -125,16 +125,17 @@ def _chain_restart(w: World, resource: Resource, movement: _Movement) -> None:
 
 
 def _may_return(resource: Resource) -> bool:
-    """Tell whether it may have its original role again (ACT-23).
+    """Return whether the resource may return to its current role (ACT-23).
 
-    Asked before every step: without quorum a step may lower the next role (ACT-5).
+    Checked before every step, because without quorum a step can lower the next role
+    (ACT-5).
     """
     known = resource.role is not Role.UNKNOWN
     return known and resource.role <= resource.next_role and not resource.blocked
 
 
 def _chain_transition(w: World, resource: Resource) -> None:
-    """Go from the original role to the next one (ACT-24)."""
+    """Create the steps from the current role to the next role (ACT-24)."""
     role = resource.role
     while role is not resource.next_role:
         role, step = next_step(role, resource.next_role)

@@ -1,4 +1,4 @@
-"""Probes: asking each node for each resource whose state there is unknown (ACT-40)."""
+"""Schedule probes wherever a resource's state is unknown (ACT-40..45)."""
 
 from clusterd.policy.act.actions import ensure_action, op_key, start_key, stop_key
 from clusterd.policy.act.fence import fence, order_unfence
@@ -20,7 +20,7 @@ from clusterd.policy.world.world import World
 
 
 def create_probes(w: World) -> None:
-    """Probe every resource on every node that can answer (ACT-40)."""
+    """Schedule the probes on every clean online node (ACT-40)."""
     for node in w.nodes:
         if not node.online:
             if node.is_plain_remote and remote_state(node) is RemoteState.FAILED:
@@ -31,7 +31,7 @@ def create_probes(w: World) -> None:
 
 
 def _probe(w: World, resource: Resource, node: Node) -> None:
-    """Probe one resource and what is in it on one node."""
+    """Probe a resource and its descendants on one node."""
     match resource.kind:
         case Kind.PRIMITIVE:
             if node not in resource.probed:
@@ -84,7 +84,7 @@ def _probe_bundle(w: World, bundle: Resource, node: Node) -> None:
 
 
 def _order_peer_starts(w: World, bundle: Resource, replica: Replica) -> None:
-    """Start no other container where this one may run already (ACT-45)."""
+    """Order this container's probe before other replicas' starts there (ACT-45)."""
     container = replica.container
     key = op_key(container.id, "monitor")
     for other in bundle.replicas:
@@ -97,7 +97,7 @@ def _order_peer_starts(w: World, bundle: Resource, replica: Replica) -> None:
 def _probe_connection(
     w: World, connection: Resource, container: Resource, node: Node
 ) -> None:
-    """Probe a bundle's connection once its container's place is known (ACT-45)."""
+    """Probe a bundle's connection after its container has started (ACT-45)."""
     if not _probe_leaf(w, connection, node):
         return
     probe = find_first(connection, op_key(connection.id, "monitor"), node)
@@ -107,12 +107,12 @@ def _probe_connection(
 
 
 def _probe_leaf(w: World, resource: Resource, node: Node) -> bool:
-    """Probe a primitive unless it is known there; tell whether it was."""
+    """Probe a primitive if its state is unknown; return whether it is probed."""
     return node not in resource.probed and _probe_primitive(w, resource, node)
 
 
 def _probe_primitive(w: World, resource: Resource, node: Node) -> bool:
-    """Probe a primitive that is not known on the node; tell whether it was (ACT-42)."""
+    """Create the probe if the node allows it; return whether it does (ACT-42)."""
     top = resource.top_below_bundle
     if not _may_probe(resource, top, node) or _skips_guest(w, top, node):
         return False
@@ -131,7 +131,7 @@ def _probe_primitive(w: World, resource: Resource, node: Node) -> bool:
 def _order_before_start(
     w: World, resource: Resource, top: Resource, probe: Action
 ) -> None:
-    """Start nowhere before the probe has answered (ACT-43)."""
+    """Order the probe before the start or reload on any node (ACT-43)."""
     flags = ORDERED
     if not probe.runnable and not resource.active:
         flags |= FIRST_BLOCKS_THEN
@@ -142,7 +142,7 @@ def _order_before_start(
 
 
 def _may_probe(resource: Resource, top: Resource, node: Node) -> bool:
-    """Tell whether the resource is one to be probed on such a node (ACT-41)."""
+    """Return whether the resource may be probed on the node (ACT-41)."""
     if resource.removed:
         return False
     if resource.launcher is not None and not resource.remote_connection:
@@ -159,7 +159,7 @@ def _may_probe(resource: Resource, top: Resource, node: Node) -> bool:
 
 
 def _fits_remote(resource: Resource, node: Node) -> bool:
-    """Tell whether a remote or guest node could run such a resource (ACT-41)."""
+    """Return whether a remote or guest node could run such a resource (ACT-41)."""
     if resource.fence_device or resource.remote_connection:
         return False
     if not node.is_guest:
@@ -168,9 +168,9 @@ def _fits_remote(resource: Resource, node: Node) -> bool:
 
 
 def _skips_guest(w: World, top: Resource, node: Node) -> bool:
-    """Tell whether the node is a guest that does not run or will stop (ACT-41).
+    """Return whether the node is a guest that is stopped or stopping (ACT-41).
 
-    What is started there later waits for the guest instead of a probe.
+    There is no probe then; the start of `top` is ordered after the launcher's action.
     """
     connection = node.connection
     if connection is None or connection.launcher is None:
@@ -189,12 +189,12 @@ def _skips_guest(w: World, top: Resource, node: Node) -> bool:
 
 
 def _order_start(w: World, launcher: Resource, key: str, top: Resource) -> None:
-    """Queue: the launcher's action before the start of `top`."""
+    """Order the launcher's action before the start of `top`."""
     order(w, launcher, None, key, top, None, start_key(top), ORDERED, "ACT-41")
 
 
 def _will_stop(launcher: Resource, node: Node) -> bool:
-    """Tell whether a guest that runs will not go on running there (ACT-41)."""
+    """Return whether a running guest will be stopped or moved (ACT-41)."""
     host = launcher.assigned_node
     return (
         node.needs_reset

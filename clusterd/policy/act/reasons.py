@@ -1,4 +1,4 @@
-"""Reasons of actions: first writer wins, and people get the whole trail (ACT-6)."""
+"""Record why an action is required or unrunnable (ACT-6)."""
 
 from clusterd.policy.world.action import Action
 
@@ -11,7 +11,7 @@ def set_reason(
     rule: str = "",
     source: str = "",
 ) -> None:
-    """Give `action` a reason; replaces an earlier one only with `overwrite`."""
+    """Add a reason; it replaces the displayed one only with `overwrite`."""
     entry = (text, rule, source)
     if action.reason and not overwrite:
         if entry not in action.reasons:
@@ -31,9 +31,10 @@ def set_cause(
     overwrite: bool = False,
     rule: str = "ACT-6",
 ) -> None:
-    """Blame `other`, an action of a different resource (ACT-6).
+    """Name another resource's action as the reason for `action` (ACT-6).
 
-    `what`: required, unrunnable or unmigrateable. The same resource blames nothing.
+    `what` is "required", "unrunnable" or "unmigrateable" (Pacemaker's spelling).
+    Nothing is recorded if both actions belong to the same resource.
     """
     if other.resource is not None and other.resource is action.resource:
         return

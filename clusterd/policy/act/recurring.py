@@ -1,4 +1,4 @@
-"""Recurring operations, of running and of stopped resources (ACT-50 to ACT-59)."""
+"""Schedule, keep or cancel recurring operations such as monitors (ACT-50..59)."""
 
 from collections import Counter
 from dataclasses import dataclass
@@ -54,8 +54,8 @@ class RecurringOp:
 def recurring_ops(resource: Resource) -> list[RecurringOp]:
     """Return the recurring operations in document order (ACT-51).
 
-    Of two with the same name and interval neither counts: history could not tell
-    them apart.
+    Operations with the same name and interval are all ignored, because the history
+    could not tell them apart.
     """
     if not resource.ops:
         return []
@@ -109,7 +109,7 @@ def cancel_recorded(
     call_id: str,
     reason: str,
 ) -> Action:
-    """Cancel an operation that history knows, after the resource's stop (ACT-58)."""
+    """Cancel an operation from the history, after the resource's stop (ACT-58)."""
     action = cancel(w, resource, task, interval, node)
     action.call_id = call_id
     action.meta["call-id"] = call_id
@@ -145,7 +145,7 @@ def _start_if_active(w: World, resource: Resource) -> Action | None:
 def _schedule_for_active(
     w: World, resource: Resource, op: RecurringOp, start_action: Action
 ) -> None:
-    """Decide on an operation of a role that is active (ACT-52 to ACT-55)."""
+    """Create or cancel an operation configured for an active role (ACT-52..55)."""
     node = resource.assigned_node
     assert node is not None
     running = start_action.optional and _is_recorded(resource, op, node)
@@ -160,7 +160,7 @@ def _schedule_for_active(
 
 
 def _is_recorded(resource: Resource, op: RecurringOp, node: Node) -> bool:
-    """Tell whether it runs on the node and shall not be scheduled anew (ACT-53)."""
+    """Return whether it is running on the node and needs no reschedule (ACT-53)."""
     found = _existing(resource, op, node)
     return bool(found) and not any(action.reschedule for action in found)
 
@@ -213,7 +213,7 @@ def _create_active(
 
 
 def _order_after_role(w: World, resource: Resource, action: Action) -> None:
-    """Let the operation begin when its role is reached (ACT-55)."""
+    """Order the operation after the action that reaches its role (ACT-55)."""
     for task in ("start", "reload-agent"):
         _order_after(w, resource, task, action, _FOLLOWS)
     if resource.next_role is Role.PROMOTED:
@@ -225,18 +225,17 @@ def _order_after_role(w: World, resource: Resource, action: Action) -> None:
 def _order_after(
     w: World, resource: Resource, task: str, action: Action, flags: int
 ) -> None:
-    """Queue: the resource's task before the action."""
+    """Order the resource's `task` before the action."""
     key = task_key(resource, task)
     order(w, resource, None, key, None, action, "", flags, "ACT-55")
 
 
 def _is_unreachable(node: Node | None) -> bool:
-    """Tell whether nothing can be checked there."""
     return node is None or not node.online or node.unclean
 
 
 def _schedule_for_stopped(w: World, resource: Resource, op: RecurringOp) -> None:
-    """Check that the resource stays stopped wherever it is not (ACT-56)."""
+    """Schedule a Stopped-role monitor on all but the assigned node (ACT-56)."""
     for node in w.nodes:
         if node is resource.assigned_node:
             _cancel_before_start(w, resource, op, node)
@@ -247,7 +246,7 @@ def _schedule_for_stopped(w: World, resource: Resource, op: RecurringOp) -> None
 def _cancel_before_start(
     w: World, resource: Resource, op: RecurringOp, node: Node
 ) -> None:
-    """Stop checking that it is stopped before it is not (ACT-56)."""
+    """Cancel a Stopped-role monitor before the resource starts there (ACT-56)."""
     if not _existing(resource, op, node):
         return
     action = cancel(w, resource, op.name, op.interval, node)
@@ -257,7 +256,7 @@ def _cancel_before_start(
 
 
 def _create_stopped(w: World, resource: Resource, op: RecurringOp, node: Node) -> None:
-    """Create the check on one node that shall not run the resource (ACT-56)."""
+    """Create a Stopped-role monitor on one node (ACT-56)."""
     running = bool(_existing(resource, op, node))
     key = op_key(resource.id, op.name, op.interval)
     action = ensure_action(w, resource, key, op.name, node, optional=running)
@@ -271,7 +270,7 @@ def _create_stopped(w: World, resource: Resource, op: RecurringOp, node: Node) -
 
 
 def _follow_stops(w: World, resource: Resource, action: Action, node: Node) -> None:
-    """Check only after the resource's stops on that node (ACT-56)."""
+    """Order the monitor after the resource's stops on that node (ACT-56)."""
     for stop in find_actions(resource, stop_key(resource), node):
         if stop.required and action.required and not resource.managed:
             action.optional = True

@@ -1,4 +1,4 @@
-"""New actions: numbered, with their configured meta-attributes, and indexed (ACT-1)."""
+"""Create an action with its configured options and add it to the indexes (ACT-1)."""
 
 from clusterd.model.cib import Op
 from clusterd.policy.unpack.attribute_sets import flatten
@@ -21,7 +21,7 @@ def new_action(
     *,
     optional: bool,
 ) -> Action:
-    """Create an action whether or not one like it exists (ACT-1, ACT-2)."""
+    """Create an action without checking for an existing one (ACT-1, ACT-2)."""
     action = Action(
         number=len(w.actions) + 1,
         resource=resource,
@@ -52,7 +52,7 @@ def interval_of(key: str) -> int:
 
 
 def needs_of(resource: Resource, task: str) -> Requires:
-    """Return what an action of this task waits for (ACT-4)."""
+    """Return whether the task requires quorum, fencing or nothing (ACT-4)."""
     if task not in _GAINING:
         return Requires.NOTHING
     if resource.needs_fencing:

@@ -1,4 +1,4 @@
-"""Ordering actions on remote and guest nodes against their connection (ACT-70)."""
+"""Order actions on remote and guest nodes around their connection (ACT-70..74)."""
 
 from enum import Enum
 
@@ -21,7 +21,7 @@ from clusterd.policy.world.world import World
 
 
 class RemoteState(Enum):
-    """How much the cluster can know and do there."""
+    """The state of a remote connection; RESTING means about to be recovered."""
 
     UNKNOWN = "unknown"
     ALIVE = "alive"
@@ -47,7 +47,7 @@ def remote_state(node: Node) -> RemoteState:
 def _state_when_stopping(
     node: Node, connection: Resource, host: Node | None
 ) -> RemoteState:
-    """Return the state of a connection that will not run."""
+    """Return the state of a connection that will not be running."""
     if host is not None and host.unclean:
         return RemoteState.FAILED
     if not connection.failed:
@@ -63,7 +63,7 @@ def _state_when_stopping(
 
 
 def _is_migrating(connection: Resource) -> bool:
-    """Tell whether the connection is in the middle of a migration."""
+    """Return whether the connection is in the middle of a migration."""
     return (
         len(connection.active) > 1
         and connection.partial_source is not None
@@ -72,7 +72,7 @@ def _is_migrating(connection: Resource) -> bool:
 
 
 def order_remote_actions(w: World) -> None:
-    """Queue the orderings of everything that happens on remote nodes (ACT-70)."""
+    """Add the orderings for all actions on remote and guest nodes (ACT-70)."""
     if not w.has_remote_nodes:
         return
     for action in w.actions[::-1]:
@@ -94,7 +94,7 @@ def order_remote_actions(w: World) -> None:
 def _keep_until_connected(
     w: World, resource: Resource, start: Action, connection: Resource
 ) -> None:
-    """Let a resource stay where it is if the connection it moves to fails (ACT-70)."""
+    """Stop a moving resource only after the target's connection starts (ACT-70)."""
     key = start_key(connection)
     for action in reversed(resource.actions):
         if action.task == "stop" and action.node is not start.node:
@@ -115,13 +115,13 @@ def _order_by_connection(
 
 
 def _after_start(w: World, of: Resource, action: Action, extra: int = 0) -> None:
-    """Queue: the start of a connection or launcher before the action (ACT-70)."""
+    """Order the action after the start of a connection or launcher (ACT-70)."""
     flags = GUEST_OK | FIRST_BLOCKS_THEN | extra
     order(w, of, None, start_key(of), None, action, "", flags, "ACT-70")
 
 
 def _before_stop(w: World, of: Resource, action: Action, extra: int = 0) -> None:
-    """Queue: the action before the stop of a connection (ACT-70)."""
+    """Order the action before the stop of a connection (ACT-70)."""
     order(w, None, action, "", of, None, stop_key(of), GUEST_OK | extra, "ACT-70")
 
 
@@ -149,7 +149,7 @@ def _order_on_remote(
 def _order_remote_stop(
     w: World, action: Action, node: Node, connection: Resource, state: RemoteState
 ) -> None:
-    """Stop before the connection does, or after it came back (ACT-73)."""
+    """Order a stop before the connection stops or after it recovers (ACT-73)."""
     if state is RemoteState.FAILED:
         fence(w, node, "resources are active but connection is unrecoverable")
     elif state is RemoteState.ALIVE or connection.next_role is Role.STOPPED:

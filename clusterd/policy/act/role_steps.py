@@ -1,4 +1,4 @@
-"""The actions of one step: stop, start, promote, demote (ACT-26 to ACT-30)."""
+"""Role transitions: the steps between roles and their actions (ACT-12, ACT-26..30)."""
 
 from enum import Enum
 
@@ -23,7 +23,7 @@ from clusterd.policy.world.world import World
 
 
 class Step(Enum):
-    """What takes a resource one step further."""
+    """The action that takes a resource to an adjacent role."""
 
     START = "start"
     STOP = "stop"
@@ -53,9 +53,9 @@ _STEPS: dict[tuple[Role, Role], tuple[Role, Step]] = {
 
 
 def next_step(role: Role, target: Role) -> tuple[Role, Step]:
-    """Return the role one step closer to `target`, and what leads there (ACT-12).
+    """Return the next role on the way to `target`, and the step to it (ACT-12).
 
-    `target` is a known role other than `role`.
+    `target` must be a known role other than `role`.
     """
     if role is Role.UNKNOWN:
         return _TO_STOPPED
@@ -63,9 +63,9 @@ def next_step(role: Role, target: Role) -> tuple[Role, Step]:
 
 
 def create_step(w: World, resource: Resource, step: Step, *, optional: bool) -> None:
-    """Create the actions of one step.
+    """Create the actions for one step.
 
-    Going down concerns every active node, going up the assigned one.
+    Stops and demotes go to every active node, starts and promotes to the assigned node.
     """
     match step:
         case Step.STOP:
@@ -81,7 +81,7 @@ def create_step(w: World, resource: Resource, step: Step, *, optional: bool) -> 
 
 
 def _is_expected(resource: Resource, node: Node | None) -> bool:
-    """Tell whether the resource is just where it belongs while others are stopped."""
+    """Return whether `multiple-active=stop_unexpected` spares this node."""
     return (
         resource.stop_unexpected
         and resource.restarting
@@ -111,7 +111,7 @@ def _stop_everywhere(w: World, resource: Resource, *, optional: bool) -> None:
 
 
 def _explain_stop(resource: Resource, action: Action) -> None:
-    """Say why it stops where that is known already (ACT-26)."""
+    """Set the stop's reason, if it is already known (ACT-26)."""
     reason = ""
     if resource.assigned_node is None:
         reason = "node availability"
@@ -122,10 +122,10 @@ def _explain_stop(resource: Resource, action: Action) -> None:
 
 
 def _start(w: World, resource: Resource, node: Node | None, *, optional: bool) -> None:
-    """Start the resource; a start that cannot run stays optional (ACT-27).
+    """Create the start, which stays optional if it is unrunnable (ACT-27).
 
-    Whether the resource is managed is not asked: what cannot be touched still forces
-    the group or clone around it.
+    An unmanaged resource's start is also made required, because it still affects the
+    enclosing group or clone.
     """
     action = start(w, resource, node, optional=True)
     if node is not None:

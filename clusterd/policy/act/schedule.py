@@ -1,4 +1,4 @@
-"""All actions after assignment, in the order the rules fix (ACT-10 steps 2 to 6)."""
+"""Entry point that creates all actions after assignment (ACT-10)."""
 
 from clusterd.policy.act.actions import clear_failcount, stop_key
 from clusterd.policy.act.collective import create_resource
@@ -12,7 +12,7 @@ from clusterd.policy.world.world import World
 
 
 def create_actions(w: World) -> None:
-    """Create every action but notifications (ACT-10 steps 2 to 6)."""
+    """Create probes, resource actions, fencing and shutdowns, in that order."""
     if w.options.startup_probes:
         create_probes(w)
     if w.options.stop_removed_resources:

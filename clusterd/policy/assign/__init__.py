@@ -1,1 +1,1 @@
-"""Scores and placement (chapter PLC)."""
+"""Compute node scores and assign resources to nodes (PLC rules)."""

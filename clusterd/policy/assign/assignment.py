@@ -1,4 +1,4 @@
-"""Assignment: every resource gets its nodes (PLC-28 to PLC-30)."""
+"""Assign all top-level resources to nodes, in priority order (PLC-28..30)."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign import dispatch
@@ -25,7 +25,7 @@ dispatch.ASSIGNERS.update(
 
 
 def assign_all(w: World) -> None:
-    """Assign every resource; connections of remote nodes first (PLC-30)."""
+    """Assign every resource, remote connections first (PLC-30)."""
     sort_resources(w)
     if w.has_remote_nodes:
         for resource in w.resources:
@@ -42,12 +42,12 @@ def assign(
     *,
     final: bool,
 ) -> Node | None:
-    """Assign `resource` by the rule of its kind; see `dispatch.assign`."""
+    """Assign one resource; see `dispatch.assign`, whose table this module fills."""
     return dispatch.assign(w, resource, prefer, final=final)
 
 
 def sort_resources(w: World) -> None:
-    """Where room matters, let those with more at stake choose first (PLC-29)."""
+    """With a placement strategy, sort by priority, then by scores (PLC-29)."""
     if w.options.placement_strategy == "default":
         return
     nodes = ranked(w, {node: node.score for node in w.nodes})

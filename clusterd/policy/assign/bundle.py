@@ -1,4 +1,4 @@
-"""Assigning a bundle: containers, then what is in and around them (PLC-130 to 132)."""
+"""Assign a bundle's containers, IPs, connections and instances (PLC-130..132)."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign.dispatch import assign
@@ -20,10 +20,10 @@ def assign_bundle(
     *,
     final: bool,
 ) -> Node | None:
-    """Distribute the containers (PLC-130), then assign what belongs to each.
+    """Distribute the containers (PLC-130), then assign each replica's other parts.
 
-    A bundle that a dependent had assigned before its turn comes goes through this
-    twice; the second time only confirms (and prints) the first.
+    If a dependent has already caused the assignment, it runs a second time, as in
+    Pacemaker. That run prints the scores again and changes nothing.
     """
     if bundle.assigning:
         return None
@@ -60,7 +60,7 @@ def _assign_replica(
 
 
 def _keep_beside_connection(w: World, replica: Replica, connection: Resource) -> None:
-    """Control a container on a remote node from where that node is controlled."""
+    """Colocate a replica's connection with that of the remote node hosting it."""
     host = replica.container.assigned_node
     if host is None or not host.is_remote or host.connection is None:
         return
@@ -74,7 +74,7 @@ def _keep_beside_connection(w: World, replica: Replica, connection: Resource) ->
 
 
 def _confine(w: World, instance: Resource, own: Node) -> None:
-    """Only the replica's own node may run what is inside."""
+    """Restrict a bundled instance to its own bundle node."""
     scores = instance.table.scores
     for node in scores:
         if node is not own:
@@ -86,7 +86,7 @@ def _confine(w: World, instance: Resource, own: Node) -> None:
 def _assign_bundled_clone(
     w: World, bundle: Resource, clone: Resource, prefer: Node | None, *, final: bool
 ) -> None:
-    """Let the clone see its instances' nodes and nothing else (PLC-132)."""
+    """Restrict the bundled clone to the bundle's nodes and assign it (PLC-132)."""
     own = {replica.node for replica in bundle.replicas}
     scores = clone.table.scores
     for node in scores:

@@ -1,4 +1,4 @@
-"""Assigning a clone (PLC-82)."""
+"""Assign a clone's instances and choose the promoted ones (PLC-82)."""
 
 from clusterd.policy.assign.colocation_lists import this_with, with_this
 from clusterd.policy.assign.colocation_scores import merge_dependent
@@ -20,7 +20,7 @@ def assign_clone(
     *,
     final: bool,
 ) -> Node | None:
-    """Distribute the instances, then choose the promoted ones. Never a single node."""
+    """Distribute the instances, then choose the promoted ones. Returns None."""
     if clone.assigned or clone.assigning:
         return None
     clone.assigning = True

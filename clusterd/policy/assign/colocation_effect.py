@@ -1,4 +1,4 @@
-"""What a colocation with a primitive does to its dependent (PLC-46 to PLC-50)."""
+"""Apply a colocation with a primitive to its dependent (PLC-46..50)."""
 
 from enum import Enum
 
@@ -25,7 +25,7 @@ class ColocationEffect(Enum):
 def effect_of(
     dependent: Resource, primary: Resource, c: Colocation, *, preview: bool = False
 ) -> ColocationEffect:
-    """Tell what `c` affects now, or would affect if nothing were assigned (PLC-47)."""
+    """Return what `c` affects; `preview` ignores what is assigned so far (PLC-47)."""
     if not preview and not primary.assigned:
         return ColocationEffect.NOTHING
     actor = role_holder(dependent)
@@ -38,7 +38,7 @@ def effect_of(
 
 
 def role_holder(resource: Resource) -> Resource:
-    """Return whose role counts: for a replica's container what is inside it."""
+    """Return the resource whose role counts: for a container, the bundled one."""
     replica = resource.replica
     if replica is None or replica.container is not resource or replica.child is None:
         return resource
@@ -48,9 +48,9 @@ def role_holder(resource: Resource) -> Resource:
 def apply_primitive(
     w: World, dependent: Resource, primary: Resource, c: Colocation
 ) -> int:
-    """Apply `c` with a primitive as primary (PLC-46).
+    """Apply `c`, whose primary is a primitive (PLC-46).
 
-    Return what it added to the dependent's priority.
+    Return the change in the dependent's priority.
     """
     match effect_of(dependent, primary, c):
         case ColocationEffect.ROLE:
@@ -76,7 +76,7 @@ def ban_others(
 def note_colocation(
     w: World, resource: Resource, node: Node, score: int, c: Colocation
 ) -> None:
-    """Tell people which colocation changed a score."""
+    """Record a colocation as a score component for `explain`."""
     if w.trail:
         other = c.primary if resource is not c.primary else c.dependent
         text = f"colocation with {other.id}"
@@ -84,7 +84,7 @@ def note_colocation(
 
 
 def add_priority(resource: Resource, delta: int) -> int:
-    """Add to a priority; return what was added."""
+    """Add `delta` to the resource's priority, and return `delta`."""
     resource.priority = add_scores(resource.priority, delta)
     return delta
 
@@ -95,7 +95,7 @@ def _choosing_role(actor: Resource) -> bool:
 
 
 def _has_roles(c: Colocation, actor: Resource, primary: Resource) -> bool:
-    """Tell whether both will have the roles that the constraint is about."""
+    """Return whether both next roles match the constraint's roles."""
     return not (_differs(c.dependent_role, actor) or _differs(c.primary_role, primary))
 
 
@@ -107,7 +107,7 @@ def _differs(role: Role, resource: Resource) -> bool:
 def _affect_location(
     w: World, dependent: Resource, primary: Resource, c: Colocation
 ) -> None:
-    """PLC-48; for a preference the result must leave an available node (PLC-49)."""
+    """Update the scores; an optional colocation must leave a node (PLC-48, PLC-49)."""
     work = dict(dependent.table.scores)
     host = primary.assigned_node
     if host is None:
@@ -147,7 +147,7 @@ def _note_changes(
 
 
 def _affect_role(dependent: Resource, primary: Resource, c: Colocation) -> int:
-    """PLC-50."""
+    """Update the dependent's promotion priority and return the change (PLC-50)."""
     mine, its = dependent.assigned_node, primary.assigned_node
     if mine is None:
         return 0

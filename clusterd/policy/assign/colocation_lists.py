@@ -1,4 +1,4 @@
-"""Which colocations a resource sees: its own and its ancestors' (PLC-64 to PLC-68)."""
+"""List the colocations that apply to a resource, inherited ones too (PLC-64..68)."""
 
 from collections.abc import Callable
 from typing import TypeAlias
@@ -17,12 +17,12 @@ Insert: TypeAlias = Callable[[list[Colocation], Colocation], None]
 
 
 def this_with(resource: Resource) -> list[Colocation]:
-    """Return the colocations in which `resource` depends on others; do not change."""
+    """Return the colocations with `resource` as dependent. Do not modify the list."""
     return _collect_this_with(resource, resource, [])
 
 
 def with_this(resource: Resource) -> list[Colocation]:
-    """Return the colocations in which others depend on it; do not change the list."""
+    """Return the colocations with `resource` as primary. Do not modify the list."""
     return _collect_with_this(resource, resource, [])
 
 
@@ -31,9 +31,9 @@ def _merge(
     added: list[Colocation],
     insert: Insert,
 ) -> list[Colocation]:
-    """Add a list: the first is taken as it is, a later one as copies of its head.
+    """Add a list: the first as it is, a later one as repeats of its first entry.
 
-    The second half is an upstream defect; scores depend on it (PLC-64).
+    The repetition reproduces a Pacemaker defect that affects scores (PLC-64).
     """
     if not result:
         return added
@@ -48,7 +48,7 @@ def _merge(
 def _collect_this_with(
     resource: Resource, requester: Resource, result: list[Colocation]
 ) -> list[Colocation]:
-    """Add what `resource` contributes for `asker`."""
+    """Add the colocations that `requester` gets from `resource`."""
     match resource.kind:
         case Kind.PRIMITIVE:
             result = _merge(result, resource.this_with, insert_by_primary)
@@ -69,7 +69,7 @@ def _collect_this_with(
 def _collect_with_this(
     resource: Resource, requester: Resource, result: list[Colocation]
 ) -> list[Colocation]:
-    """Add what `resource` contributes for `asker`."""
+    """Add the colocations that `requester` gets from `resource`."""
     match resource.kind:
         case Kind.PRIMITIVE:
             result = _merge(result, resource.with_this, insert_by_dependent)
@@ -103,7 +103,7 @@ def _group_with_this(
 def _group_this_with(
     group: Resource, requester: Resource, result: list[Colocation]
 ) -> list[Colocation]:
-    """PLC-66: the whole group's for the first member, else only what binds."""
+    """Add the group's colocations; later members get only mandatory ones (PLC-66)."""
     if requester is not group and requester is not group.children[0]:
         return _later_member(group, requester, result)
     result = _merge(result, group.this_with, insert_by_primary)
@@ -115,7 +115,7 @@ def _group_this_with(
 
 
 def _other_members(group: Resource, requester: Resource) -> list[Resource]:
-    """Return the members whose constraints bind `asker` as well (PLC-66)."""
+    """Return the members whose colocations also apply to `requester` (PLC-66)."""
     if not group.collocated:
         return []
     return [member for member in group.children if member is not requester]
@@ -124,7 +124,7 @@ def _other_members(group: Resource, requester: Resource) -> list[Resource]:
 def _later_member(
     group: Resource, requester: Resource, result: list[Colocation]
 ) -> list[Colocation]:
-    """After an unmanaged member, which stays anyway, the group's +INF ones count."""
+    """Add the group's mandatory colocations if an earlier member is unmanaged."""
     earlier = group.children[: group.children.index(requester)]
     if all(member.managed for member in earlier):
         return result
@@ -137,7 +137,7 @@ def _insert_each(
     added: list[Colocation],
     insert: Insert,
 ) -> list[Colocation]:
-    """Insert every one in its place."""
+    """Return `result` with each added colocation inserted in sort order."""
     if not added:
         return result
     merged = list(result)
@@ -147,7 +147,7 @@ def _insert_each(
 
 
 def _bundle_contributes(bundle: Resource, requester: Resource) -> bool:
-    """Tell whether `asker`, a part of the bundle, sees its colocations (PLC-68)."""
+    """Return whether the bundle's colocations apply to `requester` (PLC-68)."""
     if requester is bundle:
         return True
     clone = bundle.bundled_clone
@@ -159,7 +159,7 @@ def _bundle_contributes(bundle: Resource, requester: Resource) -> bool:
 
 
 def has_influence(colocation: Colocation, resource: Resource | None = None) -> bool:
-    """Tell whether the dependent influences `resource` (default: its primary)."""
+    """Return whether the dependent influences `resource` or the primary (PLC-44)."""
     primary = colocation.primary if resource is None else resource
     dependent = colocation.dependent
     connection = dependent.remote_connection and dependent.bundle is not None

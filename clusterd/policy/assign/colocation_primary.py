@@ -1,4 +1,4 @@
-"""Applying a colocation for each kind of primary (PLC-75, 76, 101 to 104, 135)."""
+"""Apply a colocation whose primary is a group, clone or bundle (PLC-75..135)."""
 
 from clusterd.model.score import INFINITY, add_scores
 from clusterd.policy.assign.colocation_effect import (
@@ -31,9 +31,9 @@ from clusterd.policy.world.world import World
 def apply_colocation(
     w: World, dependent: Resource, primary: Resource, c: Colocation
 ) -> int:
-    """Apply `c` to the dependent's table or priority.
+    """Apply `c` to the dependent's scores or promotion priority.
 
-    Return what it added to the priority.
+    Return the change in the priority.
     """
     if dependent.is_group:
         return _apply_to_group(w, dependent, primary, c)
@@ -54,13 +54,15 @@ def _apply_to_group(w: World, group: Resource, primary: Resource, c: Colocation)
         delta = apply_colocation(w, group.children[0], primary, c)
         return add_priority(group, delta)
     if c.score >= INFINITY:
-        w.notices.append(f"{c.id}: a group that is not colocated cannot depend on it")
+        w.notices.append(
+            f"{c.id}: ignored: mandatory, but {group.id} has collocated=false"
+        )
         return 0
     return sum(apply_colocation(w, member, primary, c) for member in group.children)
 
 
 def _with_group(w: World, dependent: Resource, group: Resource, c: Colocation) -> int:
-    """PLC-76."""
+    """Apply a colocation with a group (PLC-76)."""
     if not group.assigned:
         return 0
     mandatory = c.score >= INFINITY
@@ -68,7 +70,9 @@ def _with_group(w: World, dependent: Resource, group: Resource, c: Colocation) -
         member = group.children[-1 if mandatory else 0]
         return apply_primitive(w, dependent, member, c)
     if mandatory:
-        w.notices.append(f"{c.id}: nothing can be with a group that is not colocated")
+        w.notices.append(
+            f"{c.id}: ignored: mandatory, but {group.id} has collocated=false"
+        )
         return 0
     return _sum_over(w, dependent, group.children, c)
 
@@ -83,7 +87,7 @@ def _sum_over(
 
 
 def _with_clone(w: World, dependent: Resource, clone: Resource, c: Colocation) -> int:
-    """PLC-101."""
+    """Apply a colocation with a clone (PLC-101)."""
     if not clone.assigned:
         return 0
     if clone.promotable and c.primary_role is not Role.UNKNOWN:
@@ -106,7 +110,7 @@ def _with_clone(w: World, dependent: Resource, clone: Resource, c: Colocation) -
 
 
 def _interleaved(w: World, c: Colocation, clone: Resource) -> bool:
-    """PLC-101.2."""
+    """Return whether the dependent is interleaved with the clone (PLC-101.2)."""
     dependent = c.dependent
     if not (dependent.is_clone or dependent.is_bundle) or not dependent.interleave:
         return False
@@ -114,7 +118,7 @@ def _interleaved(w: World, c: Colocation, clone: Resource) -> bool:
         return True
     w.notices.append(
         f"{c.id}: {dependent.id} and {clone.id} cannot interleave: "
-        "they differ in instances per node"
+        "their per-node instance limits differ"
     )
     return False
 
@@ -122,7 +126,7 @@ def _interleaved(w: World, c: Colocation, clone: Resource) -> bool:
 def _with_one(
     w: World, dependent: Resource, instance: Resource | None, c: Colocation
 ) -> int:
-    """Apply `c` with the instance found; a mandatory one needs one."""
+    """Apply `c` with one instance; if `c` is mandatory, there must be one."""
     if instance is not None:
         return apply_colocation(w, dependent, instance, c)
     if c.score >= INFINITY:
@@ -131,7 +135,7 @@ def _with_one(
 
 
 def _assign_nowhere(w: World, dependent: Resource, c: Colocation, rule: str) -> None:
-    """Give it no node: there is nothing it could be with."""
+    """Leave the dependent without a node, because no primary instance matches."""
     set_assigned_node(w, dependent, None, forced=True, final=True)
     if w.trail:
         text = f"no {c.primary.id} it could be with"
@@ -140,7 +144,7 @@ def _assign_nowhere(w: World, dependent: Resource, c: Colocation, rule: str) -> 
 
 
 def _hosts(instances: list[Resource]) -> dict[Node, int]:
-    """Return the nodes instances can be joined on, with the scores they have there."""
+    """Return the nodes of the unblocked instances, with their scores there."""
     hosts: dict[Node, int] = {}
     for instance in instances:
         node = single_assigned(instance)
@@ -150,7 +154,7 @@ def _hosts(instances: list[Resource]) -> dict[Node, int]:
 
 
 def _with_role(w: World, dependent: Resource, clone: Resource, c: Colocation) -> None:
-    """PLC-103: only instances that shall have the primary role count."""
+    """Apply `c` with only the instances that will have the primary role (PLC-103)."""
     hosts: dict[Node, int] = {}
     scores = dependent.table.scores
     for instance in clone.children:
@@ -181,7 +185,7 @@ def _add_where_equal(
 
 
 def _choose_role(w: World, dependent: Resource, clone: Resource, c: Colocation) -> int:
-    """PLC-104."""
+    """Adjust the promotion priority by the matching primary instance (PLC-104)."""
     instance = compatible_instance(
         w, dependent, clone, c.primary_role, current=False, attribute=c.attribute
     )
@@ -191,7 +195,7 @@ def _choose_role(w: World, dependent: Resource, clone: Resource, c: Colocation) 
 
 
 def _with_bundle(w: World, dependent: Resource, bundle: Resource, c: Colocation) -> int:
-    """PLC-135."""
+    """Apply a colocation with a bundle (PLC-135)."""
     if not bundle.assigned:
         return 0
     if c.dependent.is_clone or c.dependent.is_bundle:

@@ -1,6 +1,8 @@
-"""Merging the wishes of those who depend on a resource into its table (PLC-56 ff.).
+"""Merge the node preferences of dependents into their primary's scores (PLC-56..61).
 
-Tables are plain dicts of scores here: this is where a large cluster spends its time.
+Scores are plain dicts here, because large clusters spend most of their time in this
+module. Weights are 32-bit floats, rounded after every operation as in Pacemaker
+(PLC-4).
 """
 
 from collections.abc import Iterable
@@ -22,11 +24,11 @@ from clusterd.policy.world.world import World
 _FLOAT = Struct("f")
 Scores = dict[Node, int]
 _MARKER = -100 * INFINITY
-"""Below every score: a node whose positive score became negative (PLC-61)."""
+"""Lower than any score; marks a positive score that became negative (PLC-61)."""
 
 
 class MergeMode(Flag):
-    """How wishes are merged (PLC-56, PLC-57)."""
+    """Options for merging scores (PLC-56, PLC-57)."""
 
     NONE = 0
     ACTIVE = auto()
@@ -39,7 +41,7 @@ class MergeMode(Flag):
 
 @dataclass(slots=True, kw_only=True)
 class Merge:
-    """One merge: whose table it is, and how."""
+    """The resource that scores are merged into, and the options."""
 
     w: World
     target: Resource
@@ -58,15 +60,14 @@ def factor_of(score: int) -> float:
 
 
 def nested_factor(factor: float, score: int) -> float:
-    """Return the factor of a colocation met with `factor`."""
+    """Return the factor of a colocation reached through one with `factor`."""
     return f32(f32(factor * score) / INFINITY)
 
 
 def weighted(factor: float, score: int) -> int:
-    """Return what `score` is worth (PLC-60).
+    """Return `score` times `factor`, rounded half away from zero (PLC-60).
 
-    Rounded away from zero at one half; never nothing for something: then its sign is
-    the factor's.
+    A non-zero score never gives 0: it gives 1 with the sign of the factor.
     """
     if factor == 1.0:
         return score
@@ -78,7 +79,7 @@ def weighted(factor: float, score: int) -> int:
 
 
 def merge_dependent(w: World, c: Colocation, resource: Resource) -> None:
-    """Let the dependent of `c` influence the primary's table (PLC-56)."""
+    """Merge the dependent's preferences into `resource`, given influence (PLC-56)."""
     if not has_influence(c):
         return
     mode = MergeMode.ACTIVE | (
@@ -88,7 +89,7 @@ def merge_dependent(w: World, c: Colocation, resource: Resource) -> None:
 
 
 def merge_into(w: World, resource: Resource, c: Colocation, mode: MergeMode) -> None:
-    """Spread the dependent of `c` over the table of `resource`."""
+    """Merge the preferences of the dependent of `c` into the scores of `resource`."""
     before = resource.table.scores
     merge = Merge(w=w, target=resource, mode=mode)
     after = merge_scores(merge, c.dependent, before, c, factor_of(c.score))
@@ -100,7 +101,7 @@ def merge_into(w: World, resource: Resource, c: Colocation, mode: MergeMode) -> 
 
 
 def scratch_scores(w: World, resource: Resource) -> Scores:
-    """Return its own table influenced by what it depends on (PLC-29)."""
+    """Return a copy of its scores, merged with those of its primaries (PLC-29)."""
     source = _representative(resource, MergeMode.THIS_WITH)
     merge = Merge(w=w, target=source, mode=MergeMode.THIS_WITH)
     if source.merging:
@@ -116,9 +117,9 @@ def scratch_scores(w: World, resource: Resource) -> Scores:
 def merge_scores(
     merge: Merge, source: Resource, scores: Scores, c: Colocation, factor: float
 ) -> Scores:
-    """Return `scores` after the wishes of `source`, and of those behind it (PLC-57).
+    """Return `scores` merged with those of `source` and its dependents (PLC-57).
 
-    The same object comes back if nothing may change.
+    If the merge is rejected, the original `scores` object is returned.
     """
     source = _representative(source, merge.mode)
     if source.merging:
@@ -136,14 +137,14 @@ def merge_scores(
 
 
 def _representative(source: Resource, mode: MergeMode) -> Resource:
-    """PLC-77: a group speaks through its first, or for PLC-29 its last member."""
+    """Return a group's first member, or its last for THIS_WITH (PLC-77)."""
     if not source.is_group:
         return source
     return source.children[-1 if MergeMode.THIS_WITH in mode else 0]
 
 
 def _follow(merge: Merge, source: Resource, work: Scores, factor: float) -> Scores:
-    """Go on with those who depend on `source` (or whom it depends on: PLC-29)."""
+    """Recurse into the dependents of `source`, or its primaries for THIS_WITH."""
     deeper = Merge(w=merge.w, target=merge.target, mode=merge.mode | MergeMode.ACTIVE)
     if MergeMode.THIS_WITH in merge.mode:
         for c in this_with(source):
@@ -171,7 +172,7 @@ def _finish(merge: Merge, work: Scores) -> Scores:
 def _add_preferences(
     merge: Merge, source: Resource, scores: Scores, c: Colocation, factor: float
 ) -> Scores:
-    """PLC-58 to PLC-61 for every node, in a copy."""
+    """Return a copy of `scores` with the weighted scores added (PLC-58..61)."""
     work = dict(scores)
     best = _best_scores(merge, source, scores, c)
     nonneg = MergeMode.NONNEG in merge.mode
@@ -192,7 +193,7 @@ def _add_preferences(
 
 
 def _has_one_allowed_node(c: Colocation) -> bool:
-    """PLC-59: negative wishes repelled count only if the dependent has one place."""
+    """Return whether the dependent has influence and one allowed node (PLC-59)."""
     if not has_influence(c):
         return False
     return sum(1 for score in c.dependent.table.scores.values() if score >= 0) == 1
@@ -201,10 +202,10 @@ def _has_one_allowed_node(c: Colocation) -> bool:
 def _best_scores(
     merge: Merge, source: Resource, nodes: Iterable[Node], c: Colocation
 ) -> Scores:
-    """Return for nodes the best score of `source` where the attribute is the same.
+    """Map each node to the best score of `source` at the same attribute value.
 
-    None is -INFINITY (PLC-58). Names are unique, so for `#uname` without guests a node
-    compares with itself only.
+    A node without a match counts as -INFINITY (PLC-58). Names are unique, so `#uname`
+    without remote nodes takes a fast path in which each node matches only itself.
     """
     scores = _scores_with_group(merge.w, source, c)
     if c.attribute == "#uname" and not merge.w.has_remote_nodes:
@@ -221,9 +222,10 @@ def _best_scores(
 
 
 def _scores_with_group(w: World, source: Resource, c: Colocation) -> Scores:
-    """Return the scores of `source`.
+    """Return the scores of `source` (PLC-58).
 
-    With its group's locations if the constraint names a later member (PLC-58).
+    If the constraint names a group member other than the first, the group's location
+    constraints are included.
     """
     group = source.parent
     named = c.explicit and source is c.dependent and group is not None

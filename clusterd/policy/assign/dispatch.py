@@ -1,7 +1,7 @@
-"""Which rule assigns which kind of resource.
+"""Dispatch an assignment to the function for the resource's kind.
 
-Assignment is recursive through every kind: a primitive assigns what it depends on first
-(PLC-31), whatever that is. `assignment` fills the table; nobody else does.
+Assignment is mutually recursive across kinds, because a resource first assigns the ones
+it depends on (PLC-31). This table avoids import cycles; `assignment` fills it.
 """
 
 from typing import Protocol
@@ -13,7 +13,7 @@ from clusterd.policy.world.world import World
 
 
 class Assigner(Protocol):
-    """Assigns one kind of resource; returns the node it got."""
+    """Assigns one kind of resource and returns the chosen node."""
 
     def __call__(
         self, w: World, resource: Resource, prefer: Node | None, /, *, final: bool
@@ -28,8 +28,8 @@ ASSIGNERS: dict[Kind, Assigner] = {}
 def assign(
     w: World, resource: Resource, prefer: Node | None, *, final: bool
 ) -> Node | None:
-    """Assign `resource` by the rule of its kind.
+    """Assign `resource` and return its node, trying `prefer` first.
 
-    `final`: if nothing is found it shall be stopped. Return the node it got.
+    With `final`, a resource that gets no node is stopped.
     """
     return ASSIGNERS[resource.kind](w, resource, prefer, final=final)

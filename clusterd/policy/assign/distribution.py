@@ -1,4 +1,4 @@
-"""Distributing the instances of a clone or the containers of a bundle (PLC-90)."""
+"""Distribute clone instances or bundle containers across nodes (PLC-90..94)."""
 
 from dataclasses import dataclass
 
@@ -15,7 +15,7 @@ from clusterd.policy.world.world import World
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Limits:
-    """How many instances in all and on one node."""
+    """The maximum number of instances, in total and per node."""
 
     total: int
     per_node: int
@@ -24,7 +24,7 @@ class Limits:
 def distribute(
     w: World, collective: Resource, instances: list[Resource], limits: Limits
 ) -> None:
-    """Let instances stay where they are, then place the others (PLC-90)."""
+    """Keep instances on their current nodes, then place the others (PLC-90)."""
     table = collective.table
     table.counts.clear()
     available = sum(1 for node in table.scores if node.avail)
@@ -34,7 +34,7 @@ def distribute(
         if assigned >= limits.total:
             break
         node = _preferred(w, collective, instance, optimal)
-        # One with a name of its own leaves its wish to no other.
+        # A named instance cannot leave its preferred node to another.
         slots = 1 if instance.is_named_instance else limits.total - assigned
         if node is not None and _try_current_node(
             w, collective, instance, node, slots, limits
@@ -52,7 +52,7 @@ def distribute(
 def _preferred(
     w: World, collective: Resource, instance: Resource, optimal: int
 ) -> Node | None:
-    """Return where the instance should stay (PLC-91)."""
+    """Return the instance's current node if it should try to stay there (PLC-91)."""
     node = current_node(w, instance)
     if node is None or instance.assigned or instance.failed:
         return None
@@ -113,9 +113,10 @@ def _try_current_node(
     slots: int,
     limits: Limits,
 ) -> bool:
-    """Try to let the instance stay on `node` (PLC-94).
+    """Try to keep the instance on `node`; return whether it stays (PLC-94).
 
-    Where it would rather be is reserved, and it tries again, as long as slots are left.
+    If it scores higher on another node, that node is reserved for another instance and
+    the attempt is repeated, up to `slots` times.
     """
     if not avail_scored(instance.table.scores, node):
         return False
@@ -141,14 +142,14 @@ def _try_current_node(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Backup:
-    """The table of a resource, and how long its trail was."""
+    """A resource's score table and its number of recorded score components."""
 
     resource: Resource
     table: ScoreTable
     parts: int
 
     def restore(self) -> None:
-        """Forget what happened to the table since."""
+        """Restore the table and drop the components recorded since."""
         self.resource.table = self.table.copy()
         del self.resource.score_parts[self.parts :]
 

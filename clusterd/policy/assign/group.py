@@ -1,4 +1,4 @@
-"""Assigning a group (PLC-72)."""
+"""Assign a group's members in order (PLC-72)."""
 
 from clusterd.policy.assign.dispatch import assign
 from clusterd.policy.assign.nodes import assigned_nodes
@@ -15,7 +15,7 @@ def assign_group(
     *,
     final: bool,
 ) -> Node | None:
-    """Assign the members in order; the first one carries the weight of all (PLC-73)."""
+    """Assign the members; the first one's scores include all the others' (PLC-73)."""
     if group.assigned:
         return _node_of(group)
     if group.assigning:

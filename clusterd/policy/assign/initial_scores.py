@@ -1,4 +1,4 @@
-"""Scores before the first assignment: locks, locations, stickiness, bans (PLC-14)."""
+"""Apply locks, locations, stickiness and failure bans before assignment (PLC-14)."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.act.actions import lrm_delete
@@ -14,7 +14,7 @@ from clusterd.policy.world.world import World
 
 
 def apply_locks(w: World) -> None:
-    """Keep or take locks, and ban locked resources everywhere else."""
+    """Update shutdown locks, and ban locked resources from all other nodes."""
     if not w.options.shutdown_lock:
         return
     for resource in w.resources:
@@ -26,7 +26,7 @@ def apply_locks(w: World) -> None:
 
 
 def _lock(w: World, leaf: Resource) -> None:
-    """PLC-20."""
+    """Keep, release or take one resource's shutdown lock (PLC-20)."""
     if leaf.lock_node is not None:
         if leaf.active:
             lrm_delete(w, leaf, leaf.lock_node)
@@ -45,13 +45,13 @@ def _leaves_cleanly(node: Node) -> bool:
 
 
 def _shutdown_time(w: World, node: Node) -> int:
-    """Return when the shutdown was asked for, in seconds since 1970."""
+    """Return the Unix time at which the shutdown was requested."""
     asked = parse_int(node.attributes.get("shutdown", ""))
     return asked if asked is not None and asked > 0 else int(w.now)
 
 
 def _ban_elsewhere(w: World, leaf: Resource, lock_node: Node) -> None:
-    """PLC-21."""
+    """Ban the other nodes and schedule a recheck for the lock's expiry (PLC-21)."""
     for node in w.nodes:
         if node is not lock_node:
             add_node_score(w, leaf, node, -INFINITY, f"locked to {lock_node.name}")
@@ -61,7 +61,7 @@ def _ban_elsewhere(w: World, leaf: Resource, lock_node: Node) -> None:
 
 
 def apply_initial_scores(w: World) -> None:
-    """Fill the tables from all that does not depend on other resources."""
+    """Apply all scores that do not depend on other resources."""
     apply_locks(w)
     for location in reversed(w.locations):
         apply_location(w, location.resource, location)
@@ -76,7 +76,7 @@ def apply_initial_scores(w: World) -> None:
 
 
 def _apply_stickiness(w: World, resource: Resource) -> None:
-    """Prefer the node a leaf is on (PLC-22)."""
+    """Add each primitive's stickiness on its current node (PLC-22)."""
     for leaf in resource.leaves():
         if not leaf.managed or leaf.stickiness <= 0 or len(leaf.active) != 1:
             continue
@@ -86,7 +86,7 @@ def _apply_stickiness(w: World, resource: Resource) -> None:
 
 
 def _ban_undiscovered(w: World, resource: Resource, node: Node) -> None:
-    """Ban it where exclusive discovery does not look for it (PLC-27)."""
+    """Ban the resource from a node that exclusive discovery leaves out (PLC-27)."""
     if not (resource.exclusive_probes or resource.top_below_bundle.exclusive_probes):
         return
     for child in resource.children:

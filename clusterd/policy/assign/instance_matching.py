@@ -1,4 +1,4 @@
-"""Which instance goes with a resource (PLC-105)."""
+"""Find the clone instance or bundle container on a resource's node (PLC-105)."""
 
 from clusterd.policy.assign.node_attributes import colocation_value
 from clusterd.policy.assign.nodes import any_blocked, assigned_nodes
@@ -20,10 +20,11 @@ def compatible_instance(
     current: bool,
     attribute: str = _NAME,
 ) -> Resource | None:
-    """Return the instance of `collective` that is where `resource` is (PLC-105).
+    """Return the instance of `collective` on the same node as `resource` (PLC-105).
 
-    `current`: where and what they are, else what they shall be. Role UNKNOWN: any.
-    Without one definite node of its own, its table decides, best node first.
+    `current` compares current nodes and roles instead of assigned ones. The role
+    UNKNOWN means any. If the resource is not on exactly one node, its allowed nodes are
+    tried, best first.
     """
     candidates = instances_of(collective)
     for node in _places(w, resource, current=current):
@@ -48,7 +49,7 @@ def matches(
     current: bool,
     attribute: str = _NAME,
 ) -> bool:
-    """Tell whether the instance is on one node like `node`, in that role."""
+    """Return whether the instance has `role` and is only on a node matching `node`."""
     its_role = instance.role if current else instance.next_role
     if role not in {Role.UNKNOWN, Role.STARTED, its_role} or any_blocked(instance):
         return False

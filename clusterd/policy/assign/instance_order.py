@@ -1,4 +1,4 @@
-"""Which instance of a clone or bundle gets its node first (PLC-85)."""
+"""Sort clone instances and bundle containers for assignment (PLC-85)."""
 
 from functools import cmp_to_key
 
@@ -18,19 +18,15 @@ from clusterd.policy.world.world import World
 
 
 def sort_instances(w: World, instances: list[Resource]) -> list[Resource]:
-    """Return the instances, the ones to be served first in front (PLC-85)."""
+    """Return the instances in the order in which they are assigned (PLC-85)."""
     comparison = InstanceComparator(w)
     return sorted(instances, key=cmp_to_key(comparison.compare))
 
 
 class InstanceComparator:
-    """Compares instances.
-
-    Good as long as no score changes: it remembers colocation scores.
-    """
+    """Compares instances. It caches colocation scores: use it for one sort only."""
 
     def __init__(self, w: World) -> None:
-        """Start without memory."""
         self._w = w
         self._colocated: dict[Resource, int] = {}
 
@@ -53,7 +49,7 @@ class InstanceComparator:
     def _compare_active(
         self, a: Resource, node_a: Node, b: Resource, node_b: Node
     ) -> int:
-        """PLC-85.5 to PLC-85.10."""
+        """Compare two active instances (PLC-85.5 to PLC-85.10)."""
         if node_a.avail is not node_b.avail:
             return -1 if node_a.avail else 1
         table_a, table_b = (a.parent or a).table, (b.parent or b).table
@@ -70,7 +66,7 @@ class InstanceComparator:
         return attraction or a.number - b.number
 
     def _colocation(self, instance: Resource, node: Node) -> int:
-        """PLC-85.9."""
+        """Return the instance's colocation score on its node (PLC-85.9)."""
         known = self._colocated.get(instance)
         if known is None:
             known = _colocation_score(self._w, instance, node)
@@ -79,7 +75,7 @@ class InstanceComparator:
 
 
 def _fits(instance: Resource, node: Node | None) -> bool:
-    """Tell whether it may stay where it is, if it is anywhere."""
+    """Return whether the instance is inactive or allowed on its current node."""
     return node is None or instance.table.scores.get(node, -INFINITY) >= 0
 
 

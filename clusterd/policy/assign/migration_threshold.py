@@ -1,4 +1,4 @@
-"""Failures that keep a resource away from a node (PLC-24, PLC-25)."""
+"""Ban resources from nodes where they reached `migration-threshold` (PLC-24)."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.act.lookup import find_first
@@ -10,9 +10,9 @@ from clusterd.policy.world.world import World
 
 
 def threshold_reached(w: World, leaf: Resource, node: Node) -> bool:
-    """Tell whether the resource failed too often there (PLC-24).
+    """Return whether the fail count has reached `migration-threshold` (PLC-24).
 
-    Not if its failures are about to be cleaned up, or do not matter.
+    It has not if failures are ignored or the count is about to be cleared.
     """
     if leaf.failures_ignored or leaf.threshold == 0:
         return False
@@ -24,7 +24,7 @@ def threshold_reached(w: World, leaf: Resource, node: Node) -> bool:
 
 
 def ban_where_failed(w: World, resource: Resource, node: Node) -> None:
-    """Ban every leaf, or its anonymous clone, from a node it fails on (PLC-24)."""
+    """Ban each primitive at its threshold, or its anonymous clone, from the node."""
     for leaf in resource.leaves():
         if threshold_reached(w, leaf, node):
             banned = leaf if leaf.unique else leaf.top_below_bundle

@@ -1,4 +1,4 @@
-"""Giving a resource its node, and taking it back (PLC-39 to PLC-41)."""
+"""Set or undo a resource's assigned node, and track node capacity (PLC-39..41)."""
 
 from clusterd.policy.assign.nodes import assigned_nodes, avail_scored
 from clusterd.policy.world.action import Action
@@ -19,10 +19,10 @@ def set_assigned_node(
     forced: bool,
     final: bool = True,
 ) -> bool:
-    """Assign `resource` to `node` or, with None, to nothing.
+    """Assign `resource` to `node`, or to no node; return whether that is a change.
 
-    Unless `forced`, a node it may not use counts as None. Not `final`: being without a
-    node does not stop it yet. Tell whether its nodes changed.
+    Unless `forced`, a node that it cannot use counts as None. Unless `final`, a
+    resource without a node is not yet stopped.
     """
     before = assigned_nodes(resource)
     if resource.is_collective:
@@ -36,7 +36,6 @@ def set_assigned_node(
 def _set_primitive_node(
     _: World, resource: Resource, node: Node | None, *, forced: bool, final: bool
 ) -> None:
-    """PLC-39, PLC-40."""
     if node is not None and not forced and not _usable(resource, node):
         node = None
         if final:
@@ -67,15 +66,12 @@ def unassign(resource: Resource) -> None:
 
 
 def _entry_score(resource: Resource, node: Node, *, forced: bool) -> int:
-    """Return the score it is assigned with.
-
-    Who is forced stays where it is: that node did not come from the table.
-    """
+    """Return its score on the node; for a forced assignment, the node's own score."""
     return node.score if forced else resource.table.scores.get(node, node.score)
 
 
 def _usable(resource: Resource, node: Node) -> bool:
-    """Tell whether it may be chosen: a guest may be, although not online yet."""
+    """Return whether the node can be chosen; a guest need not be online yet."""
     scores = resource.table.scores
     if scores.get(node, node.score) < 0:
         return False
@@ -83,7 +79,7 @@ def _usable(resource: Resource, node: Node) -> bool:
 
 
 def _consume(node: Node, resource: Resource, sign: int) -> None:
-    """PLC-141: what the resource needs is no longer (or again) free."""
+    """Take (`sign` 1) or return (-1) the resource's utilization (PLC-141)."""
     for name, need in resource.utilization.items():
         if name in node.free:
             left = node.free[name] - sign * need
@@ -91,7 +87,7 @@ def _consume(node: Node, resource: Resource, sign: int) -> None:
 
 
 def _block_starts(resource: Resource) -> None:
-    """Adjust the actions that exist already, for a resource without a node (PLC-40)."""
+    """Require existing stops and block starts and monitors (PLC-40)."""
     for action in resource.actions:
         if action.task == "stop":
             action.optional = False
@@ -100,5 +96,5 @@ def _block_starts(resource: Resource) -> None:
 
 
 def _keeps_running(action: Action) -> bool:
-    """Tell whether it is a recurring action that expects a running resource."""
+    """Return whether it is a recurring action that expects a running resource."""
     return action.interval > 0 and action.meta.get("op_target_rc") != _NOT_RUNNING

@@ -1,4 +1,4 @@
-"""Attributes of nodes as a resource sees them: maybe the host's (INP-26)."""
+"""Look up node attributes, using a guest node's host where required (INP-26)."""
 
 from clusterd.policy.assign.nodes import current_of
 from clusterd.policy.world.node import Node
@@ -7,7 +7,7 @@ from clusterd.policy.world.world import World
 
 
 def host_of(node: Node, *, current: bool) -> Node | None:
-    """Return the node the launcher of a guest or bundle node runs (or shall run) on."""
+    """Return the current or assigned host of a guest or bundle node."""
     if node.connection is None or node.connection.launcher is None:
         return None
     launcher = node.connection.launcher
@@ -17,10 +17,7 @@ def host_of(node: Node, *, current: bool) -> Node | None:
 def attribute_of(
     _: World, resource: Resource | None, node: Node, name: str, *, current: bool
 ) -> str | None:
-    """Return a node attribute; on guests maybe the host's.
-
-    The resource's `container-attribute-target` decides (INP-26).
-    """
+    """Return a node attribute, honouring `container-attribute-target` (INP-26)."""
     if not (node.is_guest and resource is not None and _wants_host(resource)):
         return node.attributes.get(name)
     return _of_host(node, name, current=current)
@@ -43,7 +40,7 @@ def _on_host(resource: Resource, node: Node) -> bool:
 
 
 def _is_inside(resource: Resource) -> bool:
-    """Tell whether it is what a bundle runs in its containers."""
+    """Return whether it is a bundled clone or one of its instances."""
     clone = None if resource.bundle is None else resource.bundle.bundled_clone
     return clone is not None and clone in {resource, resource.parent}
 

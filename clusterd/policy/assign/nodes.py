@@ -1,4 +1,4 @@
-"""Where a resource is and where it shall be (OVR-11, PLC-38)."""
+"""Query a resource's current and assigned nodes (OVR-11, PLC-38)."""
 
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
@@ -11,7 +11,7 @@ def current_node(_: World, resource: Resource) -> Node | None:
 
 
 def current_of(resource: Resource) -> Node | None:
-    """PLC-38, for callers without a world."""
+    """Return the current node, choosing one if it is active on several (PLC-38)."""
     if not resource.active:
         return None
     if resource.partial_target is not None and resource.partial_source is not None:
@@ -30,7 +30,7 @@ def active_counts(resource: Resource) -> tuple[int, int]:
 
 
 def assigned_nodes(resource: Resource) -> list[Node]:
-    """Return the nodes it shall be on: of a collective, the union over its leaves."""
+    """Return the assigned nodes; for a collective, those of all its primitives."""
     if not resource.is_collective:
         return [] if resource.assigned_node is None else [resource.assigned_node]
     nodes: dict[Node, None] = {}
@@ -41,13 +41,13 @@ def assigned_nodes(resource: Resource) -> list[Node]:
 
 
 def single_assigned(resource: Resource) -> Node | None:
-    """Return the node it shall be on, if that is exactly one."""
+    """Return the assigned node if there is exactly one."""
     nodes = assigned_nodes(resource)
     return nodes[0] if len(nodes) == 1 else None
 
 
 def assigned_score(resource: Resource) -> int:
-    """Return the score of the entry it was assigned with (OVR-21), 0 without a node."""
+    """Return its score on the assigned node, or 0 without a node (OVR-21)."""
     for leaf in resource.leaves():
         if leaf.assigned_node is not None:
             return leaf.assigned_score
@@ -55,17 +55,17 @@ def assigned_score(resource: Resource) -> int:
 
 
 def any_blocked(resource: Resource) -> bool:
-    """Tell whether it or anything below it is blocked."""
+    """Return whether it or anything below it is blocked."""
     return any(each.blocked for each in resource.subtree())
 
 
 def any_failed(resource: Resource) -> bool:
-    """Tell whether it or anything below it is marked failed."""
+    """Return whether it or anything below it is marked failed."""
     return any(each.failed for each in resource.subtree())
 
 
 def any_avail(scores: dict[Node, int]) -> bool:
-    """PLC-13 for plain scores."""
+    """Return whether some node is available with a non-negative score (PLC-13)."""
     return any(score >= 0 and node.avail for node, score in scores.items())
 
 

@@ -1,4 +1,4 @@
-"""Assigning a primitive (PLC-31)."""
+"""Assign a primitive: apply its colocations, then choose a node (PLC-31, PLC-32)."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign.colocation_lists import this_with, with_this
@@ -21,9 +21,9 @@ from clusterd.policy.world.world import World
 def choose_node(
     w: World, resource: Resource, prefer: Node | None, *, final: bool
 ) -> Node | None:
-    """Settle `resource` on the best node, `prefer` if it is as good (PLC-32)."""
-    roomiest = ban_full_nodes(w, resource)
-    node = _best(w, resource, roomiest if prefer is None else prefer)
+    """Assign the best node, or `prefer` if its score is as good (PLC-32)."""
+    largest = ban_full_nodes(w, resource)
+    node = _best(w, resource, largest if prefer is None else prefer)
     set_assigned_node(w, resource, node, forced=False, final=final)
     return resource.assigned_node
 
@@ -49,7 +49,7 @@ def _as_good(scores: dict[Node, int], prefer: Node, best: Node) -> bool:
 
 
 def _stays(resource: Resource, order: list[Node], current: Node | None) -> bool:
-    """Tell whether a positive tie keeps the resource where it is (PLC-37)."""
+    """Return whether a positive tie keeps the resource where it is (PLC-37)."""
     scores, best = resource.table.scores, order[0]
     parent = resource.parent
     if parent is not None and parent.is_clone and parent.unique:
@@ -62,7 +62,7 @@ def _stays(resource: Resource, order: list[Node], current: Node | None) -> bool:
 
 
 def _in_tie(order: list[Node], scores: dict[Node, int], current: Node) -> bool:
-    """Tell whether it is among the nodes that follow the best with its raw score."""
+    """Return whether `current` is among the leading nodes with the best raw score."""
     for node in order[1:]:
         if scores[node] != scores[order[0]]:
             return False
@@ -72,9 +72,9 @@ def _in_tie(order: list[Node], scores: dict[Node, int], current: Node) -> bool:
 
 
 def apply_this_with(w: World, c: Colocation, resource: Resource) -> None:
-    """Assign the primary of `c`, then apply `c` to `resource` as dependent.
+    """Assign the primary of `c`, then apply `c` to the dependent (PLC-45).
 
-    A role's or a finite negative colocation may not leave it without a node.
+    A promoted-role or finite negative colocation is undone if it leaves no node.
     """
     revocable = c.dependent_role is Role.PROMOTED or -INFINITY < c.score < 0
     backup = dict(resource.table.scores) if revocable else None
@@ -94,7 +94,7 @@ def assign_primitive(
     *,
     final: bool,
 ) -> Node | None:
-    """Assign what it needs, weigh its colocations, then give it a node (PLC-31)."""
+    """Assign the primitive, after its parent and its primaries (PLC-31)."""
     parent = resource.parent
     if parent is not None and not parent.assigning:
         assign(w, parent, None, final=True)
@@ -114,7 +114,7 @@ def assign_primitive(
 
 
 def _apply_colocations(w: World, resource: Resource) -> None:
-    """Mandatory ones first; what it depends on before who depends on it."""
+    """Apply mandatory colocations, then optional ones; primaries before dependents."""
     depends, supports = this_with(resource), with_this(resource)
     for mandatory in (True, False):
         for c in depends:
@@ -126,7 +126,7 @@ def _apply_colocations(w: World, resource: Resource) -> None:
 
 
 def _apply_next_role(w: World, resource: Resource) -> None:
-    """PLC-31.8."""
+    """Ban a resource that must stop; under quorum freeze, keep its role (PLC-31.8)."""
     freeze = w.options.no_quorum_policy is QuorumPolicy.FREEZE
     if resource.next_role is Role.STOPPED:
         add_score_everywhere(w, resource, -INFINITY, "shall be stopped")
@@ -137,7 +137,7 @@ def _apply_next_role(w: World, resource: Resource) -> None:
 def _assign_or_keep(
     w: World, resource: Resource, prefer: Node | None, *, final: bool
 ) -> None:
-    """PLC-31.10, PLC-31.11."""
+    """Choose a node, or keep an unmanaged resource in place (PLC-31.10, 31.11)."""
     if w.options.fencing_enabled and not w.fencing_possible:
         resource.managed = False
     if not resource.managed:
@@ -152,7 +152,7 @@ def _assign_or_keep(
 
 
 def _update_remote_node(w: World, connection: Resource) -> None:
-    """Make the node behind a connection what the connection will be (PLC-31.12)."""
+    """Mark a connection's node as online or as shutting down (PLC-31.12)."""
     node = w.node(connection.node_name or connection.id)
     if node is None:
         return

@@ -1,4 +1,4 @@
-"""Deciding which instances of a promotable clone are promoted (PLC-115 to PLC-129)."""
+"""Choose which instances of a promotable clone to promote (PLC-115..127)."""
 
 from functools import cmp_to_key
 
@@ -35,13 +35,13 @@ def choose_promoted(w: World, clone: Resource) -> None:
 
 
 def reset_priorities(clone: Resource) -> None:
-    """Priorities no longer say who is promoted (PLC-129)."""
+    """Restore the instances' priorities after promotion has used them (PLC-129)."""
     for instance in clone.children:
         instance.priority = clone.priority
 
 
 def _set_promotion_priority(w: World, clone: Resource, instance: Resource) -> None:
-    """PLC-116 to PLC-119."""
+    """Compute the priority from promotion scores and constraints (PLC-116..119)."""
     if instance.highest_role is Role.STARTED:
         _become_unpromoted(instance)
     node = single_assigned(instance)
@@ -65,14 +65,14 @@ def _set_promotion_priority(w: World, clone: Resource, instance: Resource) -> No
 
 
 def _become_unpromoted(instance: Resource) -> None:
-    """Read Started as Unpromoted; children follow."""
+    """Change the role Started to Unpromoted throughout the instance."""
     for each in instance.subtree():
         if each.role is Role.STARTED:
             each.role = Role.UNPROMOTED
 
 
 def _add_locations(w: World, named: Resource, instance: Resource, node: Node) -> None:
-    """Add what locations say about the promoted role on the node."""
+    """Add the scores of the Promoted-role location constraints on `node`."""
     for location in reversed(named.locations):
         if location.role is not Role.PROMOTED:
             continue
@@ -85,7 +85,7 @@ def _add_locations(w: World, named: Resource, instance: Resource, node: Node) ->
 
 
 def _in_promotion_order(w: World, clone: Resource) -> list[Resource]:
-    """Return the instances, those to be promoted first in front (PLC-120 to 122)."""
+    """Return the instances, the best promotion candidates first (PLC-120, PLC-121)."""
     if not clone.promotion_constrained:
         clone.promotion_constrained = True
         _add_promotion_preferences(w, clone)
@@ -105,7 +105,7 @@ def _in_promotion_order(w: World, clone: Resource) -> list[Resource]:
 
 
 def _add_promotion_preferences(w: World, clone: Resource) -> None:
-    """Add promotion priorities and dependents' wishes to the clone's table."""
+    """Add promotion priorities and dependents' preferences to the clone's scores."""
     scores = clone.table.scores
     for instance in clone.children:
         node = single_assigned(instance)
@@ -123,7 +123,7 @@ def _add_promotion_preferences(w: World, clone: Resource) -> None:
 
 
 def _final_priority(clone: Resource, instance: Resource) -> int:
-    """PLC-121."""
+    """Return the priority that orders the candidates (PLC-121)."""
     if not instance.managed and instance.next_role is Role.PROMOTED:
         return INFINITY
     node = single_assigned(instance)
@@ -135,7 +135,7 @@ def _final_priority(clone: Resource, instance: Resource) -> int:
 
 
 def _may_promote(w: World, clone: Resource, instance: Resource, promoted: int) -> bool:
-    """PLC-125."""
+    """Check the priority, `promoted-max` and the quorum policy (PLC-125)."""
     if instance.promotion_priority < 0:
         return False
     if promoted >= clone.promoted_max and clone.managed:
@@ -147,7 +147,7 @@ def _may_promote(w: World, clone: Resource, instance: Resource, promoted: int) -
 
 
 def _can_be_promoted(clone: Resource, instance: Resource) -> bool:
-    """PLC-127."""
+    """Check the instance's node and `promoted-node-max` (PLC-127)."""
     if not all(_can_be_promoted(clone, child) for child in instance.children):
         return False
     node = single_assigned(instance)
@@ -162,7 +162,7 @@ def _can_be_promoted(clone: Resource, instance: Resource) -> bool:
 
 
 def avail_guest(node: Node) -> bool:
-    """Tell whether the node is available, and its guest will be somewhere (PLC-12)."""
+    """Return whether the node is available and any launcher is assigned (PLC-12)."""
     if not node.avail:
         return False
     if node.connection is None or node.connection.launcher is None:

@@ -1,4 +1,4 @@
-"""Promotion scores: what the agents say about which copy is best (PLC-110 to 112)."""
+"""Read the promotion scores that agents set as node attributes (PLC-110..112)."""
 
 from typing import NamedTuple
 
@@ -11,7 +11,7 @@ from clusterd.policy.world.world import World
 
 
 class PromotionScore(NamedTuple):
-    """A score; `default`: nobody said anything."""
+    """A promotion score; `default` means that none is set or applies."""
 
     value: int
     default: bool
@@ -35,7 +35,7 @@ def promotion_score(w: World, instance: Resource, node: Node) -> PromotionScore:
 
 
 def add_promotion_scores(w: World, clone: Resource) -> None:
-    """Let higher promotion scores attract instances, once (PLC-112)."""
+    """Add positive promotion scores to the instances' node scores, once (PLC-112)."""
     if clone.promotion_scores_added:
         return
     clone.promotion_scores_added = True
@@ -54,7 +54,7 @@ def add_promotion_scores(w: World, clone: Resource) -> None:
 
 
 def _attribute(w: World, leaf: Resource, node: Node) -> str | None:
-    """PLC-110."""
+    """Return the value of the `master-NAME` attribute (PLC-110)."""
     name = leaf.history_id or leaf.id
     current = _uses_current_host(leaf)
     text = attribute_of(w, leaf, node, f"master-{name}", current=current)
@@ -65,12 +65,12 @@ def _attribute(w: World, leaf: Resource, node: Node) -> str | None:
 
 
 def _uses_current_host(leaf: Resource) -> bool:
-    """Tell whether the present host of its container is asked: later it is the next."""
+    """Return whether to read the container's current host, not the assigned one."""
     return not leaf.assigned
 
 
 def _applies(leaf: Resource, node: Node) -> bool:
-    """Tell whether the score on this node is about this instance (PLC-111)."""
+    """Return whether the node's promotion score applies to this instance (PLC-111)."""
     if leaf.table.scores.get(node, -1) < 0:
         return False
     if node in leaf.active or node in leaf.probed:
@@ -81,7 +81,7 @@ def _applies(leaf: Resource, node: Node) -> bool:
 
 
 def _clone_is_known_inactive(leaf: Resource, node: Node) -> bool:
-    """Tell whether no instance is active on the node, and that is known."""
+    """Return whether no instance is active on the node, and that is known."""
     twins = [
         each for each in leaf.top_below_bundle.leaves() if each.base_id == leaf.base_id
     ]

@@ -1,4 +1,9 @@
-"""Which node is better (PLC-33, PLC-142)."""
+"""Rank nodes by score, free capacity, load and name (PLC-33, PLC-142).
+
+Comparing free capacity is not transitive, so the result depends on the input order and
+on which pairs are compared. To match Pacemaker, this module reproduces the iteration
+order of GLib's hash table (OUT-62) and uses its own merge sort.
+"""
 
 from collections.abc import Callable, Iterable, Sequence
 
@@ -9,14 +14,14 @@ from clusterd.policy.world.world import World
 _PRIMES = (1, 2, 3, 7, 13, 31, 61, 127, 251, 509, 1021, 2039, 4093, 8191, 16381, 32749)
 """The largest prime below each power of two."""
 _SMALLEST = 3
-"""Power of two of the smallest table."""
+"""The smallest table has 2**_SMALLEST slots."""
 _FIRST_HASH = 2
-"""Smaller hashes are marks of free slots."""
+"""Lower hash values are reserved for marking free slots."""
 Compare = Callable[[Node, Node], int]
 
 
 def hash_order(nodes: Iterable[Node]) -> list[Node]:
-    """Return `nodes` in the order a hash table filled with them would yield them."""
+    """Return `nodes` in the iteration order of a GLib hash table keyed by id."""
     power = _SMALLEST
     slots: list[Node | None] = [None] * (1 << power)
     for count, node in enumerate(nodes, 1):
@@ -53,10 +58,7 @@ def _hash(text: str) -> int:
 
 
 def merge_sorted(nodes: Sequence[Node], compare: Compare) -> list[Node]:
-    """Return `nodes` sorted; a negative result of `compare` puts its first in front.
-
-    Equal ones keep their order. The first half is the smaller one.
-    """
+    """Sort `nodes` with a stable merge sort whose first half is the smaller one."""
     if len(nodes) < 2:
         return list(nodes)
     middle = len(nodes) // 2
@@ -99,17 +101,17 @@ def ranked(
 
 
 def tied(scores: dict[Node, int], nodes: Sequence[Node]) -> bool:
-    """Tell whether some of them have the same score: what they host counts then."""
+    """Return whether some nodes have equal scores, so that their load decides."""
     return len({effective(scores, node) for node in nodes}) < len(nodes)
 
 
 def effective(scores: dict[Node, int], node: Node) -> int:
-    """Return the score that counts: an unavailable node is banned (PLC-33.1)."""
+    """Return the node's score, or -INFINITY if it is unavailable (PLC-33.1)."""
     return scores[node] if node.avail else -INFINITY
 
 
 def compare_capacity(first: Node, second: Node) -> int:
-    """Return how many more attributes `first` has more of free (PLC-142)."""
+    """Count the attributes in which `first` has more free, minus less (PLC-142)."""
     tally = 0
     names: Iterable[str] = dict.fromkeys((*first.free, *second.free))
     for name in names:
@@ -119,10 +121,9 @@ def compare_capacity(first: Node, second: Node) -> int:
 
 
 def _by_capacity(scores: dict[Node, int], preferred: Node | None) -> list[Node]:
-    """PLC-33 for `balanced`: free capacity after the score.
+    """Rank for the `balanced` strategy: by score, then by free capacity.
 
-    The tally is no total order, so it matters where the sort starts: the field lists a
-    hash table back to front.
+    The sort starts from reverse hash table order, as Pacemaker's does.
     """
 
     def compare(first: Node, second: Node) -> int:

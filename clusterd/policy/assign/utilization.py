@@ -1,4 +1,4 @@
-"""Utilization: which nodes have room for a resource and its companions (PLC-143)."""
+"""Ban nodes that lack capacity for a resource and its colocated set (PLC-143..145)."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign.colocation_effect import ColocationEffect, effect_of
@@ -17,10 +17,11 @@ Need = dict[str, int]
 
 
 def ban_full_nodes(w: World, resource: Resource) -> Node | None:
-    """Ban the nodes without enough room.
+    """Ban the nodes without enough free capacity (PLC-145).
 
-    If none has room for everything that must be together, return the roomiest one as
-    the place to prefer (PLC-145).
+    If no node can hold the whole colocated set, ban only those too small for the
+    resource itself, and return the node with the most free capacity as the preferred
+    one.
     """
     if w.options.placement_strategy == "default":
         return None
@@ -37,14 +38,14 @@ def ban_full_nodes(w: World, resource: Resource) -> Node | None:
 
 
 def related(resource: Resource) -> Related:
-    """Return the resource and all that must be with it (PLC-143)."""
+    """Return the resource and all that are mandatorily colocated with it (PLC-143)."""
     found: Related = {}
     _collect(resource, resource, found)
     return found
 
 
 def need_of(resources: Related) -> Need:
-    """Return what the unassigned ones among them need together (PLC-144)."""
+    """Return the total utilization of the unassigned resources (PLC-144)."""
     need: Need = {}
     for resource in resources:
         if not resource.assigned:
@@ -122,7 +123,7 @@ def _add_group(need: Need, group: Resource, related: Related) -> None:
 
 
 def _add_clone(need: Need, clone: Resource, related: Related) -> None:
-    """Count an instance, unless a related one counts itself (PLC-144)."""
+    """Count one instance, unless one is already in the related set (PLC-144)."""
     for instance in clone.children:
         if instance in related:
             return

@@ -1,1 +1,1 @@
-"""The status section, read into roles and failures (chapter HIS)."""
+"""Derive node and resource state from the CIB's status section (HIS rules)."""

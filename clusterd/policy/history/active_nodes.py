@@ -1,4 +1,4 @@
-"""Noting that a resource is active on a node (HIS-75 to HIS-78)."""
+"""Record where a resource is active, and apply `multiple-active` (HIS-75..78)."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.history.bans import reset_to_banned
@@ -10,9 +10,9 @@ from clusterd.policy.world.world import World
 
 
 def add_active(w: World, resource: Resource, node: Node, *, failed: bool) -> None:
-    """Add `node` to the active nodes of `resource` and of its ancestors.
+    """Add `node` to the active nodes of `resource` and its ancestors.
 
-    `failed`: a failure of the resource is being dealt with (HIS-70).
+    `failed` means that the resource has a failure to recover from (HIS-70).
     """
     if node in resource.active:
         return
@@ -29,7 +29,7 @@ def add_active(w: World, resource: Resource, node: Node, *, failed: bool) -> Non
 
 
 def _register_on_node(resource: Resource, node: Node, *, failed: bool) -> None:
-    """HIS-75: what it means for the node, and what the node means for it."""
+    """Update the node's priority and apply its maintenance mode (HIS-75)."""
     node.running.append(resource)
     if resource.priority != 0 and not failed:
         promoted = 1 if resource.role == Role.PROMOTED else 0
@@ -49,7 +49,7 @@ def _add_priority(node: Node, priority: int) -> None:
 
 
 def _keep_unmanaged(w: World, resource: Resource, node: Node) -> None:
-    """HIS-76: what is not managed stays where it is."""
+    """Pin an unmanaged resource to the node it is active on (HIS-76)."""
     add_node_score(w, resource, node, INFINITY, "active here and not managed (HIS-76)")
     ancestor = resource.parent
     while ancestor is not None:
@@ -59,7 +59,7 @@ def _keep_unmanaged(w: World, resource: Resource, node: Node) -> None:
 
 
 def _is_multiply_active(resource: Resource) -> bool:
-    """Count active nodes, only clean ones if nobody has to be fenced (HIS-77)."""
+    """Count active nodes; unclean ones count only if it requires fencing (HIS-77)."""
     if resource.needs_fencing:
         return len(resource.active) > 1
     return sum(node.online and not node.unclean for node in resource.active) > 1
@@ -78,7 +78,6 @@ def _handle_multiply_active(w: World, resource: Resource) -> None:
 
 
 def _block(resource: Resource) -> None:
-    """Leave it alone from now on."""
     resource.managed = False
     resource.blocked = True
     resource.notes.append(("multiply active, blocked", "HIS-77", ""))

@@ -1,4 +1,4 @@
-"""Bans that history imposes."""
+"""Ban resources from nodes because of failures in their history."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.world.enums import ProbeMode
@@ -10,22 +10,22 @@ from clusterd.policy.world.world import World
 
 
 def ban_target(resource: Resource) -> Resource:
-    """Return what a failure of `resource` bans: an anonymous clone as a whole."""
+    """Return the resource to ban for a failure: an anonymous clone as a whole."""
     return resource if resource.unique else resource.top_below_bundle
 
 
 def ban(w: World, resource: Resource, node: Node, why: str) -> None:
-    """Forbid the node to the resource; `why` with its rule goes to the trail."""
+    """Ban the resource from the node; `why` ends with the rule id."""
     add_node_score(w, resource, node, -INFINITY, why, resource.id)
 
 
 def ban_all(w: World, resource: Resource, why: str) -> None:
-    """Forbid every node to the resource, added to what it has."""
+    """Add a ban on every node to the scores of the resource and its descendants."""
     add_score_everywhere(w, resource, -INFINITY, why, resource.id)
 
 
 def reset_to_banned(w: World, resource: Resource, why: str) -> None:
-    """Replace the resource's own table by a ban of every node."""
+    """Replace the resource's own score table with one that bans every node."""
     table = ScoreTable()
     for node in w.nodes:
         table.scores[node] = -INFINITY

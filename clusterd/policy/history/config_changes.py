@@ -1,4 +1,4 @@
-"""Configuration changes against the history (02 section 8)."""
+"""Schedule restarts, reloads and cancels after configuration changes (HIS-100..108)."""
 
 from clusterd.model.cib import HistoryOp, HistoryResource
 from clusterd.policy.act.actions import (
@@ -33,13 +33,16 @@ from clusterd.policy.world.world import World
 
 _CHANGED = "resource definition change"
 _STARTS = frozenset({"monitor", "promote", "migrate_from"})
-"""Tasks without interval in whose place the start is done anew."""
+"""Non-recurring tasks for which a change repeats the start instead."""
 _COMPARED = frozenset({"monitor", "start", "promote", "migrate_from"})
 """Operations that are compared even if they do not recur (HIS-102)."""
 
 
 def was_redefined(w: World, resource: Resource, node: Node, entry: HistoryOp) -> bool:
-    """Compare an operation with its definition and do what a change needs (HIS-103)."""
+    """Schedule whatever a changed operation needs; return whether it changed.
+
+    The possible responses are a cancel, reschedule, reload or restart (HIS-103).
+    """
     task, interval = entry.get("operation") or "", interval_of(entry)
     if interval > 0 and find_op(resource, task, interval) is None:
         _cancel_removed(w, resource, node, entry)
@@ -61,7 +64,7 @@ def was_redefined(w: World, resource: Resource, node: Node, entry: HistoryOp) ->
 
 
 def _cancel_removed(w: World, resource: Resource, node: Node, entry: HistoryOp) -> None:
-    """End a recurring operation that is not configured any more."""
+    """Cancel a recurring operation that is no longer configured."""
     if not w.options.cancel_removed_actions:
         return
     task, interval = entry.get("operation") or "", interval_of(entry)
@@ -72,7 +75,7 @@ def _cancel_removed(w: World, resource: Resource, node: Node, entry: HistoryOp) 
 def _restart(
     w: World, resource: Resource, node: Node, task: str, interval: int
 ) -> None:
-    """Require the operation on whatever node; a start makes it a restart."""
+    """Require the operation on any node; a required start causes a restart."""
     if interval == 0 and task in _STARTS:
         task = "start"
     key = op_key(resource.id, task, interval)
@@ -84,14 +87,14 @@ def _restart(
 def _reschedule(
     w: World, resource: Resource, node: Node, task: str, interval: int
 ) -> None:
-    """Have a recurring operation begun anew with its new parameters."""
+    """Reschedule a recurring operation with its new parameters."""
     unfence_required(w, node, "Device parameters changed (reschedule)", resource)
     key = op_key(resource.id, task, interval)
     ensure_action(w, resource, key, task, node, optional=True).reschedule = True
 
 
 def _reload(w: World, resource: Resource, node: Node) -> None:
-    """Tell the agent to take its new parameters, without a restart (HIS-106)."""
+    """Schedule `reload-agent`, which applies parameters without a restart (HIS-106)."""
     unfence_required(w, node, "Device parameters changed", resource)
     if not resource.managed or resource.failed:
         return
@@ -108,7 +111,7 @@ def _reload(w: World, resource: Resource, node: Node) -> None:
 
 
 def schedule_cleanup(w: World, resource: Resource, node: Node) -> None:
-    """Delete the node's history of the resource, between its stop and its start."""
+    """Delete the resource's history on the node, between stop and start (HIS-108)."""
     if resource.failed or node.unclean or not node.online:
         return
     ensure_action(
@@ -119,7 +122,7 @@ def schedule_cleanup(w: World, resource: Resource, node: Node) -> None:
 
 
 def process_changes(w: World) -> None:
-    """Compare what runs with what is configured (HIS-100)."""
+    """Compare the recorded operations with the configuration (HIS-100)."""
     for node in w.nodes:
         state = w.states.get(node)
         if state is None or not (node.avail or node.maintenance):
@@ -132,7 +135,7 @@ def process_changes(w: World) -> None:
 
 
 def process_deferred(w: World) -> None:
-    """Make the comparisons that had to wait for assignment (ACT-10.1)."""
+    """Run the digest checks that had to wait for assignment (ACT-10.1)."""
     for resource, node, deferred in w.deferred_digests:
         assert isinstance(deferred, DeferredCheck)
         if deferred.check is DeferredCheckKind.ACTIVE:
@@ -145,7 +148,7 @@ def process_deferred(w: World) -> None:
 def _last_failure_outdated(
     w: World, resource: Resource, node: Node, entry: HistoryOp
 ) -> bool:
-    """HIS-45 for what was deferred."""
+    """Return whether the parameters have changed since the failure (HIS-45)."""
     task = entry.get("operation") or ""
     match = compare_digests(w, resource, node, entry, task, interval_of(entry))
     return match in {DigestMatch.MISMATCH, DigestMatch.RESTART}
@@ -162,7 +165,7 @@ def _primitives_named(w: World, name: str) -> list[Resource]:
 def _process_entry(
     w: World, resource: Resource, node: Node, entry: HistoryResource
 ) -> None:
-    """HIS-101, HIS-102 for one resource on one node."""
+    """Check one resource on one node (HIS-101, HIS-102)."""
     if resource.removed:
         clone = resource.top_below_bundle
         if not clone.is_clone or clone.unique:
@@ -180,7 +183,7 @@ def _process_entry(
 
 
 def _agent_changed(resource: Resource, entry: HistoryResource) -> bool:
-    """Tell whether the history was written with another agent."""
+    """Return whether the history was written with another agent."""
     get = entry.attributes.get
     return (
         (get("type") or "") != resource.type
@@ -204,7 +207,7 @@ def _process_operations(
 def _process_operation(
     w: World, resource: Resource, node: Node, record: Record
 ) -> None:
-    """Cancel it in maintenance, else check it."""
+    """Cancel a recurring operation in maintenance; otherwise check for changes."""
     recurs = record.interval > 0
     if recurs and (resource.in_maintenance or node.maintenance):
         call_id = record.entry.get("call-id") or ""
@@ -228,6 +231,6 @@ def _process_operation(
 def _check_definition(
     w: World, resource: Resource, node: Node, entry: HistoryOp
 ) -> None:
-    """Let failures of an operation that was redefined be forgotten."""
+    """Handle a changed operation, and clear the resource's fail count if it changed."""
     if was_redefined(w, resource, node, entry) and fail_count(w, resource, node) != 0:
         clear_failcount(w, resource, node, "action definition changed")

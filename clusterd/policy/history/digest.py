@@ -1,7 +1,7 @@
-"""Digests: do operations match what is configured now (HIS-103 to HIS-105).
+"""Compute operation digests and compare them with the recorded ones (HIS-103..105).
 
-The texts that are hashed are the ones Pacemaker hashes, to the byte: a history written
-by one is understood by the other.
+The hashed text is byte for byte the same as Pacemaker's, so either can read a history
+that the other wrote.
 """
 
 import hashlib
@@ -32,9 +32,9 @@ _EXCLUDED = frozenset(
     }
 )
 _PRIVATE = frozenset({"passwd", "password", "user"})
-"""Private parameters where no history entry names them (ACT-84)."""
+"""Default private parameters, for use without a history entry (ACT-84)."""
 _FENCING_OWN = frozenset({"provides", "stonith-timeout"})
-"""Parameters of fencing itself, besides all that begin with pcmk_."""
+"""Parameters that the fencer consumes itself, in addition to `pcmk_*`."""
 _SECURE_SINCE = (3, 16, 0)
 """The feature set from which secure digests cover operations' own attributes."""
 _QUOTED = {'"': "&quot;"}
@@ -51,7 +51,7 @@ class DigestMatch(Enum):
 
 @dataclass(slots=True)
 class Digests:
-    """The digests of one operation as configured now. `restart`: only if recorded."""
+    """An operation's current digests; `restart` is set only if one was recorded."""
 
     main: str
     secure: str
@@ -61,17 +61,17 @@ class Digests:
 
 
 class DeferredCheckKind(Enum):
-    """What the check is for."""
+    """The purpose of a deferred digest check."""
 
     ACTIVE = auto()
     """HIS-102: is the operation still the one that is configured?"""
     LAST_FAILURE = auto()
-    """HIS-45: do the failure's parameters still stand?"""
+    """HIS-45: have the parameters changed since the failure?"""
 
 
 @dataclass(frozen=True, slots=True)
 class DeferredCheck:
-    """A history entry to be compared later (HIS-45, HIS-102, ACT-10.1)."""
+    """A digest check that needs a bundle's assigned host (HIS-45, HIS-102)."""
 
     entry: HistoryOp
     check: DeferredCheckKind
@@ -108,7 +108,7 @@ def only_private_changed(
     task: str,
     interval_ms: int,
 ) -> bool:
-    """Tell whether the difference is only in parameters that are hidden (HIS-103)."""
+    """Return whether a sanitized CIB differs only in private parameters (HIS-103)."""
     if not w.sanitized:
         return False
     now = digests(w, resource, node, task, interval_ms, history_op)
@@ -129,9 +129,9 @@ def digests(
     interval_ms: int,
     history_op: HistoryOp | None,
 ) -> Digests:
-    """Return the digests of an operation as configured now, cached (HIS-105).
+    """Return the digests of the operation's current configuration (HIS-105).
 
-    The first entry asked for decides which restart list is used.
+    The result is cached, so the first `history_op` decides the restart parameters.
     """
     key = (resource.id, task, interval_ms)
     cached = node.digests.get(key)
@@ -149,7 +149,6 @@ def _compute(
     interval_ms: int,
     history_op: HistoryOp | None,
 ) -> Digests:
-    """Compute all digests of one operation."""
     own = _resource_attributes(w, resource, node)
     op = find_op(resource, task, interval_ms, include_disabled=True)
     extra: dict[str, str] = {}
@@ -181,7 +180,7 @@ def _resource_attributes(w: World, resource: Resource, node: Node) -> dict[str, 
 
 
 def has_uname_address(resource: Resource, params: dict[str, str]) -> bool:
-    """Tell whether it is a bundle connection whose address is its container's host."""
+    """Check whether it is a bundle connection whose address is its container's host."""
     return (
         resource.remote_connection
         and resource.launcher is not None
@@ -191,7 +190,7 @@ def has_uname_address(resource: Resource, params: dict[str, str]) -> bool:
 
 
 def _hashable(attributes: dict[str, str]) -> dict[str, str]:
-    """Leave out what is never part of a digest."""
+    """Drop the attributes that are never part of a digest."""
     return {
         name: value
         for name, value in attributes.items()
@@ -242,12 +241,12 @@ def _listed_private(entry: HistoryOp) -> frozenset[str]:
 
 
 def _is_fencing_parameter(name: str) -> bool:
-    """Tell whether fencing itself uses the parameter, not the device."""
+    """Return whether fencing itself uses the parameter, not the device."""
     return name.startswith("pcmk_") or name in _FENCING_OWN
 
 
 def _feature_set(entry: HistoryOp) -> tuple[int, ...]:
-    """Return the version of whoever wrote the entry; (0,) if unknown."""
+    """Return the entry's `crm_feature_set`, or (0,) if it is unknown."""
     numbers = re.findall(r"[0-9]+", entry.get("crm_feature_set") or "")
     return tuple(int(each) for each in numbers) or (0,)
 

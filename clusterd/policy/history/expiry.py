@@ -1,4 +1,4 @@
-"""Failures that are too old to count (HIS-44 to HIS-47)."""
+"""Expire failures after `failure-timeout` or a parameter change (HIS-44..47)."""
 
 from clusterd.policy.act.actions import clear_failcount
 from clusterd.policy.act.fence import fence_op
@@ -23,7 +23,7 @@ _HEALTHY = frozenset(
 
 
 def is_expired(replay: Replay, record: Record) -> bool:
-    """Decide whether an entry has expired; schedule the clearing of fail counts."""
+    """Return whether the entry has expired; clear the fail count if that is due."""
     if record.status == Status.NOT_INSTALLED:
         return False
     expired, why = _by_time(replay, record)
@@ -35,7 +35,7 @@ def is_expired(replay: Replay, record: Record) -> bool:
 
 
 def _by_time(replay: Replay, record: Record) -> tuple[bool, str]:
-    """Return whether it expired, and why fail counts are cleared, if they are."""
+    """Return (expired, reason to clear the fail count or "")."""
     w, resource, node = replay.w, replay.resource, replay.node
     timeout = seconds(resource.failure_timeout)
     if timeout <= 0 or record.change < 0:
@@ -53,7 +53,7 @@ def _by_time(replay: Replay, record: Record) -> tuple[bool, str]:
 
 
 def _awaits_fencing(replay: Replay, record: Record) -> bool:
-    """HIS-46: a lost connection is not forgotten before its node was fenced."""
+    """Return whether a lost connection must wait for its node's fencing (HIS-46)."""
     resource = replay.resource
     if resource.reconnect_interval <= 0 or not replay.w.options.fencing_enabled:
         return False
@@ -64,7 +64,7 @@ def _awaits_fencing(replay: Replay, record: Record) -> bool:
 
 
 def _parameters_changed(replay: Replay, record: Record) -> bool:
-    """Tell whether the failure belongs to parameters that are gone (HIS-45)."""
+    """Return whether the parameters have changed since the failure (HIS-45)."""
     if not record.is_last_failure or record.task not in {"start", "monitor"}:
         return False
     w, resource, node = replay.w, replay.resource, replay.node
@@ -79,7 +79,7 @@ def _parameters_changed(replay: Replay, record: Record) -> bool:
 
 
 def _clear(replay: Replay, why: str) -> None:
-    """Schedule the clearing, after any fencing of a remote node that reconnects."""
+    """Schedule clear_failcount, after any fencing of a reconnecting remote node."""
     w, resource = replay.w, replay.resource
     clear = clear_failcount(w, resource, replay.node, why)
     if not w.options.fencing_enabled or resource.reconnect_interval <= 0:

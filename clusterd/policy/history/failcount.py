@@ -1,4 +1,4 @@
-"""Fail counts: how often a resource failed on a node, and since when (02 section 7)."""
+"""Read fail counts and last-failure times from node attributes (HIS-85..90)."""
 
 import re
 
@@ -31,11 +31,11 @@ def fail_count(
     launched: bool = False,
     entry: HistoryOp | None = None,
 ) -> int:
-    """Return the fail count of `resource` on `node`, 0 to INFINITY (HIS-86 to HIS-90).
+    """Return the fail count of `resource` on `node`, 0 to INFINITY (HIS-86..90).
 
-    `effective`: an expired count is 0. `launched`: what it launches counts as well.
-    `entry` is the history entry at hand, if there is one (HIS-88). A failure that
-    blocks switches off the resource's failure-timeout for good (HIS-87).
+    With `effective`, an expired count is 0. With `launched`, the resources it launches
+    are included. `entry` is the history entry being replayed, if any (HIS-88). As a
+    side effect, a blocking failure disables the resource's failure timeout (HIS-87).
     """
     raw = _raw_count(w, resource, node)
     if raw > 0 and resource.failure_timeout > 0 and _blocks(w, resource, node, entry):
@@ -49,12 +49,12 @@ def fail_count(
 
 
 def last_failure(resource: Resource, node: Node) -> int:
-    """Return when it last failed there, in seconds since 1970; 0: never (HIS-86)."""
+    """Return the Unix time of the last failure on the node, or 0 (HIS-86)."""
     return max((_epoch(text) for text in _values(resource, node, _LAST)), default=0)
 
 
 def has_fail_counts(node: Node) -> bool:
-    """Tell whether anything failed on the node: most have no such attribute."""
+    """Return whether the node has any fail-count attribute."""
     return any(name.startswith(_COUNT) for name in node.attributes)
 
 
@@ -84,12 +84,11 @@ def _values(resource: Resource, node: Node, prefix: str) -> list[str]:
 
 
 def _epoch(text: str) -> int:
-    """Read seconds since 1970; what is no number is 0."""
     return parse_int(text) or 0
 
 
 def _expired(w: World, resource: Resource, node: Node) -> bool:
-    """HIS-89: the last failure is longer ago than the failure-timeout."""
+    """Return whether the last failure is older than `failure-timeout` (HIS-89)."""
     last = last_failure(resource, node)
     timeout = seconds(resource.failure_timeout)
     return last > 0 and timeout > 0 and w.now > last + timeout
@@ -105,13 +104,13 @@ def _blocks(w: World, resource: Resource, node: Node, entry: HistoryOp | None) -
 
 
 def _entries(w: World, resource: Resource, node: Node) -> tuple[HistoryOp, ...]:
-    """Return all that `node` remembers of `resource`."""
+    """Return the resource's recorded operations on `node`."""
     found = w.histories.get(node, {}).get(failure_name(resource))
     return found.operations if found is not None else ()
 
 
 def _failed(resource: Resource, op: Op, entry: HistoryOp) -> bool:
-    """Tell whether `entry` is a failure of the configured operation `op`."""
+    """Return whether `entry` is a failure of the configured operation `op`."""
     name, interval = op.get("name") or "", parse_interval(op.get("interval"))
     if entry.get("operation") != name or interval_of(entry) != interval:
         return False

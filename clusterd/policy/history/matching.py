@@ -1,4 +1,4 @@
-"""Which instance of an anonymous clone a node's history is about (HIS-20 to HIS-22)."""
+"""Match a history entry to a resource or anonymous clone instance (HIS-11..22)."""
 
 import re
 
@@ -19,7 +19,7 @@ def base_id(entry_id: str) -> str:
 
 
 def instance_for(w: World, clone: Resource, name: str, node: Node) -> Resource | None:
-    """Return the primitive called `name`, without number, in the clone on `node`."""
+    """Return the primitive `name` of the anonymous clone's instance on `node`."""
     chosen = _choose(clone, name, node)
     if chosen is not None and _wastes_number(w, clone, chosen, node):
         chosen = None
@@ -29,7 +29,7 @@ def instance_for(w: World, clone: Resource, name: str, node: Node) -> Resource |
 
 
 def _choose(clone: Resource, name: str, node: Node) -> Resource | None:
-    """HIS-20: the instance that is there already, else an inactive one."""
+    """Prefer the instance already on the node, then an inactive one (HIS-20)."""
     inactive: Resource | None = None
     is_duplicate = False
     for instance in clone.children:
@@ -52,14 +52,14 @@ def _locations(instance: Resource) -> set[Node]:
 
 
 def _unless_pending_elsewhere(member: Resource | None, node: Node) -> Resource | None:
-    """Return the member unless something is under way with it on another node."""
+    """Return the member unless it has a pending operation on another node."""
     if member is None or member.pending_node not in {None, node}:
         return None
     return member
 
 
 def _wastes_number(w: World, clone: Resource, chosen: Resource, node: Node) -> bool:
-    """HIS-21: keep numbers for living nodes if there is not one for every node."""
+    """Return whether a lost node would take a scarce instance number (HIS-21)."""
     return (
         not chosen.needs_fencing
         and (node.unclean or not node.online)
@@ -77,7 +77,7 @@ def _member(instance: Resource, name: str) -> Resource | None:
 
 
 def match_resource(w: World, node: Node, entry: HistoryResource) -> Resource | None:
-    """Return the primitive the entry is about; None: no operations, nothing to do."""
+    """Return the entry's primitive; None if it is unknown and has no operations."""
     found = _find(w, node, entry.id)
     if found is None:
         return new_removed(w, entry) if entry.operations else None
@@ -87,7 +87,7 @@ def match_resource(w: World, node: Node, entry: HistoryResource) -> Resource | N
 
 
 def _find(w: World, node: Node, entry_id: str) -> Resource | None:
-    """HIS-11, HIS-12."""
+    """Find the primitive by id or history name (HIS-11, HIS-12)."""
     found = find_resource(w, entry_id)
     if found is None:
         found = find_resource(w, f"{base_id(entry_id)}:0")
@@ -112,7 +112,7 @@ def _of_replica(bundle: Resource, node: Node) -> Resource | None:
 
 
 def _set_history_name(w: World, resource: Resource, name: str) -> None:
-    """HIS-13."""
+    """Record the name that the history uses for the resource (HIS-13)."""
     if resource.history_id:
         w.by_history[resource.history_id].remove(resource)
     resource.history_id = name
@@ -120,7 +120,7 @@ def _set_history_name(w: World, resource: Resource, name: str) -> None:
 
 
 def link_launched(w: World, entry: HistoryResource) -> None:
-    """Tie a removed resource to what launches it, once both are known (HIS-14)."""
+    """Link a removed resource to its launcher, if both exist (HIS-14)."""
     container = entry.get("container")
     launcher = find_resource(w, container) if container is not None else None
     launched = find_resource(w, entry.id)

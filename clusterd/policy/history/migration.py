@@ -1,4 +1,4 @@
-"""Live migrations in the history: partial, dangling, failed (02 section 9)."""
+"""Detect partial, dangling and failed live migrations in the history (HIS-115..119)."""
 
 from clusterd.model.cib import HistoryOp
 from clusterd.policy.history.active_nodes import add_active
@@ -13,15 +13,14 @@ _CHANGING = frozenset({"start", "stop", "migrate_to", "migrate_from"})
 
 
 class ResourceHistory:
-    """One resource's entries on any node; nodes are named as in migrations."""
+    """Queries one resource's history on any node, by node name (HIS-116)."""
 
     def __init__(self, w: World, resource: Resource) -> None:
-        """Look at `resource`."""
         self._w = w
         self._id = resource.history_id or resource.id
 
     def _operations(self, node_name: str) -> tuple[HistoryOp, ...]:
-        """Return what that node remembers, in document order."""
+        """Return the node's recorded operations in document order."""
         node = self._w.node(node_name)
         if node is None:
             return ()
@@ -48,7 +47,7 @@ class ResourceHistory:
         return found if (record.rc, record.status) == (Rc.OK, Status.DONE) else None
 
     def has_newer_operation(self, node_name: str, than: HistoryOp) -> bool:
-        """Tell whether it was started, stopped or migrated there since."""
+        """Return whether the node has a later start, stop or migration."""
         return any(
             each.get("operation") in _CHANGING and is_newer(each, than)
             for each in self._operations(node_name)
@@ -61,10 +60,10 @@ class ResourceHistory:
         departure: HistoryOp | None,
         arrival: HistoryOp | None,
     ) -> bool:
-        """Tell whether more is known there than the migration itself.
+        """Return whether the node's history supersedes the migration.
 
-        Compared with the arrival if it is known, but on the source with the departure:
-        call-ids of one node are more reliable than clocks of two.
+        Entries are compared with `arrival` if it is known, but on the source with
+        `departure`: call ids on one node are more reliable than the clocks of two.
         """
         than = arrival or departure
         if departure is not None and node_name.lower() == source.lower():
@@ -75,7 +74,7 @@ class ResourceHistory:
         )
 
     def _seen_stopped(self, node_name: str, than: HistoryOp) -> bool:
-        """Tell whether a monitor found it not running since."""
+        """Return whether a later monitor found the resource stopped."""
         for each in self._operations(node_name):
             if each.get("operation") == "monitor":
                 record = Record(each)
@@ -84,7 +83,7 @@ class ResourceHistory:
         return False
 
     def is_unknown_on(self, node_name: str) -> bool:
-        """Tell whether the node remembers nothing, or only that it knew nothing."""
+        """Return whether the node has no definite result for the resource."""
         return all(
             each.get("rc-code") in {None, str(int(Rc.UNKNOWN))}
             for each in self._operations(node_name)
@@ -92,7 +91,7 @@ class ResourceHistory:
 
 
 def apply_migrate_to(replay: Replay, record: Record) -> None:
-    """Judge a successful migrate_to by what both nodes know since (HIS-117)."""
+    """Interpret a successful migrate_to using both nodes' histories (HIS-117)."""
     names = _endpoints(replay, record)
     if names is None:
         return
@@ -129,19 +128,18 @@ def _endpoints(replay: Replay, record: Record) -> tuple[str, str] | None:
 
 
 def _succeeded(arrival: Record) -> bool:
-    """Tell whether it is known to have arrived."""
     return arrival.status == Status.DONE and arrival.rc == Rc.OK
 
 
 def _note_dangling(replay: Replay) -> None:
-    """Note that it arrived but was not stopped here (ACT-15)."""
+    """Record that it migrated but was not stopped on the source (ACT-15)."""
     replay.resource.role = Role.STOPPED
     replay.resource.dangling.append(replay.node)
     replay.note("migrated away, but not stopped here", "HIS-117")
 
 
 def _apply_failed_migrate_from(replay: Replay, active: Node | None) -> None:
-    """Recover from a target that failed to take it over."""
+    """Mark it failed on the target, or recover it if it is not active there."""
     if active is not None:
         add_active(replay.w, replay.resource, active, failed=True)
     else:
@@ -149,7 +147,7 @@ def _apply_failed_migrate_from(replay: Replay, active: Node | None) -> None:
 
 
 def _will_be_probed(replay: Replay, history: ResourceHistory, target: str) -> bool:
-    """Tell whether the target's history was cleaned: a probe will tell."""
+    """Return whether the target's history was cleaned, so that it will be probed."""
     node = replay.w.node(target)
     return node is not None and node.online and history.is_unknown_on(target)
 
@@ -157,7 +155,7 @@ def _will_be_probed(replay: Replay, history: ResourceHistory, target: str) -> bo
 def _apply_partial_migration(
     replay: Replay, source: str, active: Node | None, *, may_fail: bool
 ) -> None:
-    """Note a migration of which the first half is done."""
+    """Record a migration whose migrate_from has not completed."""
     resource = replay.resource
     if active is not None:
         add_active(replay.w, resource, active, failed=False)
@@ -171,13 +169,13 @@ def _apply_partial_migration(
 
 
 def _require_recovery(resource: Resource) -> None:
-    """Stop it wherever it is, and do not migrate it."""
+    """Mark it failed, so that it is stopped and not migrated."""
     resource.failed = resource.must_stop = True
     resource.allow_migrate = resource.migratable = False
 
 
 def apply_failed_migration(replay: Replay, record: Record) -> None:
-    """Judge a failed migrate_to or migrate_from."""
+    """Interpret a failed migrate_to or migrate_from."""
     names = _endpoints(replay, record)
     if names is None:
         return
@@ -215,7 +213,7 @@ def _after_failed_migrate_from(
 
 
 def _add_if_online(replay: Replay, name: str, *, failed: bool) -> None:
-    """Note that it is active on that node."""
+    """Record the resource as active on the named node, if that is online."""
     node = replay.w.node(name)
     if node is not None and node.online:
         add_active(replay.w, replay.resource, node, failed=failed)

@@ -1,4 +1,4 @@
-"""What node attributes ask for (INP-25), and transient attributes (HIS-1)."""
+"""Interpret the standby, maintenance, shutdown and terminate attributes (INP-25)."""
 
 from clusterd.model.cib import NodeState
 from clusterd.policy.unpack.attribute_sets import flatten
@@ -8,17 +8,17 @@ from clusterd.policy.world.world import World
 
 
 def apply_transient_attributes(w: World, node: Node, state: NodeState) -> None:
-    """Let transient attributes override permanent ones."""
+    """Override the node's permanent attributes with its transient ones (HIS-1)."""
     node.attributes.update(flatten(w, state.transient))
 
 
 def shutdown_requested(node: Node) -> bool:
-    """Tell whether the node asked to be shut down: anything but "0" counts."""
+    """Return whether the node asked to be shut down: anything but "0" counts."""
     return node.attributes.get("shutdown", "0") != "0"
 
 
 def termination_requested(node: Node) -> bool:
-    """Tell whether somebody asked for the node to be fenced: a boolean or number."""
+    """Return whether `terminate` requests fencing: true, or a positive number."""
     text = node.attributes.get("terminate", "")
     truth = parse_bool(text)
     if truth is not None:

@@ -1,4 +1,4 @@
-"""Everything one node remembers (HIS-10, HIS-30, HIS-33)."""
+"""Replay one node's operation history, resource by resource (HIS-10, HIS-33)."""
 
 from clusterd.model.cib import HistoryOp, HistoryResource, NodeState
 from clusterd.policy.act.actions import lrm_delete
@@ -17,9 +17,11 @@ from clusterd.policy.world.world import World
 
 
 def is_only_negative_probe(resource: Resource, entry: HistoryResource) -> bool:
-    """Tell whether a probe that found nothing is all that is remembered (HIS-51).
+    """Return whether the only operation is a probe that found it stopped (HIS-51).
 
-    Where failures expire, the age of an entry counts as well (HIS-44): not here.
+    About nine tenths of a large cluster's entries are like this, so they get a fast
+    path that compares the raw strings. It does not apply with a failure timeout, where
+    an entry's age matters (HIS-44).
     """
     return (
         len(entry.operations) == 1
@@ -29,7 +31,7 @@ def is_only_negative_probe(resource: Resource, entry: HistoryResource) -> bool:
 
 
 def apply_negative_probe(resource: Resource) -> None:
-    """Let it mean what it means: stopped, and no failure (HIS-51, HIS-58)."""
+    """Mark the resource as stopped, without a failure (HIS-51, HIS-58)."""
     resource.role = Role.STOPPED
     resource.next_role = Role.UNKNOWN
 
@@ -50,7 +52,7 @@ def _found_nothing(operation: HistoryOp) -> bool:
 def apply_shutdown_lock(
     w: World, resource: Resource, node: Node, entry: HistoryResource
 ) -> None:
-    """Lock the resource to the node it was on when that was shut down."""
+    """Restore a recorded shutdown lock, or delete it if it has expired (HIS-95)."""
     locked_at = parse_int(entry.get("shutdown-lock")) or 0
     if not w.options.shutdown_lock or locked_at == 0:
         return
@@ -82,7 +84,7 @@ def unpack_node_history(w: World, node: Node, state: NodeState) -> None:
 def _unpack_resource(
     w: World, resource: Resource, node: Node, entry: HistoryResource
 ) -> None:
-    """Go through the operations of one entry, oldest first (HIS-33)."""
+    """Replay one resource's operations, oldest first (HIS-33)."""
     remembered = resource.role
     resource.role = Role.UNKNOWN
     replay = Replay(w, resource, node)
@@ -99,7 +101,7 @@ def _unpack_resource(
 
 
 def _apply_target_role(w: World, resource: Resource) -> None:
-    """Lower the next role to what the user wants (HIS-33)."""
+    """Limit the next role to `target-role` (HIS-33)."""
     wanted = target_role(w, resource)
     if wanted != Role.UNKNOWN and (
         resource.next_role == Role.UNKNOWN or wanted < resource.next_role

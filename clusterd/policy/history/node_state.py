@@ -1,4 +1,4 @@
-"""Is a cluster node online? The decision table of INP-30 to INP-37."""
+"""Decide whether a cluster node is online, pending or must be fenced (INP-30..37)."""
 
 from dataclasses import dataclass
 
@@ -18,23 +18,23 @@ NEVER_SEEN = -1
 
 @dataclass(slots=True, frozen=True)
 class Membership:
-    """What a node state says about its node (INP-31)."""
+    """The membership attributes of a node state (INP-31)."""
 
     member: int
-    """Since when it is a member (seconds since 1970, or 1); 0: not, -1: never seen."""
+    """Unix time of joining (or 1); 0 if not a member; -1 if never seen."""
     peer: int
-    """Since when its cluster manager answers; 0: it does not."""
+    """Unix time since its controller is online (or 1); 0 if it is offline."""
     join: str
     expected: str
 
     @property
     def is_pending(self) -> bool:
-        """Tell whether the node has not been told to join the controllers yet."""
+        """Whether the node is not yet expected to be a full member."""
         return self.expected in {"", "down"}
 
 
 def read_membership(w: World, state: NodeState) -> Membership:
-    """Understand the attributes of a node state (INP-31)."""
+    """Parse the membership attributes of a node state (INP-31)."""
     return Membership(
         member=_member_since(w, state.get("in_ccm")),
         peer=_peer_since(state.get("crmd")),
@@ -65,7 +65,7 @@ def _peer_since(text: str | None) -> int:
 
 
 def decide_online(w: World, node: Node, state: NodeState) -> None:
-    """Decide whether a cluster node is online and what is wrong with it."""
+    """Set the node's online state, and request fencing if it is needed."""
     membership = read_membership(w, state)
     if shutdown_requested(node):
         node.shutdown = True
@@ -83,7 +83,7 @@ def decide_online(w: World, node: Node, state: NodeState) -> None:
 
 
 def _online_without_fencing(w: World, node: Node, membership: Membership) -> bool:
-    """INP-33."""
+    """Return whether the node is online when fencing is disabled (INP-33)."""
     if membership.member <= 0:
         return False
     if membership.peer > 0:
@@ -94,7 +94,7 @@ def _online_without_fencing(w: World, node: Node, membership: Membership) -> boo
 
 
 def _check_with_fencing(w: World, node: Node, membership: Membership) -> None:
-    """INP-34: fence what misbehaves, keep what is joining in standby."""
+    """Fence a node in an unexpected state; mark a joining one pending (INP-34)."""
     if membership.member == NEVER_SEEN:
         fence(w, node, "peer has not been seen by the cluster")
     elif membership.join == "banned":
@@ -120,7 +120,7 @@ def _terminate(w: World, node: Node, membership: Membership) -> None:
 
 
 def _handle_pending(w: World, node: Node, membership: Membership) -> None:
-    """Give a node that is about to join its time."""
+    """Mark a joining node pending, or fence it after `node-pending-timeout`."""
     if _pending_too_long(w, membership):
         fence(w, node, "peer pending timed out on joining the process group")
     elif membership.member > 0 or membership.peer > 0:
@@ -134,7 +134,7 @@ def _mark_pending(node: Node) -> None:
 
 
 def _pending_too_long(w: World, membership: Membership) -> bool:
-    """INP-35; a deadline that lies ahead is a recheck time."""
+    """Check `node-pending-timeout`; a future deadline sets the recheck (INP-35)."""
     timeout = seconds(w.options.node_pending_timeout)
     if timeout <= 0 or membership.member <= 0 or membership.peer > 0:
         return False

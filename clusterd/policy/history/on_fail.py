@@ -1,4 +1,4 @@
-"""What a failed operation means for its resource: on-fail (HIS-60 to HIS-65)."""
+"""Resolve the `on-fail` policy of a failed operation (HIS-60..65)."""
 
 from enum import IntEnum
 
@@ -12,7 +12,7 @@ from clusterd.policy.world.world import World
 
 
 class OnFail(IntEnum):
-    """Answers to a failure, the weakest first (HIS-56.2)."""
+    """Responses to a failure, from least to most severe (HIS-56.2)."""
 
     IGNORE = 0
     DEMOTE = 1
@@ -42,7 +42,7 @@ _NOT_FOR_STOP = frozenset({"standby", "demote", "stop"})
 
 
 def resolve_on_fail(w: World, resource: Resource, record: Record) -> OnFail:
-    """Return the answer to a failure of that operation."""
+    """Return the effective on-fail policy of the recorded operation."""
     task, interval = record.task, record.interval
     if task == "lrm_delete":
         return OnFail.IGNORE
@@ -75,14 +75,14 @@ def _configured(
 
 
 def _may_demote(task: str, interval: int, meta: dict[str, str]) -> bool:
-    """Tell whether "demote" is an answer to a failure of that operation."""
+    """Return whether `on-fail=demote` is valid for the operation."""
     if task == "promote":
         return True
     return task == "monitor" and interval > 0 and _is_promoted(meta.get("role"))
 
 
 def _of_promoted_monitor(resource: Resource) -> str | None:
-    """Return the on-fail of the last monitor of the promoted role; demote is none."""
+    """Return the last on-fail other than demote among the Promoted monitors."""
     found = None
     for op in resource.ops:
         value = op.get("on-fail")
@@ -94,7 +94,7 @@ def _of_promoted_monitor(resource: Resource) -> str | None:
 
 
 def _is_promoted(role: str | None) -> bool:
-    """Tell whether a text names the promoted role."""
+    """Return whether a text names the promoted role."""
     try:
         return parse_role(role) == Role.PROMOTED
     except ValueError:
@@ -102,7 +102,7 @@ def _is_promoted(role: str | None) -> bool:
 
 
 def _needs_reset(resource: Resource, record: Record) -> bool:
-    """HIS-63: losing the connection means losing sight of the remote node."""
+    """Return whether the failure means a lost remote connection (HIS-63)."""
     return (
         resource.remote_connection
         and resource.launcher is None
@@ -112,7 +112,7 @@ def _needs_reset(resource: Resource, record: Record) -> bool:
 
 
 def _default(w: World, resource: Resource, record: Record) -> OnFail:
-    """HIS-64."""
+    """Return the default policy (HIS-64)."""
     if resource.launcher is not None:
         return OnFail.RESTART_CONTAINER
     if _needs_reset(resource, record):
@@ -123,7 +123,7 @@ def _default(w: World, resource: Resource, record: Record) -> OnFail:
 
 
 def role_after_failure(resource: Resource, record: Record, on_fail: OnFail) -> Role:
-    """Return the role the resource shall have after the failure (HIS-65)."""
+    """Return the resource's next role after the failure (HIS-65)."""
     if on_fail is OnFail.STOP:
         return Role.STOPPED
     if on_fail is OnFail.RESET_REMOTE and resource.reconnect_interval > 0:

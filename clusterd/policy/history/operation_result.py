@@ -1,4 +1,4 @@
-"""What a failed operation leaves behind (HIS-55, HIS-56)."""
+"""Apply one recorded operation result to a resource's state (HIS-40..59)."""
 
 from clusterd.policy.act.actions import required_stop
 from clusterd.policy.history.bans import ban, ban_all, ban_target, reset_to_banned
@@ -12,11 +12,11 @@ from clusterd.policy.world.enums import Role
 from clusterd.policy.world.resource import Resource
 
 _PERMANENT_POLICIES = frozenset({OnFail.STOP, OnFail.BAN, OnFail.STANDBY, OnFail.FENCE})
-"""Answers to a failure that a later success does not undo."""
+"""On-fail policies that a later success does not cancel."""
 
 
 def _apply_success(replay: Replay, record: Record, rc: int) -> None:
-    """Set the role a success with result `rc` means; it may undo past failures."""
+    """Set the role after a success, which may cancel earlier failures (HIS-58)."""
     if rc == Rc.NOT_INSTALLED or (record.is_masked and not replay.in_bundle):
         replay.resource.role = Role.STOPPED
     elif rc == Rc.NOT_RUNNING or _apply_successful_task(replay, record):
@@ -24,7 +24,7 @@ def _apply_success(replay: Replay, record: Record, rc: int) -> None:
 
 
 def _apply_successful_task(replay: Replay, record: Record) -> bool:
-    """Set the role; tell whether past failures are undone."""
+    """Set the role; return whether earlier failures are cancelled."""
     resource = replay.resource
     match record.task:
         case "monitor":
@@ -50,13 +50,13 @@ def _apply_successful_task(replay: Replay, record: Record) -> bool:
 
 
 def _raise_to_active(replay: Replay) -> None:
-    """Take it for running, unless its role says more."""
+    """Raise the role to at least Started."""
     if replay.resource.role < Role.STARTED:
         replay.set_active()
 
 
 def _clear_failure(replay: Replay) -> None:
-    """Undo the answer to a past failure, if it can be undone."""
+    """Cancel the recovery from an earlier failure, if its policy allows that."""
     if replay.on_fail in _PERMANENT_POLICIES:
         return
     reconnects = replay.resource.reconnect_interval > 0
@@ -67,7 +67,7 @@ def _clear_failure(replay: Replay) -> None:
 
 
 def _apply_failure(replay: Replay, outcome: Outcome) -> None:
-    """Act on a failure, or pretend success if it is to be ignored (HIS-56)."""
+    """Apply a failure, or treat it as a success if it is ignored (HIS-56)."""
     on_fail = resolve_on_fail(replay.w, replay.resource, outcome.record)
     stop_for_launcher = (
         on_fail is OnFail.RESTART_CONTAINER and outcome.record.task == "stop"
@@ -84,7 +84,7 @@ def _apply_failure(replay: Replay, outcome: Outcome) -> None:
 
 
 def _apply_not_installed(replay: Replay, outcome: Outcome) -> None:
-    """Act on an agent that is missing: it cannot be ignored (HIS-55)."""
+    """Apply a missing agent, which `on-fail=ignore` cannot hide (HIS-55)."""
     on_fail = resolve_on_fail(replay.w, replay.resource, outcome.record)
     if on_fail is OnFail.IGNORE:
         replay.on_fail = OnFail.BAN
@@ -94,7 +94,7 @@ def _apply_not_installed(replay: Replay, outcome: Outcome) -> None:
 
 
 def _ignore_failure(replay: Replay, outcome: Outcome, on_fail: OnFail) -> None:
-    """Take the failure for what was expected."""
+    """Treat the failure as the expected result."""
     _apply_success(replay, outcome.record, outcome.record.expected)
     replay.resource.failures_ignored = True
     replay.note(f"failure of {outcome.record.key} ignored", "HIS-56")
@@ -103,7 +103,7 @@ def _ignore_failure(replay: Replay, outcome: Outcome, on_fail: OnFail) -> None:
 
 
 def _record_failure(replay: Replay, outcome: Outcome, on_fail: OnFail) -> None:
-    """Take the failure for what it is (HIS-56.1 to HIS-56.5)."""
+    """Record the failure and update the roles (HIS-56.1 to HIS-56.5)."""
     record = outcome.record
     replay.last_failure = record
     replay.on_fail = max(replay.on_fail, on_fail)
@@ -118,7 +118,7 @@ def _record_failure(replay: Replay, outcome: Outcome, on_fail: OnFail) -> None:
 
 
 def _apply_failed_task(replay: Replay, outcome: Outcome, on_fail: OnFail) -> None:
-    """HIS-56.3: what is special about the task that failed."""
+    """Apply the effects that depend on the failed task (HIS-56.3)."""
     match outcome.record.task:
         case "stop":
             ban(replay.w, replay.resource, replay.node, "stop failed (HIS-56)")
@@ -133,7 +133,7 @@ def _apply_failed_task(replay: Replay, outcome: Outcome, on_fail: OnFail) -> Non
 
 
 def _after_failed_demote(resource: Resource, outcome: Outcome, on_fail: OnFail) -> None:
-    """Leave the promoted role, unless nothing may be done about it."""
+    """Leave the promoted role, unless the policy is to block."""
     if on_fail is OnFail.BLOCK:
         resource.role = Role.PROMOTED
         resource.next_role = Role.STOPPED
@@ -156,7 +156,7 @@ def _limit_next_role(replay: Replay, record: Record, on_fail: OnFail) -> None:
 
 
 def apply_operation(replay: Replay, record: Record) -> None:
-    """Let one operation change the resource's state; later ones come after it."""
+    """Update the resource's state from one operation. Call it oldest first."""
     if not record.usable:
         return
     outcome = remap(replay, record, expired=is_expired(replay, record))
@@ -169,7 +169,7 @@ def apply_operation(replay: Replay, record: Record) -> None:
 
 
 def _apply_masked_probe(replay: Replay, record: Record) -> None:
-    """HIS-53: not running, and cannot run there."""
+    """Treat the resource as stopped and ban it from the node (HIS-53)."""
     _apply_success(replay, record, record.expected)
     replay.note(f"probe returned {record.rc}", "HIS-53")
     banned = ban_target(replay.resource)
@@ -177,7 +177,7 @@ def _apply_masked_probe(replay: Replay, record: Record) -> None:
 
 
 def _apply_outcome(replay: Replay, outcome: Outcome) -> None:
-    """Act on the status that counts."""
+    """Dispatch on the remapped execution status."""
     match outcome.status:
         case Status.PENDING:
             _apply_pending(replay, outcome.record)
@@ -193,14 +193,14 @@ def _apply_outcome(replay: Replay, outcome: Outcome) -> None:
 
 
 def _fail_connection(replay: Replay) -> None:
-    """HIS-55: nobody answers behind a connection that was thought to be fine."""
+    """Fail the managed connection of a node that was unreachable (HIS-55)."""
     connection = replay.node.connection
     if connection is not None and connection.managed:
         connection.failed = connection.must_stop = True
 
 
 def _apply_pending(replay: Replay, record: Record) -> None:
-    """HIS-54: it may have happened, or be happening."""
+    """Assume that a pending operation may have taken effect (HIS-54)."""
     if _failed_since(replay, record):
         return
     resource = replay.resource
@@ -219,7 +219,7 @@ def _apply_pending(replay: Replay, record: Record) -> None:
 
 
 def _failed_since(replay: Replay, record: Record) -> bool:
-    """Tell whether a failure of the same operation is at least as recent."""
+    """Return whether a failure of the same operation is at least as recent."""
     failure = replay.last_failure
     return (
         failure is not None

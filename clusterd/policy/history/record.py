@@ -1,4 +1,4 @@
-"""One remembered operation with its texts understood (HIS-40 to HIS-43)."""
+"""Parse recorded operations and sort them by age (HIS-30..43)."""
 
 from collections.abc import Sequence
 from enum import IntEnum
@@ -19,14 +19,14 @@ CONSIDERED = frozenset(
         "asyncmon",
     }
 )
-"""Operations that say something about a resource's state (HIS-40)."""
+"""Operations that affect a resource's state (HIS-40)."""
 OLDER = -1
 EQUAL = 0
 NEWER = 1
 
 
 class Status(IntEnum):
-    """What became of an operation, apart from its result (HIS-40)."""
+    """The execution status of an operation (`op-status`, HIS-40)."""
 
     PENDING = -1
     DONE = 0
@@ -44,7 +44,7 @@ class Status(IntEnum):
 
 
 class Rc(IntEnum):
-    """Results of resource agents that mean something here."""
+    """The OCF exit codes that the scheduler distinguishes."""
 
     OK = 0
     INVALID_PARAMETER = 2
@@ -61,7 +61,7 @@ class Rc(IntEnum):
 
 
 class Record:
-    """A history entry. `rc` and `status` are as recorded, None if unusable."""
+    """A parsed history entry. `rc` and `status` are None if they are invalid."""
 
     __slots__ = (
         "call_id",
@@ -76,7 +76,6 @@ class Record:
     )
 
     def __init__(self, entry: HistoryOp) -> None:
-        """Read the texts of the entry."""
         get = entry.attributes.get
         self.entry = entry
         self.id = get("id") or ""
@@ -98,7 +97,7 @@ class Record:
 
     @property
     def usable(self) -> bool:
-        """Tell whether it says anything about the resource's state (HIS-40)."""
+        """Whether the entry is valid and affects the resource's state (HIS-40)."""
         return (
             bool(self.id)
             and self.task in CONSIDERED
@@ -111,25 +110,25 @@ class Record:
 
     @property
     def is_probe(self) -> bool:
-        """Tell whether it is a monitor that does not recur (HIS-42)."""
+        """Whether it is a monitor that does not recur (HIS-42)."""
         return self.task == "monitor" and self.interval == 0
 
     @property
     def is_masked(self) -> bool:
-        """Tell whether it is a masked probe failure (HIS-43)."""
+        """Whether it is a masked probe failure (HIS-43)."""
         return (
             self.rc in _CANNOT_RUN or self.status == Status.NOT_INSTALLED
         ) and self.is_probe
 
     @property
     def is_last_failure(self) -> bool:
-        """Tell whether it is the extra entry of the most recent failure."""
+        """Whether it is the extra entry of the most recent failure."""
         return self.id.endswith("_last_failure_0")
 
 
 _LAST_STATUS = max(Status)
 _CANNOT_RUN = frozenset({Rc.NOT_INSTALLED, Rc.INVALID_PARAMETER})
-"""Results of a probe that say no more than that nothing runs (HIS-43)."""
+"""Exit codes of a masked probe failure (HIS-43)."""
 
 
 def interval_of(entry: HistoryOp) -> int:
@@ -149,35 +148,34 @@ def _expected(transition_key: str | None) -> int:
 
 
 def _number(text: str | None, default: int) -> int:
-    """Read an integer."""
     number = parse_int(text)
     return default if number is None else number
 
 
 def oldest_first(operations: Sequence[HistoryOp]) -> list[Record]:
     """Sort the operations of one history entry, given in document order (HIS-30)."""
-    if len(operations) == 1:  # A probe is all that most nodes remember.
+    if len(operations) == 1:  # The common case: a single probe.
         return [Record(operations[0])]
     latest_first = [Record(each) for each in operations][::-1]
     return sorted(latest_first, key=cmp_to_key(_compare_on_one_node))
 
 
 def is_newer(a: HistoryOp, b: HistoryOp) -> bool:
-    """Tell whether `a` happened after `b`."""
+    """Return whether `a` happened after `b`."""
     return compare(Record(a), Record(b)) == NEWER
 
 
 def _compare_on_one_node(a: Record, b: Record) -> int:
-    """Compare entries of one history: one that does not say where was there, too."""
+    """Compare entries of one history; a missing `on_node` means the same node."""
     ours, theirs = a.entry.get("on_node"), b.entry.get("on_node")
     somewhere = ours is None or theirs is None
     return compare(a, b, same_node=somewhere or ours == theirs)
 
 
 def compare(a: Record, b: Record, *, same_node: bool | None = None) -> int:
-    """Compare by age: OLDER, EQUAL or NEWER is what `a` is to `b` (HIS-32).
+    """Return whether `a` is OLDER than, EQUAL to or NEWER than `b` (HIS-32).
 
-    `same_node`: whether one node recorded both; None: as the entries say.
+    `same_node` says whether one node recorded both; by default `on_node` decides.
     """
     if same_node is None:
         same_node = a.entry.get("on_node") == b.entry.get("on_node")
@@ -204,7 +202,7 @@ def _by_change(a: Record, b: Record) -> int:
 
 
 def _by_transition(a: Record, b: Record) -> int:
-    """Compare when one is pending: by the transition that ordered them."""
+    """Compare by transition number, for when one operation is pending."""
     ours, theirs = _transition(a), _transition(b)
     if ours is None or theirs is None:
         return EQUAL

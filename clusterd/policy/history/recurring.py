@@ -1,4 +1,4 @@
-"""Which remembered operations still count: recurring ones that run (HIS-80, HIS-81)."""
+"""Find the recurring operations that are still running (HIS-80, HIS-81)."""
 
 from collections.abc import Sequence
 
@@ -14,7 +14,7 @@ _FOUND_RUNNING = frozenset({Rc.OK, Rc.PROMOTED})
 
 
 def start_and_stop(records: Sequence[Record]) -> tuple[int, int]:
-    """Return positions of what counts as last start and last stop, -1 for none."""
+    """Return the indexes of the effective last start and stop; -1 for none."""
     start = stop = change = found = -1
     for position, record in enumerate(records):
         if record.task == "stop" and record.status == Status.DONE:
@@ -33,7 +33,7 @@ def start_and_stop(records: Sequence[Record]) -> tuple[int, int]:
 def create_running_recurring(
     w: World, resource: Resource, node: Node, records: Sequence[Record]
 ) -> None:
-    """Create optional actions for recurring operations that run (HIS-81)."""
+    """Create an optional action for each running recurring operation (HIS-81)."""
     if not node.online:
         return
     start, stop = start_and_stop(records)

@@ -1,4 +1,4 @@
-"""What a recorded result amounts to here (HIS-48 to HIS-52, HIS-57)."""
+"""Classify an exit code as success or a soft, hard or fatal error (HIS-48..52)."""
 
 from dataclasses import dataclass
 
@@ -11,7 +11,7 @@ from clusterd.policy.world.enums import Role
 
 @dataclass(slots=True, eq=False)
 class Outcome:
-    """A usable entry with the status and result that count."""
+    """A history entry with its effective execution status and exit code."""
 
     record: Record
     status: int
@@ -23,13 +23,13 @@ _DEGRADED: dict[int, int] = {
     Rc.DEGRADED: Rc.OK,
     Rc.DEGRADED_PROMOTED: Rc.PROMOTED,
 }
-"""HIS-48: it works, but not well."""
+"""Degraded exit codes and the healthy codes they count as (HIS-48)."""
 _BY_RESULT = frozenset({Status.DONE, Status.ERROR})
 _NODE_FATAL = frozenset({Status.NO_FENCE_DEVICE, Status.NO_SECRETS})
 
 
 def remap(replay: Replay, record: Record, *, expired: bool) -> Outcome:
-    """Decide which status and result count; results may set the role at once."""
+    """Return the effective status and exit code; some codes also set the role."""
     assert record.status is not None
     outcome = Outcome(record, record.status, _effective(record), expired)
     if record.is_masked and not replay.in_bundle:
@@ -42,13 +42,13 @@ def remap(replay: Replay, record: Record, *, expired: bool) -> Outcome:
 
 
 def _effective(record: Record) -> int:
-    """HIS-48: what works badly works."""
+    """Return the exit code, with degraded mapped to healthy (HIS-48)."""
     assert record.rc is not None
     return _DEGRADED.get(record.rc, record.rc)
 
 
 def _by_result(replay: Replay, outcome: Outcome) -> None:
-    """HIS-51: the result decides, compared with what was expected."""
+    """Derive the status from the actual and expected exit codes (HIS-51)."""
     as_expected = outcome.rc == outcome.record.expected
     found_by_probe = outcome.record.is_probe and not as_expected
     outcome.status = Status.DONE if as_expected else Status.ERROR
@@ -72,7 +72,7 @@ def _by_result(replay: Replay, outcome: Outcome) -> None:
 
 
 def _not_running(replay: Replay, outcome: Outcome) -> None:
-    """Take "not running" for a fact, not a failure, where it may be one."""
+    """Accept "not running" if probed, expected, or the resource is unmanaged."""
     resource, record = replay.resource, outcome.record
     if record.is_probe or outcome.rc == record.expected or not resource.managed:
         outcome.status = Status.DONE
@@ -82,7 +82,7 @@ def _not_running(replay: Replay, outcome: Outcome) -> None:
 
 
 def _by_error(replay: Replay, outcome: Outcome) -> None:
-    """Sort errors by how far they reach."""
+    """Classify an error as soft, hard or fatal."""
     match outcome.rc:
         case Rc.NOT_CONFIGURED:
             outcome.status = Status.FATAL_ERROR
@@ -99,7 +99,7 @@ def _by_error(replay: Replay, outcome: Outcome) -> None:
 
 
 def _block_if_unrecoverable(replay: Replay, record: Record) -> None:
-    """HIS-57: a stop that cannot work, on a node that cannot be fenced."""
+    """Block the resource if its stop failed and fencing is impossible (HIS-57)."""
     if record.task == "stop" and not can_fence(replay.w, replay.node):
         replay.resource.managed = False
         replay.resource.blocked = True
@@ -107,7 +107,7 @@ def _block_if_unrecoverable(replay: Replay, record: Record) -> None:
 
 
 def is_ignored_as_expired(replay: Replay, outcome: Outcome) -> bool:
-    """Decide whether an expired entry is left out (HIS-52)."""
+    """Return whether an expired entry is skipped (HIS-52)."""
     record, node = outcome.record, replay.node
     if not outcome.expired:
         return False

@@ -1,4 +1,4 @@
-"""Remote and guest nodes: their state follows from their connection (02 section 10)."""
+"""Derive a remote or guest node's state from its connection (HIS-110, HIS-113)."""
 
 from clusterd.model.cib import NodeState
 from clusterd.policy.history.node_attributes import (
@@ -43,12 +43,11 @@ def _apply_failures(node: Node, connection: Resource) -> None:
 
 
 def _is_stopped(resource: Resource) -> bool:
-    """Tell whether it is known not to run."""
     return resource.role == Role.STOPPED
 
 
 def _host_is_lost(connection: Resource) -> bool:
-    """Tell whether the only host of the connection is offline and unclean."""
+    """Return whether the only host of the connection is offline and unclean."""
     if len(connection.active) != 1:
         return False
     host = connection.active[0]
@@ -56,7 +55,7 @@ def _host_is_lost(connection: Resource) -> bool:
 
 
 def apply_remote_attributes(w: World, node: Node, state: NodeState) -> None:
-    """Read the attributes of such a node from its node state (HIS-113)."""
+    """Apply a remote or guest node's transient attributes (HIS-113)."""
     if not node.needs_reset:
         node.unclean = False
         node.seen = True

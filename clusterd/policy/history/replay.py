@@ -1,4 +1,4 @@
-"""Where the reading of one resource's history on one node stands."""
+"""The state carried along while one resource's history on one node is replayed."""
 
 from dataclasses import dataclass
 
@@ -12,27 +12,27 @@ from clusterd.policy.world.world import World
 
 @dataclass(slots=True, eq=False)
 class Replay:
-    """HIS-33: what is carried from operation to operation, besides the role."""
+    """The resource and node being replayed, and the failures so far (HIS-33)."""
 
     w: World
     resource: Resource
     node: Node
     on_fail: OnFail = OnFail.IGNORE
-    """F: the strongest answer to a failure that has not been cleared."""
+    """The most severe policy among the failures that are still in effect."""
     last_failure: Record | None = None
 
     @property
     def in_bundle(self) -> bool:
-        """Tell whether the resource is part of a bundle."""
+        """Whether the resource is part of a bundle."""
         return self.resource.bundle is not None
 
     def set_active(self) -> None:
-        """HIS-59: it runs, in the lowest role in which it can."""
+        """Set the lowest active role: Started, or Unpromoted (HIS-59)."""
         promotable = self.resource.top_below_bundle.promotable
         self.resource.role = Role.UNPROMOTED if promotable else Role.STARTED
 
     def note(self, text: str, rule: str) -> None:
-        """Tell people what was made of the history."""
+        """Record a remark about the resource for `explain`."""
         if self.w.trail:
             where = f"{self.resource.history_id or self.resource.id}"
             self.resource.notes.append((text, rule, f"{where} on {self.node.name}"))

@@ -1,4 +1,4 @@
-"""What becomes of a resource after its operations on one node (HIS-66 to HIS-71)."""
+"""Finalize a resource's state on a node and start its recovery (HIS-66..71)."""
 
 from clusterd.policy.act.actions import demote, required_stop, stop_key
 from clusterd.policy.act.fence import fence
@@ -14,7 +14,7 @@ from clusterd.policy.world.world import World
 
 
 def finalize_resource_state(replay: Replay) -> None:
-    """Draw the conclusions from role and failures."""
+    """Act on the role and failures that the replay has found."""
     resource, node = replay.resource, replay.node
     known_active = resource.role > Role.STOPPED
     _note_probed(resource, node)
@@ -34,7 +34,7 @@ def finalize_resource_state(replay: Replay) -> None:
 
 
 def _note_probed(resource: Resource, node: Node) -> None:
-    """HIS-66: its state there is known, and so is that of its clone."""
+    """Mark the node probed for the resource and its anonymous clone (HIS-66)."""
     if resource.role == Role.UNKNOWN:
         return
     each: Resource | None = resource
@@ -46,7 +46,7 @@ def _note_probed(resource: Resource, node: Node) -> None:
 
 
 def _fence_lost_node(replay: Replay) -> None:
-    """HIS-67: it is active where nobody can reach it."""
+    """Fence an offline node on which the resource is active (HIS-67)."""
     w, resource, node = replay.w, replay.resource, replay.node
     connection = node.connection
     if node.is_guest:
@@ -64,7 +64,7 @@ def _fence_lost_node(replay: Replay) -> None:
 
 
 def _apply_on_fail(replay: Replay, on_fail: OnFail, *, known_active: bool) -> None:
-    """HIS-68: carry out the answer to the failure."""
+    """Carry out the on-fail policy (HIS-68)."""
     w, resource, node = replay.w, replay.resource, replay.node
     match on_fail:
         case OnFail.IGNORE:
@@ -88,7 +88,7 @@ def _apply_on_fail(replay: Replay, on_fail: OnFail, *, known_active: bool) -> No
 
 
 def _recover(replay: Replay, on_fail: OnFail, *, known_active: bool) -> None:
-    """Stop it, or what it runs in, to start it anew."""
+    """Require a stop of the resource or its launcher, so that it restarts."""
     w, resource, node = replay.w, replay.resource, replay.node
     launcher = resource.launcher
     if known_active or on_fail is not OnFail.RESTART:
@@ -126,7 +126,7 @@ def _mark_failed_remote_seen(w: World, resource: Resource) -> None:
 
 
 def _note_active(replay: Replay, on_fail: OnFail) -> None:
-    """HIS-70 for what is active."""
+    """Record the resource as active, and as failed if recovery is due (HIS-70)."""
     resource = replay.resource
     failed = replay.on_fail is not OnFail.IGNORE
     add_active(replay.w, resource, replay.node, failed=failed)
@@ -138,13 +138,13 @@ def _note_active(replay: Replay, on_fail: OnFail) -> None:
 
 
 def _forget_history_name(w: World, resource: Resource) -> None:
-    """Old histories name instances by number: such a name means nothing here."""
+    """Drop a numbered history name, which only old status formats use."""
     w.by_history[resource.history_id].remove(resource)
     resource.history_id = ""
 
 
 def _make_stops_optional(resource: Resource, node: Node) -> None:
-    """Make stops optional again: it is not active there."""
+    """Make the stops on a node where the resource is inactive optional again."""
     for action in find_actions(resource, stop_key(resource), node):
         action.optional = True
 

@@ -1,4 +1,4 @@
-"""The status section in passes: nodes, then histories (HIS-1 to HIS-6)."""
+"""Read the CIB's status section: node states, then histories (HIS-1..6)."""
 
 from clusterd.model.cib import NodeState
 from clusterd.policy.act.actions import required_stop
@@ -22,10 +22,10 @@ from clusterd.policy.world.world import World
 
 
 def unpack_status(w: World) -> None:
-    """Read the status section into roles, failures and node states.
+    """Read the status section into node states, roles and failures.
 
-    Histories of nodes that depend on others, and of nodes that are offline, come
-    late: running instances of anonymous clones get the low numbers (HIS-5).
+    The histories of remote, guest and offline nodes are read late, so that running
+    instances of anonymous clones get the low numbers (HIS-5).
     """
     for state in w.cib.node_states:
         _unpack_node_state(w, state)
@@ -37,7 +37,7 @@ def unpack_status(w: World) -> None:
 
 
 def _unpack_node_state(w: World, state: NodeState) -> None:
-    """HIS-1: whose state it is, and what it says about the node itself."""
+    """Match a node state to its node and read the node's own status (HIS-1)."""
     node = _node_of(w, state)
     if node is None or not _index_state(w, node, state):
         return
@@ -49,7 +49,7 @@ def _unpack_node_state(w: World, state: NodeState) -> None:
 
 
 def _index_state(w: World, node: Node, state: NodeState) -> bool:
-    """Make the node's state findable; only its first state counts."""
+    """Index the node's state and histories; return False for a duplicate state."""
     if node in w.states:
         return w.states[node] is state
     w.states[node] = state
@@ -74,22 +74,22 @@ def _node_of(w: World, state: NodeState) -> Node | None:
 
 
 def _unpack_cluster_node(w: World, node: Node, state: NodeState) -> None:
-    """Read what makes a cluster node usable."""
+    """Read a cluster node's attributes and membership."""
     node.unclean = False
     node.seen = True
     apply_transient_attributes(w, node, state)
     apply_standby(node)
     apply_maintenance(node)
     decide_online(w, node, state)
-    suicidal = w.options.no_quorum_policy is QuorumPolicy.FENCE
-    if node.online and suicidal and not w.quorate:
+    self_fencing = w.options.no_quorum_policy is QuorumPolicy.FENCE
+    if node.online and self_fencing and not w.quorate:
         fence(w, node, "cluster does not have quorum")
 
 
 def _unpack_histories(w: World, *, all_nodes: bool) -> bool:
-    """Make one round over the histories that can be read; tell if any was (HIS-2).
+    """Read every history that is ready; return whether there was any (HIS-2).
 
-    A removed connection that was found by now makes its node known.
+    Nodes are looked up on each pass, because a removed connection can add one.
     """
     progressed = False
     for state in w.cib.node_states:
@@ -108,7 +108,7 @@ def _unpack_histories(w: World, *, all_nodes: bool) -> bool:
 
 
 def _is_readable(w: World, node: Node) -> bool:
-    """Tell whether enough is known to read the node's history (HIS-2)."""
+    """Return whether enough is known to read the node's history (HIS-2)."""
     connection = node.connection
     if not node.is_remote:
         options = w.options
@@ -122,14 +122,14 @@ def _is_readable(w: World, node: Node) -> bool:
 
 
 def _stop_containers(w: World) -> None:
-    """HIS-6: recover the containers whose inside failed."""
+    """Stop the bundle containers with a failure inside (HIS-6)."""
     for container in w.stop_containers:
         required_stop(w, container, current_node(w, container))
     w.stop_containers.clear()
 
 
 def _finalize_remote_nodes(w: World) -> None:
-    """HIS-6: nodes that shut down, and nodes without a history."""
+    """Handle remote nodes that shut down or have no history (HIS-6)."""
     for node in w.nodes:
         if not node.is_remote:
             continue

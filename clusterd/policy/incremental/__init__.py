@@ -1,1 +1,1 @@
-"""A decision after a small change, at the price of the change."""
+"""Incremental scheduling: recompute only the resources that a change affects."""

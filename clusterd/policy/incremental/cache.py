@@ -1,4 +1,4 @@
-"""What one decision leaves behind for the next."""
+"""The cache that one scheduler run passes to the next."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -8,12 +8,12 @@ from clusterd.model.cib import Cib
 from clusterd.policy.incremental.dependencies import Dependencies
 
 NodeFacts: TypeAlias = tuple[object, ...]
-"""All that a node is to the resources, but for what counts their failures."""
+"""A node's state and attributes, except for its fail counts."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StableResource:
-    """A top-level resource for which there was nothing to do, for its own reasons."""
+    """A top-level resource that needed no action, independently of the others."""
 
     priority: int
     counts: tuple[tuple[str, int], ...]
@@ -22,7 +22,7 @@ class StableResource:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DecisionCache:
-    """The input of a decision and what of its outcome may stand. Immutable."""
+    """A decision's input and its reusable results. Immutable."""
 
     cib: Cib
     now: float

@@ -1,4 +1,4 @@
-"""`decide_again`: a decision that leaves out what has not changed."""
+"""Run the scheduler on the changed resources only, or fall back to a full run."""
 
 from dataclasses import dataclass
 
@@ -24,14 +24,14 @@ from clusterd.policy.world.world import World
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class IncrementalDecision:
-    """What was decided, and what the next decision may rely on."""
+    """A decision, with the cache for the next one."""
 
     decision: Decision
-    """Its world holds the resources that were decided about, no others."""
+    """Its working set contains only the resources that were recomputed."""
     memory: DecisionCache | None
-    """None: the next decision is about everything."""
+    """None if the next decision must be a full one."""
     skipped: frozenset[str]
-    """Top-level resources that nothing has to be done about, as before."""
+    """The top-level resources that were skipped because they are stable."""
 
 
 def decide_incrementally(
@@ -42,9 +42,10 @@ def decide_incrementally(
     trail: bool = True,
     sanitized: bool = False,
 ) -> IncrementalDecision:
-    """Decide what shall be done, about what changed since `memory` if that suffices.
+    """Recompute what has changed since `memory`, or everything if that is unsafe.
 
-    Actions, their order, summary and recheck are those of `decide(cib, now)`.
+    The actions, their order, the summary and the recheck time equal those of
+    `decide(cib, now)`.
     """
     when = decision_time(cib, now)
     if memory is not None and memory.sanitized is sanitized and when >= memory.now:
@@ -59,7 +60,7 @@ def decide_incrementally(
 
 
 def _build_cache(decision: Decision) -> DecisionCache | None:
-    """Return the memory of a decision about everything, if it is of use."""
+    """Return the cache for a full decision, or None if nothing can be skipped."""
     w = decision.world
     if not is_local(w) or not ignores_failures(w.cib):
         return None
@@ -88,7 +89,7 @@ def _new_cache(
 def _decide_partially(
     cib: Cib, now: float, memory: DecisionCache, *, trail: bool
 ) -> IncrementalDecision:
-    """Decide about what changed or is unsettled. Raises Doubt if that will not do."""
+    """Recompute changed and unstable resources. Raises FullDecisionRequiredError."""
     old = memory.cib
     if not same_global_config(old, cib):
         raise FullDecisionRequiredError
@@ -119,7 +120,7 @@ def _decide_partially(
 
 
 def _check(w: World, memory: DecisionCache, *, order_ambiguous: bool) -> None:
-    """Raise Doubt if the part turned out to matter to the others, or they to it."""
+    """Require a full decision if the recomputed and skipped resources interact."""
     if (
         not is_local(w)
         or facts_of_nodes(w) != memory.nodes

@@ -1,4 +1,4 @@
-"""Which resources a decision has to see together."""
+"""Group resources that constraints connect, which must be scheduled together."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -23,28 +23,28 @@ _SIDES = ("rsc", "with-rsc", "first", "then")
 
 
 class FullDecisionRequiredError(Exception):
-    """It cannot be told what depends on what: everything is decided anew."""
+    """A change's effects cannot be bounded, so all resources must be recomputed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Dependencies:
-    """The top-level resources, and which of them constraints tie together."""
+    """The top-level resources and their connected components."""
 
     top_of: dict[str, str]
-    """The id of the top-level resource by the id of whatever is in it."""
+    """Maps every resource id to the id of its top-level resource."""
     component_of: dict[str, frozenset[str]]
-    """All tops tied to a top, itself included; tops that stand alone are absent."""
+    """Maps a top-level id to its connected component; unconnected ones are absent."""
     fencing: frozenset[str]
-    """Tops with fence devices: what they are matters to everything."""
+    """Top-level resources with fence devices, which affect every resource."""
 
     def with_connected(self, tops: set[str]) -> set[str]:
-        """Return `tops` and all that is tied to them."""
+        """Return `tops` and all resources connected to them."""
         alone: frozenset[str] = frozenset()
         return tops.union(*(self.component_of.get(top, alone) for top in tops))
 
 
 def find_dependencies(cib: Cib) -> Dependencies:
-    """Return what is tied together. Raises Doubt for what ties in other ways."""
+    """Compute the connected components. Raises FullDecisionRequiredError."""
     top_of: dict[str, str] = {}
     fencing: set[str] = set()
     for resource in cib.resources:
@@ -74,7 +74,10 @@ def _components(cib: Cib, top_of: dict[str, str]) -> dict[str, frozenset[str]]:
 
 
 def tops_of(constraint: CibConstraint, top_of: dict[str, str]) -> frozenset[str]:
-    """Return the top-level resources it is about. Raises Doubt: others than by id."""
+    """Return the top-level ids that a constraint names.
+
+    Raises FullDecisionRequiredError for a pattern, tag, template or unknown id.
+    """
     named = [constraint.attributes.get(side) for side in _SIDES]
     members = chain.from_iterable(each.members for each in constraint.sets)
     try:
@@ -87,7 +90,7 @@ def tops_of(constraint: CibConstraint, top_of: dict[str, str]) -> frozenset[str]
 
 
 def ids_within(resource: CibResource) -> Iterator[str]:
-    """Yield the ids of a resource and of all in it. Raises Doubt for bundles."""
+    """Yield the ids in a resource's subtree; a bundle requires a full decision."""
     yield resource.id
     match resource:
         case CibGroup(members=members):
@@ -103,7 +106,7 @@ def ids_within(resource: CibResource) -> Iterator[str]:
 
 
 def tests_fail_counts(rules: Iterator[Rule]) -> bool:
-    """Tell whether conditions test the attributes in which failures are counted."""
+    """Return whether any rule tests a fail-count or last-failure attribute."""
     return any(
         _of_failures(rule.score_attribute)
         or any(_condition_looks(each) for each in rule.conditions)
@@ -122,7 +125,7 @@ def _condition_looks(condition: object) -> bool:
 
 
 def _of_failures(attribute: str | None) -> bool:
-    """Tell whether it is such an attribute or, by a pattern, may become one."""
+    """Return whether it is a failure attribute, or could be after `%N` expansion."""
     return attribute is not None and (
         attribute.startswith(_FAILURES) or "%" in attribute
     )

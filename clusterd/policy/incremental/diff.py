@@ -1,4 +1,7 @@
-"""What differs between two CIBs: the resources it concerns, or Doubt."""
+"""Compare two CIBs to find the top-level resources that changed.
+
+A change that can affect any resource raises FullDecisionRequiredError.
+"""
 
 from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -27,7 +30,7 @@ _VERSION_ATTRIBUTES = frozenset(
         "execution-date",
     }
 )
-"""Attributes of `<cib>` that say who wrote it when: no rule looks at them."""
+"""Version and authorship attributes of `<cib>`, which no rule reads."""
 
 
 class _Named(Protocol):
@@ -39,7 +42,7 @@ T = TypeVar("T", bound=_Named)
 
 
 def same_global_config(old: Cib, new: Cib) -> bool:
-    """Tell whether all is equal that concerns every resource, histories apart."""
+    """Return whether the settings that affect all resources are unchanged."""
     return (
         _without_version(old.attributes) == _without_version(new.attributes)
         and old.options == new.options
@@ -61,7 +64,7 @@ def _without_version(attributes: Mapping[str, str]) -> dict[str, str]:
 def changed_tops(
     old: Cib, new: Cib, before: Dependencies, after: Dependencies
 ) -> set[str]:
-    """Return the tops of the new CIB whose own input changed. Raises Doubt."""
+    """Return the ids of the top-level resources whose own input changed."""
     _refuse_leftovers(new, before, after)
     changed = _changed_resources(old, new)
     changed |= _changed_constraints(old, new, before, after)
@@ -76,7 +79,7 @@ def changed_tops(
 
 
 def _top(name: str, dependencies: Dependencies) -> str:
-    """Return the top a history entry belongs to. Raises Doubt for a removed one."""
+    """Return the top-level id for a history name; raise if it is not configured."""
     top = dependencies.top_of.get(name) or dependencies.top_of.get(
         name.partition(":")[0]
     )
@@ -112,7 +115,7 @@ def _changed_constraints(
 def _changed_in_state(
     old: NodeState, new: NodeState, after: Dependencies
 ) -> Iterator[str]:
-    """Yield the history names to which a node state says something else."""
+    """Yield the history names whose entries or fail counts differ."""
     if old.attributes != new.attributes:
         raise FullDecisionRequiredError
     if old.transient_utilization != new.transient_utilization:
@@ -123,16 +126,16 @@ def _changed_in_state(
         if _is_of(name, after.top_of):
             yield name
         elif any(entry.id == name for entry in new.resources):
-            raise FullDecisionRequiredError  # A history of what is not configured.
+            raise FullDecisionRequiredError  # History of an unconfigured resource.
 
 
 def _is_of(name: str, ids: Container[str]) -> bool:
-    """Tell whether a history name is of one of the configured resources."""
+    """Return whether a history name belongs to one of `ids`."""
     return name in ids or name.partition(":")[0] in ids
 
 
 def _refuse_leftovers(cib: Cib, before: Dependencies, after: Dependencies) -> None:
-    """Raise Doubt if something was removed that is still in a history."""
+    """Require a full decision if a removed resource still has a history."""
     gone = before.top_of.keys() - after.top_of.keys()
     if gone and any(
         _is_of(entry.id, gone) for state in cib.node_states for entry in state.resources
@@ -141,7 +144,7 @@ def _refuse_leftovers(cib: Cib, before: Dependencies, after: Dependencies) -> No
 
 
 def _changed_failures(old: tuple[Block, ...], new: tuple[Block, ...]) -> Iterator[str]:
-    """Yield whose failures are counted otherwise. Raises Doubt: more than that."""
+    """Yield the names whose fail counts changed; raise if other attributes did."""
     if without_failures(old) != without_failures(new):
         raise FullDecisionRequiredError
     for attribute, _ in _pairs(old) ^ _pairs(new):
@@ -151,7 +154,7 @@ def _changed_failures(old: tuple[Block, ...], new: tuple[Block, ...]) -> Iterato
 
 
 def without_failures(blocks: tuple[Block, ...]) -> list[Block]:
-    """Return blocks without what counts failures; blocks left empty are dropped."""
+    """Return the blocks without fail count attributes, dropping empty blocks."""
     kept = (
         replace(block, pairs=tuple(p for p in block.pairs if not failed_resource(p[0])))
         for block in blocks
@@ -164,9 +167,9 @@ def _pairs(blocks: tuple[Block, ...]) -> set[tuple[str, str]]:
 
 
 def differing(old: Sequence[T], new: Sequence[T]) -> set[str]:
-    """Return the ids that are on one side only, or mean something else there.
+    """Return the ids of the elements that were added, removed or changed.
 
-    Raises Doubt if what is on both sides is in another order, or an id occurs twice.
+    Raises FullDecisionRequiredError if elements were reordered or an id is duplicated.
     """
     if old is new:
         return set()

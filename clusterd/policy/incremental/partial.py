@@ -1,4 +1,4 @@
-"""Deciding about a part of the resources as if the others were there."""
+"""Schedule a subset of the resources while accounting for the skipped ones."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
@@ -41,21 +41,21 @@ def partial_cib(cib: Cib, tops: set[str], dependencies: Dependencies) -> Cib:
 
 @dataclass(slots=True)
 class SkippedResources:
-    """The resources that rest: they count where they are, in their turn (PLC-35)."""
+    """The skipped resources, which still add to the nodes' counts (PLC-35)."""
 
     turns: list[tuple[tuple[int, int], StableResource]] = field(default_factory=list)
-    """Sorted by the base order: priority, then place in the document (PLC-28)."""
+    """In assignment order: by priority, then by position in the CIB (PLC-28)."""
     spans: list[tuple[tuple[int, int], tuple[int, int]]] = field(default_factory=list)
-    """First and last turn of resting resources that are tied together."""
+    """The first and last turn of each connected set of skipped resources."""
     places: dict[str, int] = field(default_factory=dict)
-    """Of every top-level resource in the document."""
+    """The position of each top-level resource in the CIB."""
     order_ambiguous: bool = False
-    """Somebody's turn came between those of tied ones: their order is unknown."""
+    """A resource was assigned within a span, so the node counts may be inexact."""
 
     def assign(self, w: World) -> None:
-        """Assign every resource of the part, in the base order of the whole.
+        """Assign the subset's resources in the order that a full run would use.
 
-        Raises Doubt if there is one that is not configured.
+        Raises FullDecisionRequiredError if one of them is a removed resource.
         """
         waiting = iter(self.turns)
         upcoming = next(waiting, None)
@@ -86,7 +86,7 @@ def skipped_resources(
     dependencies: Dependencies,
     stable: Mapping[str, StableResource],
 ) -> SkippedResources:
-    """Return what rests while `tops` are decided about."""
+    """Return the stable resources that are not in `tops`."""
     result = SkippedResources(
         places={each.id: n for n, each in enumerate(cib.resources)}
     )

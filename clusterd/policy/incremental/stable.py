@@ -1,4 +1,4 @@
-"""A decision into the memory of it."""
+"""Find the stable resources of a decision, which the next one can skip."""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -21,14 +21,15 @@ from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
 _PLAIN = frozenset({"0", "7", "8"})
-"""Results that say what is, and of which nothing has to be forgotten."""
+"""Exit codes that report a state and never need to expire."""
 _OF_CONSTRAINTS = ("one-or-more:", "clone-one-or-more:")
 
 
 def _with_expiring_history(w: World, dependencies: Dependencies) -> set[str]:
-    """Return the tops whose failures expire and that have anything but successes.
+    """Return the top-level ids whose history can still expire (HIS-44).
 
-    Attributes that count failures are not looked at.
+    These have a `failure-timeout` and some result other than a plain success. Fail
+    count attributes are not examined here.
     """
     expiring = {
         resource.id
@@ -46,7 +47,7 @@ def _with_expiring_history(w: World, dependencies: Dependencies) -> set[str]:
 
 
 def _never_expires(entry: HistoryResource) -> bool:
-    """Tell whether all its operations mean the same at any age (HIS-47 to HIS-52)."""
+    """Return whether all its operations mean the same at any age (HIS-47 to HIS-52)."""
     return all(_is_plain(operation) for operation in entry.operations)
 
 
@@ -63,10 +64,10 @@ def _is_plain(operation: HistoryOp) -> bool:
 
 
 def is_local(w: World) -> bool:
-    """Tell whether what was decided about a resource is independent of the others.
+    """Return whether unrelated resources were decided independently of each other.
 
-    Nobody is fenced or shut down, nothing is left of what is no longer configured,
-    there are cluster nodes only, and nobody counts capacities.
+    That requires no fencing, shutdowns or shutdown locks, no removed resources, no
+    remote or pending nodes, and the default placement strategy.
     """
     return (
         w.options.placement_strategy == "default"
@@ -83,7 +84,7 @@ def _unsettled(node: Node) -> bool:
 
 
 def ignores_failures(cib: Cib) -> bool:
-    """Tell whether no condition anywhere tests how often something failed."""
+    """Return whether no rule in the CIB tests a fail count attribute."""
     return not (
         tests_fail_counts(rules_of_cluster(cib))
         or any(tests_fail_counts(rules_of_resource(each)) for each in cib.resources)
@@ -92,7 +93,7 @@ def ignores_failures(cib: Cib) -> bool:
 
 
 def facts_of_nodes(w: World) -> tuple[NodeFacts, ...]:
-    """Return what the nodes were in a decision."""
+    """Return the node state that the decision depended on."""
     return tuple(_facts(node) for node in w.nodes)
 
 
@@ -119,10 +120,10 @@ def _facts(node: Node) -> NodeFacts:
 def stable_resources(
     decision: Decision, dependencies: Dependencies
 ) -> Iterator[tuple[str, StableResource]]:
-    """Yield the top-level resources that can be left out next time.
+    """Yield the top-level resources that the next decision can skip.
 
-    A recheck is due to resources that failed, and those are not among them: dates,
-    pending nodes and locks, the other causes, are excluded.
+    None of them needs a recheck: failed resources are not stable, and date rules,
+    pending nodes and shutdown locks prevent skipping altogether.
     """
     w = decision.world
     if w.time_dependent:
@@ -137,7 +138,7 @@ def stable_resources(
 
 
 def _busy(decision: Decision, dependencies: Dependencies) -> set[str] | None:
-    """Return the tops about which there is something to do; None: nobody can tell."""
+    """Return the ids of the unstable top-level resources; None if that is unknown."""
     w = decision.world
     busy = {resource.id for resource in w.balanced}
     for synapse in decision.graph.synapses:

@@ -1,1 +1,1 @@
-"""Orderings, edges and their propagation (chapter ORD)."""
+"""Create orderings between actions and propagate their effects (ORD rules)."""

@@ -1,4 +1,7 @@
-"""The state of an action as orderings see it: a collective's is its parts' (ORD-41)."""
+"""An action's state (optional, runnable, ...) as bits, for propagation (ORD-41).
+
+The state of a group's, clone's or bundle's action is derived from its parts.
+"""
 
 from clusterd.policy.act.lookup import find_first
 from clusterd.policy.act.reasons import set_cause
@@ -16,11 +19,11 @@ MIGRATABLE = 8
 ALWAYS_IN_GRAPH = 16
 EVERYTHING = OPTIONAL | RUNNABLE | PSEUDO | MIGRATABLE | ALWAYS_IN_GRAPH
 _OF_BUNDLED = frozenset({"notify", "promote", "promoted", "demote", "demoted"})
-"""Tasks of a bundle that its bundled instances do, not its containers."""
+"""Bundle tasks that the bundled instances perform, not the containers."""
 
 
 def state(action: Action) -> int:
-    """Return the bits of an action."""
+    """Return the action's own state bits."""
     return (
         (OPTIONAL if action.optional else 0)
         | (RUNNABLE if action.runnable else 0)
@@ -38,23 +41,23 @@ def make_required(action: Action, because: Action, rule: str) -> None:
 
 
 def make_unrunnable(action: Action, because: Action, rule: str) -> None:
-    """Keep a runnable action from running because of another one."""
+    """Make an action unrunnable because of another one."""
     if action.runnable:
         action.runnable = False
         set_cause(action, because, "unrunnable", rule=rule)
 
 
 def make_unmigratable(action: Action, because: Action, rule: str) -> None:
-    """Keep an action from being part of a migration because of another one."""
+    """Exclude an action from live migration because of another one."""
     if action.migratable:
         action.migratable = False
         set_cause(action, because, "unmigrateable", rule=rule)
 
 
 def ordering_flags(_: World, action: Action, node: Node | None) -> int:
-    """Return the bits of `action` for an ordering with something on `node`.
+    """Return the state bits of `action` for an ordering with an action on `node`.
 
-    A collective's action is brought in line with its parts on the way.
+    As a side effect, a collective's action is updated to match its parts.
     """
     resource = action.resource
     if resource is None or resource.kind is Kind.PRIMITIVE:
@@ -66,7 +69,7 @@ def ordering_flags(_: World, action: Action, node: Node | None) -> int:
 
 
 def part_flags(action: Action, node: Node | None) -> int:
-    """Return the bits of an action that is itself part of a collective's."""
+    """Return an action's state bits, derived from its parts on `node` if it has any."""
     resource = action.resource
     if resource is None or resource.kind is Kind.PRIMITIVE:
         return state(action)
@@ -76,7 +79,7 @@ def part_flags(action: Action, node: Node | None) -> int:
 
 
 def notified_task(action: Action) -> str:
-    """Return the task of an action; of a notification, the notified one."""
+    """Return the action's task, or for a notification the task it announces."""
     if action.task in {"notify", "notified"}:
         return split_key(action.key, action.resource)[0].rpartition("_")[2]
     return action.task

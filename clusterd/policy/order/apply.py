@@ -1,4 +1,4 @@
-"""From orderings to edges and their consequences (ORD-20 to ORD-28)."""
+"""Resolve orderings into edges between actions, then propagate (ORD-20..28)."""
 
 from clusterd.policy.act.actions import ensure_action
 from clusterd.policy.order.edges import add_edge
@@ -14,7 +14,7 @@ from clusterd.policy.world.world import World
 
 
 def apply_orderings(w: World) -> None:
-    """Resolve every ordering, then follow the edges to their consequences (ORD-28)."""
+    """Create the edges of all orderings and propagate their effects (ORD-28)."""
     for ordering in w.orderings:
         if ordering.flags:
             _resolve(w, ordering)
@@ -41,9 +41,9 @@ def _resolve(w: World, ordering: Ordering) -> None:
 
 
 def _firsts(w: World, ordering: Ordering) -> list[Action]:
-    """Return the actions of the first side; a missing one blocks what follows it.
+    """Return the `first` actions, creating a missing one as unrunnable.
 
-    That is what stops dependents of something that will not start (ORD-22).
+    This is how the dependents of a resource that will not start are stopped (ORD-22).
     """
     resource = ordering.rsc1
     found = side_actions(resource, ordering.action1, ordering.key1)

@@ -1,4 +1,4 @@
-"""Internal orderings of bundles (ORD-15, PLC-133)."""
+"""Implicit orderings and colocations within a bundle (ORD-15, PLC-133)."""
 
 from collections.abc import Callable
 
@@ -79,6 +79,6 @@ def _order_bundled(
 def _order_down(
     w: World, bundle: Resource, clone: Resource, task: str, completed: str
 ) -> None:
-    """Let the bundle's task enclose that of the clone inside."""
+    """Order the bundled clone's task between the bundle's task and its completion."""
     order_resources(w, bundle, task, clone, task, GRAPH_FIRST, _RULE)
     order_resources(w, clone, completed, bundle, completed, GRAPH_THEN, _RULE)

@@ -1,4 +1,4 @@
-"""Internal orderings of clones (ORD-12 to ORD-14)."""
+"""Implicit orderings between a clone and its instances (ORD-12..14)."""
 
 from collections.abc import Callable
 
@@ -21,7 +21,7 @@ _RESTART = (
     ("running", "promote"),
     ("demote", "demoted"),
 )
-"""ORD-14: how a promotable clone or bundle restarts."""
+"""The (first, then) task pairs of a promotable clone or bundle (ORD-14)."""
 
 
 def order_clone(
@@ -66,13 +66,13 @@ def _order_two(w: World, earlier: Resource, later: Resource) -> None:
 
 
 def order_promotable_restart(w: World, collective: Resource) -> None:
-    """ORD-14."""
+    """Order demote, stop, start and promote of a clone or bundle (ORD-14)."""
     for first, then in _RESTART:
         order_resources(w, collective, first, collective, then, ORDERED, "ORD-14")
 
 
 def _order_promotions(w: World, clone: Resource) -> None:
-    """ORD-13."""
+    """Order the instances' promotes and demotes within the clone's (ORD-13)."""
     previous: Resource | None = None
     for one in clone.children:
         order_resources(w, one, "demote", one, "promote", ORDERED, "ORD-13")

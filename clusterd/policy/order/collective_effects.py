@@ -1,4 +1,4 @@
-"""What an edge does to actions of groups, clones and bundles (ORD-42, ORD-43)."""
+"""Apply an ordering edge to a group, clone or bundle and its parts (ORD-42, ORD-43)."""
 
 from clusterd.policy.act.lookup import find_first
 from clusterd.policy.assign.instance_matching import instances_of
@@ -53,14 +53,14 @@ def apply_to_instances(
 
 
 def update_after(p: Propagation, action: Action) -> None:
-    """Update everything after an action, newest edge first."""
+    """Update all successors of an action, newest edge first."""
     after = action.after
     for index in range(len(after) - 1, -1, -1):
         p.update(after[index].then)
 
 
 def _interleaved(first: Resource | None, then: Resource, action: Action) -> bool:
-    """Tell whether instances wait for their own partner only."""
+    """Return whether instances wait for their own partner only."""
     if first is None or first is then:
         return False
     if first.kind < Kind.CLONE or then.kind < Kind.CLONE:

@@ -1,4 +1,4 @@
-"""Who is colocated with something that cannot start cannot start either (ORD-50)."""
+"""Block resources that must be colocated with one that cannot start (ORD-50)."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.act.lookup import find_first
@@ -11,7 +11,7 @@ from clusterd.policy.world.resource import Resource
 
 
 def block_colocated(p: Propagation, action: Action) -> None:
-    """Block what must be with a resource whose start or promote cannot run."""
+    """Block the dependents if `action` is an unrunnable start or promote."""
     resource = action.resource
     if action.runnable or resource is None or action.task not in {"start", "promote"}:
         return
@@ -27,7 +27,7 @@ def block_colocated(p: Propagation, action: Action) -> None:
 
 
 def _is_fully_blocked(whole: Resource, task: str) -> bool:
-    """Tell whether no part of it can do the task."""
+    """Return whether the task is unrunnable for every child."""
     for child in whole.children:
         part = find_first(child, task, None)
         if part is None or part.runnable:
@@ -40,7 +40,7 @@ def _task(colocation: Colocation) -> str:
 
 
 def _block(p: Propagation, resource: Resource, task: str, cause: Resource) -> None:
-    """Block the task of a dependent and of everything in it."""
+    """Make the task unrunnable for a dependent and its descendants."""
     actions = resource.actions
     for index in range(len(actions) - 1, -1, -1):
         action = actions[index]

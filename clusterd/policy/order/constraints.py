@@ -1,4 +1,4 @@
-"""Orderings of the user with resource sets (ORD-6, ORD-7)."""
+"""Read `rsc_order` constraints, with sets, tags and templates (ORD-1..9)."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace
@@ -38,13 +38,13 @@ class OrderKind(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Set:
-    """A resource set whose members were found."""
+    """A resource set with its members resolved."""
 
     id: str
     members: tuple[Resource, ...]
     task: str
     sequential: bool | None
-    """None: not written (ORD-7 differs from ORD-6 there)."""
+    """None if unset, which means true within a set but false between sets (ORD-7)."""
     require_all: bool
     kind: OrderKind
     symmetric: bool
@@ -52,7 +52,7 @@ class _Set:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Pair:
-    """Two consecutive sets in the order in which they are to act."""
+    """Two consecutive sets, in the order in which their actions run."""
 
     id: str
     first: _Set
@@ -77,7 +77,7 @@ class _Simple:
 
 
 def order_kind(w: World, get: Getter) -> OrderKind:
-    """Read the kind; without one, the legacy score tells (ORD-1)."""
+    """Read `kind`, falling back to the legacy `score` (ORD-1)."""
     written = get("kind")
     if written is not None:
         return _named_kind(w, written)
@@ -88,7 +88,7 @@ def order_kind(w: World, get: Getter) -> OrderKind:
 
 
 def kind_of_set(w: World, get: Getter, default: OrderKind) -> OrderKind:
-    """Read the kind a set has of its own (ORD-6)."""
+    """Read a set's own `kind` (ORD-6)."""
     written = get("kind")
     return default if written is None else _named_kind(w, written)
 
@@ -98,16 +98,16 @@ def _named_kind(w: World, written: str) -> OrderKind:
         if written.lower() == kind.value.lower():
             return kind
     w.notices.append(
-        f"kind '{written}' of an ordering is none of Optional, Mandatory, Serialize:"
-        " taken as Mandatory"
+        f"ordering kind '{written}' is not Optional, Mandatory or Serialize;"
+        " using Mandatory"
     )
     return OrderKind.MANDATORY
 
 
 def is_symmetric(kind: OrderKind, *written: str | None) -> bool:
-    """Tell whether the inverse ordering holds, too (ORD-2).
+    """Return whether the inverse ordering also applies (ORD-2).
 
-    `written`: the values of `symmetrical` that apply, the nearest first.
+    `written` holds the applicable `symmetrical` values, the most specific first.
     """
     if kind is OrderKind.SERIALIZE:
         return False
@@ -118,7 +118,7 @@ def is_symmetric(kind: OrderKind, *written: str | None) -> bool:
 
 
 def forward_flags(kind: OrderKind, first_task: str, *, symmetric: bool) -> int:
-    """Return the flags of an ordering as it is written (ORD-3)."""
+    """Return the flags for the ordering's configured direction (ORD-3)."""
     match kind:
         case OrderKind.OPTIONAL:
             return ORDERED
@@ -145,7 +145,7 @@ def inverse_task(w: World, task: str, constraint_id: str) -> str | None:
     if found is None:
         w.notices.append(
             f"ordering '{constraint_id}': action '{task}' has no inverse,"
-            " so there is no ordering the other way round"
+            " so the reverse ordering is skipped"
         )
     return found
 
@@ -153,9 +153,9 @@ def inverse_task(w: World, task: str, constraint_id: str) -> str | None:
 def _find_constrained(
     w: World, constraint: CibConstraint, name: str | None
 ) -> Resource | None:
-    """Find the resource a constraint means; an instance means its clone (ORD-9).
+    """Find the named resource; an instance stands for its clone (ORD-9).
 
-    None, with a notice, if there is none.
+    If there is none, add a notice and return None.
     """
     found = find_referenced(w, name) if name else None
     if found is None:
@@ -167,7 +167,7 @@ def _find_constrained(
 
 
 def _expand_tags(w: World, constraint: CibConstraint) -> CibConstraint:
-    """Replace templates and tags by their members; with sets if need be (ORD-8)."""
+    """Replace templates and tags by their members, using sets if needed (ORD-8)."""
     if constraint.sets:
         sets = tuple(_expanded(w, each) for each in constraint.sets)
         return replace(constraint, sets=sets)
@@ -249,7 +249,7 @@ def _flag(one: ResourceSet, name: str) -> bool | None:
 
 
 def _order_within(w: World, constraint_id: str, one: _Set) -> None:
-    """ORD-6."""
+    """Order the members of one set (ORD-6)."""
     flags = forward_flags(one.kind, one.task, symmetric=one.symmetric)
     if one.kind is OrderKind.SERIALIZE:
         for index, first in enumerate(one.members):
@@ -313,7 +313,7 @@ def _order_pair(w: World, pair: _Pair) -> None:
 
 
 def _one_is_enough(pair: _Pair) -> bool:
-    """require-all=false counts for what starts, not for what stops (ORD-7)."""
+    """Return whether `require-all=false` applies; it does not to stops (ORD-7)."""
     ending = {"stop", "demote"}
     return not pair.first.require_all and ending.isdisjoint(
         (pair.first.task, pair.first_task)
@@ -350,7 +350,7 @@ def _following(pair: _Pair) -> tuple[Resource, ...]:
 
 
 def unpack_order(w: World, constraint: CibConstraint) -> None:
-    """Queue what an `rsc_order` asks for (ORD-1 to ORD-9)."""
+    """Queue the orderings of one `rsc_order` (ORD-1..9)."""
     constraint = _expand_tags(w, constraint)
     if constraint.sets:
         unpack_sets(w, constraint)
@@ -424,7 +424,7 @@ def _needed_instances(constraint: CibConstraint, first: Resource) -> int:
 
 
 def _order_after_some(w: World, simple: _Simple, needed: int) -> None:
-    """ORD-5: a pseudo-action stands for "enough instances have done it"."""
+    """Order `then` after a pseudo-action that needs `needed` instances (ORD-5)."""
     enough = named_pseudo(w, f"clone-one-or-more:{simple.id}")
     enough.required_runnable = needed
     for instance in simple.first.children:

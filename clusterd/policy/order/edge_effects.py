@@ -1,4 +1,4 @@
-"""What an edge does to two plain actions (ORD-32, ORD-35)."""
+"""Apply one ordering flag to the two actions of an edge (ORD-32, ORD-35)."""
 
 from collections.abc import Callable
 
@@ -34,7 +34,7 @@ from clusterd.policy.world.order_flags import (
 def apply_to_actions(
     p: Propagation, first: Action, then: Action, effect: EdgeEffect
 ) -> int:
-    """Apply one effect and return what changed (ORD-32)."""
+    """Apply one effect and return the `*_CHANGED` bits (ORD-32)."""
     apply = _EFFECTS.get(effect.type)
     if apply is None:
         return 0
@@ -51,7 +51,7 @@ def apply_to_actions(
 
 
 def _asymmetric(first: Action, then: Action, _: EdgeEffect) -> None:
-    """ORD-32.1: what waits in vain must stop, unless it is as it should be."""
+    """Block `then` if `first` is unrunnable, unless it changes nothing (ORD-32.1)."""
     if then.resource is None or first.runnable:
         return
     if then.optional and _is_in_place(then):
@@ -61,7 +61,7 @@ def _asymmetric(first: Action, then: Action, _: EdgeEffect) -> None:
 
 
 def _is_in_place(then: Action) -> bool:
-    """Tell whether an optional action would change nothing."""
+    """Return whether an optional action would change nothing."""
     resource = then.resource
     if resource is None:
         return False
@@ -73,7 +73,7 @@ def _is_in_place(then: Action) -> bool:
 
 
 def _then_forces_first(first: Action, then: Action, effect: EdgeEffect) -> None:
-    """ORD-32.2, ORD-33."""
+    """Pass a required `then` back to a collective `first` (ORD-32.2, ORD-33)."""
     if then.optional:
         return
     if effect.filter & OPTIONAL and not effect.flags & OPTIONAL:
@@ -85,7 +85,7 @@ def _then_forces_first(first: Action, then: Action, effect: EdgeEffect) -> None:
 def _promoted_then_forces_first(
     first: Action, then: Action, effect: EdgeEffect
 ) -> None:
-    """ORD-32.3: who is promoted is demoted before it stops."""
+    """Require the demote of a promoted resource that must stop (ORD-32.3)."""
     promoted = then.resource is not None and then.resource.role is Role.PROMOTED
     if promoted and effect.filter & OPTIONAL and not then.optional:
         make_required(first, then, "ORD-32.3")
@@ -104,28 +104,28 @@ def _migration_chain(first: Action, then: Action, effect: EdgeEffect) -> None:
 
 
 def _else_real(first: Action, then: Action, effect: EdgeEffect) -> None:
-    """ORD-32.5: if it cannot migrate, it really starts."""
+    """Make the start real if the migration is unrunnable (ORD-32.5)."""
     if effect.filter & OPTIONAL and not first.runnable:
         make_unmigratable(then, first, "ORD-32.5")
         then.pseudo = False
 
 
 def _first_blocks_then(first: Action, then: Action, effect: EdgeEffect) -> None:
-    """ORD-32.6."""
+    """Make `then` unrunnable if `first` is (ORD-32.6)."""
     if effect.filter & RUNNABLE and then.runnable and not effect.flags & RUNNABLE:
         make_unrunnable(then, first, "ORD-32.6")
         make_unmigratable(then, first, "ORD-32.6")
 
 
 def _first_forces_then(first: Action, then: Action, effect: EdgeEffect) -> None:
-    """ORD-32.7, ORD-71."""
+    """Require `then` if `first` is required and not migrating (ORD-32.7, ORD-71)."""
     required = effect.filter & OPTIONAL and not effect.flags & OPTIONAL
     if required and not first.migratable:
         make_required(then, first, "ORD-32.7")
 
 
 def _stop_between(first: Action, then: Action, effect: EdgeEffect) -> None:
-    """ORD-35: a restart, or a stop because it cannot start."""
+    """Require the stop if the resource must restart or cannot start (ORD-35)."""
     restarts = effect.filter & OPTIONAL and not then.optional
     if not (restarts or _cannot_start(first, then, effect)):
         return

@@ -1,4 +1,4 @@
-"""Which edges become inputs in the transition graph (ORD-80 to ORD-83)."""
+"""Select the edges that become inputs in the transition graph (ORD-80..83)."""
 
 from clusterd.policy.output.eligible import eligible
 from clusterd.policy.world.action import Action, Edge
@@ -19,13 +19,13 @@ _ORDER_ONLY = ORDERED | GRAPH_FIRST | GRAPH_THEN
 
 
 def inputs(_: World, action: Action) -> list[Edge]:
-    """Return what an action in the graph waits for, by number (ORD-82, ORD-83)."""
+    """Return the edges that an action waits for, by action number (ORD-82, ORD-83)."""
     _merge(action)
     return [edge for edge in action.before if _is_input(edge)]
 
 
 def disable_invalid(w: World) -> None:
-    """Disable edges that can never be obeyed (ORD-80)."""
+    """Disable edges that can never be satisfied (ORD-80)."""
     for action in reversed(w.actions):
         for edge in reversed(action.before):
             if _is_inside_out(edge) or _closes_loop(w, edge):
@@ -33,7 +33,7 @@ def disable_invalid(w: World) -> None:
 
 
 def _merge(action: Action) -> None:
-    """Unite the edges from the same first action, and sort them (ORD-82)."""
+    """Merge the edges that have the same `first` action, and sort them (ORD-82)."""
     merged: dict[Action, Edge] = {}
     for edge in reversed(action.before):
         kept = merged.setdefault(edge.first, edge)
@@ -44,7 +44,7 @@ def _merge(action: Action) -> None:
 
 
 def _is_input(edge: Edge) -> bool:
-    """ORD-83. An edge dropped because of its nodes is disabled, too."""
+    """Return whether the edge is an input; a node mismatch disables it (ORD-83)."""
     if _needs_no_wait(edge):
         return False
     first = edge.first
@@ -58,7 +58,7 @@ def _is_input(edge: Edge) -> bool:
 
 
 def _needs_no_wait(edge: Edge) -> bool:
-    """Tell whether the flags say that nothing has to be waited for."""
+    """Return whether the flags say that nothing has to be waited for."""
     first, flags = edge.first, edge.flags
     if not flags:
         return True
@@ -95,7 +95,7 @@ def _is_anti_input(edge: Edge) -> bool:
 
 
 def _is_manual_stop(edge: Edge) -> bool:
-    """Tell whether a clone would wait for a stop that people have to do."""
+    """Return whether a clone would wait for a failed, unmanaged resource to stop."""
     leading, following = edge.first.resource, edge.then.resource
     return (
         leading is not None
@@ -109,7 +109,7 @@ def _is_manual_stop(edge: Edge) -> bool:
 
 
 def _is_inside_out(edge: Edge) -> bool:
-    """Tell whether a guest would wait for what runs inside it."""
+    """Return whether a launcher would wait for an action inside its own guest."""
     node, launcher = edge.first.node, edge.then.resource
     return (
         not edge.flags & GUEST_OK
@@ -122,7 +122,7 @@ def _is_inside_out(edge: Edge) -> bool:
 
 
 def _closes_loop(w: World, edge: Edge) -> bool:
-    """Tell whether capacity would be waited for in a circle."""
+    """Return whether a migration's wait for capacity would form a cycle."""
     if edge.flags != LOAD_SAME_NODE or edge.then.task != "migrate_to":
         return False
     if not _would_be_input(edge):
@@ -132,7 +132,7 @@ def _closes_loop(w: World, edge: Edge) -> bool:
 
 
 def _waits_for(w: World, action: Action, wanted: Action) -> bool:
-    """Search what `action` waits for, depth first."""
+    """Return whether `action` transitively waits for `wanted`."""
     if action is wanted:
         return True
     if action.visited == w.visit_mark or not eligible(action):
@@ -145,7 +145,7 @@ def _waits_for(w: World, action: Action, wanted: Action) -> bool:
 
 
 def _would_be_input(edge: Edge) -> bool:
-    """ORD-83 without a trace."""
+    """Like `_is_input`, but without disabling the edge."""
     flags = edge.flags
     answer = _is_input(edge)
     edge.flags = flags

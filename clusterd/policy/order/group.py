@@ -1,4 +1,4 @@
-"""Internal orderings and colocations of groups (ORD-11, PLC-71)."""
+"""Implicit orderings and colocations between group members (ORD-11, PLC-71)."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -24,7 +24,7 @@ _RULE = "ORD-11"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Position:
-    """One member and its place in the group."""
+    """A group member and its predecessors."""
 
     group: Resource
     member: Resource
@@ -97,7 +97,7 @@ def _order_with_group(w: World, place: _Position) -> None:
 
 
 def _order_start_with_group(w: World, place: _Position) -> None:
-    """ORD-11.4 of an unordered group."""
+    """Tie an unordered group's member to the group's start (ORD-11.4)."""
     flags = _FORCE | GRAPH_FIRST
     tasks = ("start", "promote") if place.promotable else ("start",)
     for task in tasks:
@@ -105,7 +105,7 @@ def _order_start_with_group(w: World, place: _Position) -> None:
 
 
 def _order_with_previous(w: World, place: _Position, previous: Resource) -> None:
-    """ORD-11.4 of an ordered group."""
+    """Order a member relative to the previous one (ORD-11.4)."""
     member = place.member
     order_resources(w, previous, "start", member, "start", _FORCE, _RULE)
     between = ORDERED | STOP_BETWEEN
@@ -119,7 +119,7 @@ def _order_with_previous(w: World, place: _Position, previous: Resource) -> None
 
 
 def _order_with_last_active(w: World, place: _Position, previous: Resource) -> None:
-    """ORD-11.5: a gap of inactive members does not undo the order of stops."""
+    """Keep the stop order across inactive members (ORD-11.5)."""
     member, earlier = place.member, place.last_active
     if member.active and not previous.active and earlier is not None:
         order_resources(w, member, "stop", earlier, "stop", ORDERED, "ORD-11.5")

@@ -1,4 +1,4 @@
-"""Interleaved clones: each instance with its partner on the same node (ORD-44)."""
+"""Order interleaved clones instance by instance on each node (ORD-44)."""
 
 from clusterd.policy.act.lookup import find_first
 from clusterd.policy.assign.instance_matching import compatible_instance, instances_of
@@ -43,7 +43,7 @@ def interleave(p: Propagation, first: Action, then: Action, effect: EdgeEffect) 
 def _without_partner(
     p: Propagation, instance: Resource, leading: Resource, effect: EdgeEffect
 ) -> int:
-    """Leave an instance unassigned that would start beside nobody (TRP-20)."""
+    """Unassign an instance that has no partner on its node (TRP-20)."""
     if not effect.type & (FIRST_BLOCKS_THEN | FIRST_FORCES_THEN):
         return 0
     if not set_assigned_node(p.w, instance, None, forced=True):
@@ -97,7 +97,7 @@ def _then_action(instance: Resource, whole: Action, node: Node | None) -> Action
 
 
 def _bundled(instance: Resource) -> Resource | None:
-    """Return what runs inside, if `instance` is a bundle's container."""
+    """Return the bundled instance if `instance` is a bundle's container."""
     replica = instance.replica
     if replica is None or replica.container is not instance:
         return None

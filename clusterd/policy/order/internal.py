@@ -1,4 +1,4 @@
-"""Orderings every resource has by nature (05 section 3), and what goes with them."""
+"""Create the implicit orderings and colocations of every resource (ORD-10, ORD-78)."""
 
 from clusterd.policy.act.actions import named_pseudo
 from clusterd.policy.act.fence import fence_op
@@ -27,7 +27,7 @@ from clusterd.policy.world.world import World
 
 
 def order_load(w: World, resource: Resource) -> None:
-    """Order what leaves a node before what comes to it, if capacities count."""
+    """With a placement strategy, free capacity before it is used (ORD-78)."""
     if w.options.placement_strategy == "default" or not resource.utilization:
         return
     stop = task_key(resource, "stop")
@@ -46,7 +46,7 @@ def _order_arrival(w: World, resource: Resource, stopped: Action) -> None:
 
 
 def _load_stopped(w: World, node: Node) -> Action:
-    """Return the moment at which what leaves `node` has left."""
+    """Return the pseudo-action that follows all capacity-freeing stops on `node`."""
     action = named_pseudo(w, f"load_stopped_{node.name}")
     action.node = node
     action.optional = False
@@ -54,7 +54,7 @@ def _load_stopped(w: World, node: Node) -> Action:
 
 
 def internal_constraints(w: World) -> None:
-    """Queue what each resource needs by nature, in list order (PLC-14.7)."""
+    """Add the implicit constraints of all resources, in list order (PLC-14.7)."""
     for resource in w.resources:
         constrain(w, resource)
 
@@ -73,7 +73,7 @@ def constrain(w: World, resource: Resource) -> None:
 
 
 def _constrain_primitive(w: World, resource: Resource) -> None:
-    """ORD-10."""
+    """Add a managed primitive's implicit constraints (ORD-10)."""
     if not resource.managed:
         return
     _order_roles(w, resource)

@@ -1,4 +1,4 @@
-"""Keys of actions and the tasks within them (ACT-1, ORD-40)."""
+"""Build and parse action keys of the form `RESOURCE_TASK_INTERVAL` (ACT-1)."""
 
 from clusterd.policy.world.resource import Resource
 
@@ -12,7 +12,7 @@ INVERSE = {
     "promoted": "demoted",
     "demoted": "promoted",
 }
-"""ORD-4."""
+"""The inverse of each task, for symmetrical orderings (ORD-4)."""
 
 COMPLETION = {
     "start": "running",
@@ -30,14 +30,14 @@ def task_key(resource: Resource, task: str) -> str:
 
 
 def uncompleted(task: str) -> str:
-    """Return the task a completion completes: stopped is stop's (ORD-41)."""
+    """Map a completion to its task, such as "stopped" to "stop" (ORD-41)."""
     return BASE_TASK.get(task, task)
 
 
 def split_key(key: str, resource: Resource | None = None) -> tuple[str, int]:
-    """Return task and interval (ms) of a key; ("", 0) if it is none.
+    """Return a key's task and interval (ms), or ("", 0) if it is malformed.
 
-    With the resource the key was made for, ids with underscores are no obstacle.
+    Pass the key's resource to parse ids with underscores reliably.
     """
     rest, _, interval = key.rpartition("_")
     if not interval.isdigit():

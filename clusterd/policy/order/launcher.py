@@ -1,6 +1,7 @@
-"""What is launched by something else, and who may not run on guests and remote nodes.
+"""Constrain resources relative to their launcher and to remote nodes (ORD-45).
 
-ORD-45, PLC-133, PLC-164, PLC-165.
+A launcher is the resource that runs a guest node or contains another resource. See also
+PLC-133, PLC-164 and PLC-165.
 """
 
 from clusterd.model.score import INFINITY
@@ -28,7 +29,7 @@ def ban_remote_nodes(w: World, resource: Resource) -> None:
 
 
 def order_with_launcher(w: World, resource: Resource, launcher: Resource) -> None:
-    """Order and colocate what `launcher` launches (ORD-45)."""
+    """Order and colocate a resource with its launcher (ORD-45)."""
     if resource.remote_connection:
         _constrain_connection(w, resource, launcher)
     else:
@@ -51,7 +52,7 @@ def order_with_launcher(w: World, resource: Resource, launcher: Resource) -> Non
 
 
 def _constrain_connection(w: World, connection: Resource, launcher: Resource) -> None:
-    """Guests are not nested, and are probed before their connection stops."""
+    """Forbid nested guests; probe the launcher before its connection stops."""
     if connection.bundle is None:
         _ban_remote(w, launcher)
     probe, stop = task_key(launcher, "monitor"), task_key(connection, "stop")
@@ -59,7 +60,7 @@ def _constrain_connection(w: World, connection: Resource, launcher: Resource) ->
 
 
 def _connection_within(launcher: Resource) -> Resource | None:
-    """Return the connection whose node something "in" `launcher` runs on (PLC-165)."""
+    """Return the connection to the node that `launcher` provides, if any (PLC-165)."""
     if launcher.remote_connection:
         return launcher
     for each in launcher.launched:
@@ -77,7 +78,7 @@ def _bind_to_node_of(w: World, resource: Resource, connection: Resource) -> None
 
 
 def _ban_remote(w: World, resource: Resource) -> None:
-    """Set, not add: every node with a linked connection (PLC-164)."""
+    """Set the score to -INFINITY on every node that has a connection (PLC-164)."""
     scores = resource.table.scores
     for node in scores:
         if node.connection is not None:

@@ -1,4 +1,4 @@
-"""Making orderings: constraints that become edges late (ORD-20)."""
+"""Queue orderings, which become edges once all actions exist (ORD-20)."""
 
 from clusterd.policy.order.keys import split_key, task_key
 from clusterd.policy.world.action import Action, Ordering
@@ -23,9 +23,9 @@ def order(
     flags: int,
     origin: str = "",
 ) -> None:
-    """Queue an ordering between two sides, each a resource with a key or an action.
+    """Queue an ordering; each side is a resource with an action key, or an action.
 
-    What two resources' migrations have to keep because of it is added (ORD-70).
+    If either resource can migrate, the matching migration orderings are added (ORD-70).
     """
     if action1 is not None:
         rsc1, key1 = action1.resource, action1.key
@@ -62,7 +62,7 @@ def order_resources(
 
 
 def order_anti_colocation(w: World, colocation: Colocation) -> None:
-    """Order leaving before arriving for a colocation of -INF, both ways (ORD-60)."""
+    """For a -INFINITY colocation, order each stop before the other start (ORD-60)."""
     dependent = (colocation.dependent, colocation.dependent_role)
     primary = (colocation.primary, colocation.primary_role)
     for (leaver, left), (comer, gained) in (
@@ -98,7 +98,7 @@ def _queue(w: World, first: _Side, then: _Side, flags: int, origin: str) -> None
 def _order_migrations(
     w: World, first: tuple[Resource, str], then: tuple[Resource, str], origin: str
 ) -> None:
-    """ORD-70: add what live migration has to keep of an ordering."""
+    """Add the migration orderings that an ordering implies (ORD-70)."""
     a, b = first[0], then[0]
     if a.is_ancestor_of(b) or b.is_ancestor_of(a):
         return
@@ -139,9 +139,9 @@ def _migration_orderings(
 def side_actions(
     resource: Resource | None, action: Action | None, key: str
 ) -> list[Action]:
-    """Return the action, or the resource's actions with the key, newest first.
+    """Return the actions that one side of an ordering names, newest first (ORD-21).
 
-    If none has the key as it was written, the resource's own id is put into it.
+    If no action has the key as given, the key is rebuilt with the resource's own id.
     """
     if action is not None:
         return [action]

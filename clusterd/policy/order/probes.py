@@ -1,4 +1,4 @@
-"""Additional orderings of probes (ORD-75, ORD-76)."""
+"""Order probes before the actions that depend on their results (ORD-75, ORD-76)."""
 
 from collections.abc import Iterator
 
@@ -24,7 +24,7 @@ _RESTARTED = {"start": "stop", "promote": "demote"}
 
 
 def order_probes(w: World) -> None:
-    """Let probes come before what could be wrong until their results are known."""
+    """Add the edges from probes to dependent stops, demotes and starts."""
     for resource in w.resources:
         for leaf in resource.leaves():
             for probe in _probes(leaf):
@@ -40,7 +40,7 @@ def _probes(resource: Resource) -> Iterator[Action]:
 
 
 def _order_probe(w: World, probe: Action, leaf: Resource) -> None:
-    """ORD-75."""
+    """Order one probe before the restarts that it may cause (ORD-75)."""
     w.visit_mark += 1
     after = probe.after
     for index in range(len(after) - 1, -1, -1):
@@ -93,7 +93,7 @@ def _order_before_restarts(
 def _order_before_restart(
     w: World, probe: Action, resource: Resource, task: str
 ) -> None:
-    """Order a probe before what ends the role that `task` begins."""
+    """Order a probe before the stop or demote that precedes a repeated `task`."""
     ending = _RESTARTED.get(task)
     if ending is None:
         return
@@ -104,7 +104,7 @@ def _order_before_restart(
 
 
 def _is_part(w: World, leaf: Resource, action: Action, then: Action) -> bool:
-    """Tell whether `then` is of the part of a collective that matters here."""
+    """Return whether `then` belongs to a child that `leaf` can affect."""
     whole, part = action.resource, then.resource
     if whole is None or part is None or not whole.is_collective:
         return False
@@ -141,7 +141,7 @@ def _probe_flags(flags: int) -> int:
 
 
 def _waits_for_probe(probe: Action, then: Action, resource: Resource) -> bool:
-    """Tell whether `then` has to wait until a probe of `resource` is done."""
+    """Return whether `then` has to wait until a probe of `resource` is done."""
     if then.task == "stop" and then.resource is not None:
         return then.resource is not resource.launcher
     same_node = then.node is probe.node

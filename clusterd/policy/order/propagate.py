@@ -1,6 +1,7 @@
-"""Propagation: what edges mean for the actions at their ends (ORD-30, ORD-31).
+"""Propagate required and unrunnable states along ordering edges (ORD-30, ORD-31).
 
-It only ever takes states away, so it ends (OVR-4); it recurses along the edges.
+The recursion follows the edges. It terminates because it only clears state bits
+(OVR-4).
 """
 
 from dataclasses import dataclass
@@ -65,7 +66,7 @@ _EFFECTS = (
     (ORDERED, RUNNABLE, EVERYTHING),
     (ASYMMETRIC, RUNNABLE, EVERYTHING),
 )
-"""Flags in the order of ORD-31: flag, filter, which bits of the first it may see."""
+"""(flag, affected bits of `then`, visible bits of `first`), in ORD-31 order."""
 _ON_PLAIN = (
     FIRST_FORCES_THEN
     | STOP_BETWEEN
@@ -83,15 +84,15 @@ _ON_PLAIN = (
     | CANCELS_FIRST
     | NESTED_PROBE
 )
-"""Flags that can mean anything if neither end is a collective's action."""
+"""Flags that have an effect when neither action belongs to a collective."""
 _STUCK = FIRST_FORCES_THEN | THEN_FORCES_FIRST | STOP_BETWEEN
 
 
 def completion_of(action: Action) -> Action:
-    """Return the action that says a collective's action is complete, or itself.
+    """Return the action that completes a collective's action (ORD-40).
 
-    With `notify` that is the end of the notifications, which only clones and what is
-    at the top have: where they are missing after all, the action stands for itself.
+    With `notify`, for a clone or a top-level collective, that is the confirmation of
+    the post-notifications. If there is no such action, `action` itself is returned.
     """
     resource = action.resource
     if resource is None or not resource.is_collective or "notify" in action.task:
@@ -144,9 +145,9 @@ class _Propagation:
         update_after(self, action)
 
     def _apply_edges(self, then: Action) -> bool:
-        """Walk the edges into `then`, newest first; tell whether it changed.
+        """Apply the edges into `then`, newest first; return whether it changed.
 
-        Edges that come into being meanwhile are for the next walk.
+        Edges added during the loop are handled by the next call.
         """
         plain = _is_plain(then)
         edges = then.before
@@ -225,7 +226,7 @@ class _Propagation:
 
 
 def _node_of(action: Action) -> Node | None:
-    """Return the action's node; of a group's start, where all of it shall be."""
+    """Return the action's node; for a group's start, the group's only node."""
     resource = action.resource
     if resource is not None and resource.is_group and action.task == "start":
         return single_assigned(resource)
@@ -246,9 +247,9 @@ def _cancel_first(first: Action, then: Action) -> None:
 
 
 def _needs_completion(first: Action, then: Action) -> bool:
-    """Tell whether `first` is a collective's and `then` no part of it (ORD-30.5).
+    """Return whether `first` is a collective's and `then` is outside it (ORD-30.5).
 
-    What has no resource waits for the action itself.
+    An action without a resource waits for `first` itself, not for its completion.
     """
     leading, following = first.resource, then.resource
     if leading is None or following is None or leading is following:
@@ -266,7 +267,7 @@ def _nested_probe(edge: Edge, first_flags: int) -> int:
 
 
 def _without_resource(first: Action, then: Action, kind: int, first_flags: int) -> int:
-    """ORD-31 where the action concerned has no resource."""
+    """Apply a flag whose affected action has no resource (ORD-31)."""
     required = not first_flags & OPTIONAL
     runnable = first_flags & RUNNABLE
     if kind == FIRST_FORCES_THEN and required and then.optional:
@@ -302,7 +303,7 @@ def _keep_in_graph(edge: Edge, first_flags: int, then_flags: int) -> None:
 
 
 def _is_stuck(edge: Edge) -> bool:
-    """Tell whether `first` is a stop that will never be (ORD-31, end)."""
+    """Return whether `first` is an unrunnable stop of a blocked resource (ORD-31)."""
     first = edge.first
     return (
         bool(edge.flags & _STUCK)

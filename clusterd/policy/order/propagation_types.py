@@ -1,4 +1,4 @@
-"""What the parts of propagation pass to each other (ORD-30 to ORD-50)."""
+"""Types shared by the modules that propagate ordering effects (ORD-30..50)."""
 
 from typing import NamedTuple, Protocol
 
@@ -12,19 +12,19 @@ THEN_CHANGED = 2
 
 
 class EdgeEffect(NamedTuple):
-    """One flag of an edge at work: the arguments of M in ORD-31."""
+    """One flag of an edge, with the context needed to apply it (ORD-31)."""
 
     type: int
-    """The flag, of `world.flags`."""
+    """The flag, one of `order_flags`."""
     filter: int
-    """Which bits of the then action it may concern."""
+    """The state bits of the `then` action that it may affect."""
     flags: int
-    """Bits of the first action (ORD-41)."""
+    """The state bits of the `first` action (ORD-41)."""
     node: Node | None
 
 
 class Propagation(Protocol):
-    """Carries changes on; handed to whatever makes one."""
+    """Callbacks through which a changed action propagates further."""
 
     w: World
 
@@ -34,4 +34,4 @@ class Propagation(Protocol):
     def apply_effect(
         self, owner: Resource, first: Action, then: Action, effect: EdgeEffect
     ) -> int:
-        """Apply an effect as the owner's type does it; return what changed."""
+        """Apply an effect for the owner's kind; return the `*_CHANGED` bits."""

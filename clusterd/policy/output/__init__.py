@@ -1,1 +1,1 @@
-"""What a decision looks like from outside: graph, summary, scores, texts."""
+"""Scheduler output: transition graph, summary, scores and Graphviz text."""

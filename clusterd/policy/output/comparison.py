@@ -1,8 +1,7 @@
-"""A decision as plain data for comparison with other schedulers' decisions.
+"""Export a decision as JSON-ready data, for comparison with Pacemaker's.
 
-One document per input: `placement` (role and node of everything that is active once
-the transition has been carried out), `summary`, `actions` and `ordering` (pairs of
-action ids).
+The document has `placement` (the roles and nodes after the transition), `summary`,
+`actions` and `ordering` (pairs of action ids).
 """
 
 from typing import TypeAlias, TypedDict
@@ -27,7 +26,7 @@ _OF_THE_CLUSTER = ("clear_failcount", "do_shutdown", "lrm_delete")
 
 
 class Document(TypedDict):
-    """What one decision comes to."""
+    """A decision in a form that does not depend on the scheduler."""
 
     placement: dict[str, list[list[str]]]
     summary: list[Record]
@@ -36,7 +35,7 @@ class Document(TypedDict):
 
 
 def document(decision: Decision) -> Document:
-    """Return everything about `decision` that another scheduler would say, too."""
+    """Simulate the transition and return the comparison document."""
     execution = execute(decision.graph)
     done = [synapse.action for synapse in execution.done]
     after = locations_after(current_locations(decision.world), done)
@@ -49,7 +48,7 @@ def document(decision: Decision) -> Document:
 
 
 def placement(w: World, after: Locations) -> dict[str, list[list[str]]]:
-    """Return [role, node] of all that is active, by the id people know it by."""
+    """Return the [role, node] pairs of each primitive and bundle replica."""
     placed: dict[str, list[list[str]]] = {}
     for resource in w.resources:
         if resource.is_bundle:
@@ -69,7 +68,7 @@ def _entries(leaf: Resource, after: Locations) -> list[list[str]]:
 def _replica(
     bundle: Resource, replica: Replica, after: Locations
 ) -> tuple[str, list[list[str]]]:
-    """Tell where a replica is: its container; as what: the role of what is inside."""
+    """Return a replica's name, with its container's node and its child's role."""
     hosts = after[replica.container]
     if replica.child is None:
         return replica.container.id, _entries(replica.container, after)

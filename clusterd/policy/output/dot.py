@@ -1,4 +1,4 @@
-"""The graph as a picture for Graphviz: every action, every edge (OUT-56)."""
+"""Render the transition graph in Graphviz dot format (OUT-56)."""
 
 from collections.abc import Iterator
 
@@ -9,10 +9,10 @@ from clusterd.policy.world.world import World
 
 
 def dot_lines(w: World) -> Iterator[str]:
-    """Yield the lines: what is done in green, what would be done in red.
+    """Yield the dot lines: scheduled actions in green, blocked ones in red.
 
-    Used inputs are bold; edges that do not hold anything up are dashed. To be called
-    after the summary, whose look-ups give some actions a node.
+    Edges used as inputs are bold and the others dashed. Call this after the summary,
+    whose lookups assign a node to some actions.
     """
     yield ' digraph "g" {'
     names = {each: display_name(each) for each in w.actions if _shown(each)}
@@ -55,7 +55,7 @@ def _style(edge: Edge, names: dict[Action, str]) -> str:
 
 
 def _merged(then: Action) -> list[Edge]:
-    """Return one edge per first action: used if any is, flags united (ORD-82)."""
+    """Merge the edges that have the same `first` action (ORD-82)."""
     merged: dict[Action, Edge] = {}
     for edge in then.before:
         known = merged.get(edge.first)

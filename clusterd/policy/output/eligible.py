@@ -1,4 +1,4 @@
-"""Whether an action is carried out (OUT-10)."""
+"""Decide whether an action enters the transition graph (OUT-10)."""
 
 from clusterd.policy.world.action import Action
 
@@ -6,7 +6,7 @@ _ANYWHERE = ("stonith", "do_shutdown")
 
 
 def eligible(action: Action) -> bool:
-    """Tell whether `action` enters the graph (OUT-10)."""
+    """Return whether `action` enters the graph (OUT-10)."""
     return _wanted(action) and _allowed(action) and _reachable(action)
 
 
@@ -15,7 +15,7 @@ def _wanted(action: Action) -> bool:
 
 
 def _allowed(action: Action) -> bool:
-    """Unmanaged resources are watched, and watching can end; nothing else."""
+    """Allow only monitors and their cancels for an unmanaged resource."""
     if action.resource is None or action.resource.managed:
         return True
     watching = action.cancel_of if action.task == "cancel" else action.task
@@ -23,7 +23,7 @@ def _allowed(action: Action) -> bool:
 
 
 def _reachable(action: Action) -> bool:
-    """Tell whether the action's node, if it needs one, can be spoken to."""
+    """Return whether the action needs no node or its node is reachable."""
     if action.pseudo or action.task in _ANYWHERE:
         return True
     node = action.node

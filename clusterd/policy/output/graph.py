@@ -1,4 +1,4 @@
-"""The transition graph: what is done, and what waits for what (06 section 1)."""
+"""Build the transition graph from the scheduled actions (OUT-2, OUT-3)."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -16,7 +16,7 @@ from clusterd.policy.world.world import World
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Synapse:
-    """One action with what it waits for (OUT-2)."""
+    """An action in the graph, with the inputs that it waits for (OUT-2)."""
 
     id: int
     """From 0 in order of emission."""
@@ -24,7 +24,7 @@ class Synapse:
     priority: int
     """0: none. Compared with the priority of an abort (OUT-21)."""
     inputs: tuple[Edge, ...]
-    """By the number of their first action (OUT-11)."""
+    """Sorted by the number of the `first` action (OUT-11)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
@@ -53,7 +53,7 @@ class _Emission:
     done: dict[Action, Synapse] = field(default_factory=dict)
 
     def resource(self, resource: Resource) -> None:
-        """OUT-3 for one resource and all below it."""
+        """Emit the actions of a resource and its descendants (OUT-3)."""
         if resource.is_bundle:
             for part in bundle_parts(resource):
                 self.resource(part)
@@ -107,7 +107,7 @@ def _priority(action: Action) -> int:
 
 
 def _maintenance_changed(w: World) -> bool:
-    """HIS-114: the recorded maintenance of a known remote node is not the actual."""
+    """Return whether a remote node's maintenance state has changed (HIS-114)."""
     return any(
         _in_maintenance(node) != node.remote_maintenance
         for node in w.states
@@ -116,7 +116,7 @@ def _maintenance_changed(w: World) -> bool:
 
 
 def _in_maintenance(node: Node) -> bool:
-    """Tell whether it or its connection is out of our hands, online or not."""
+    """Return whether the node is in maintenance or its connection is unmanaged."""
     unmanaged = node.connection is not None and not node.connection.managed
     return node.maintenance or unmanaged
 

@@ -1,4 +1,4 @@
-"""Where everything is before and after a transition (OUT-25, seen from its end)."""
+"""Compute where resources are active before and after a transition (OUT-25)."""
 
 from collections.abc import Iterable
 from typing import TypeAlias
@@ -10,11 +10,11 @@ from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
 Locations: TypeAlias = dict[Resource, dict[Node, Role]]
-"""Of every primitive: the nodes it is active on, with its role there."""
+"""For each primitive, its active nodes and its role on each."""
 
 
 def current_locations(w: World) -> Locations:
-    """Return where everything is now."""
+    """Return the current location of every primitive."""
     return {
         leaf: {node: max(leaf.role, Role.STARTED) for node in leaf.active}
         for resource in w.resources
@@ -23,7 +23,7 @@ def current_locations(w: World) -> Locations:
 
 
 def locations_after(before: Locations, done: Iterable[Action]) -> Locations:
-    """Return where everything is once `done` has been carried out in that order."""
+    """Return the locations after the actions in `done` have run, in order."""
     after = {leaf: dict(roles) for leaf, roles in before.items()}
     for action in done:
         if action.node is None:
@@ -60,7 +60,7 @@ def _lowest(resource: Resource) -> Role:
 
 
 def _clear_node(after: Locations, node: Node) -> None:
-    """Nothing is left on a node that was switched off, nor on the guests it ran."""
+    """Remove all resources from a fenced node and from the guests it hosted."""
     lost = [leaf for leaf, roles in after.items() if roles.pop(node, None) is not None]
     ended = {leaf for leaf in lost if not after[leaf]}
     orphaned = dict.fromkeys(

@@ -1,4 +1,4 @@
-"""What an action is called: in the graph, in pictures, in lists (OUT-12, OUT-56)."""
+"""Names of actions and resources as they appear in output (OUT-12, OUT-13)."""
 
 import re
 
@@ -10,9 +10,9 @@ _INSTANCE_NUMBER = re.compile(r":\d+$")
 
 
 def printed_id(resource: Resource) -> str:
-    """Return the name agents are called by: anonymous instances share one (OUT-13).
+    """Return the resource id that agents see (OUT-13).
 
-    So do those of a clone that is no longer configured: nobody knows what it was.
+    Anonymous clone instances share one id, and so do the instances of a removed clone.
     """
     if resource.removed and resource.history_id:
         return resource.history_id
@@ -22,10 +22,7 @@ def printed_id(resource: Resource) -> str:
 
 
 def is_notification(action: Action) -> bool:
-    """Tell whether it is one of section 10 of chapter 04, not an operation called so.
-
-    Whoever configures a recurring operation "notify" gets what was asked for.
-    """
+    """Return whether it is a clone notification, not a recurring op named "notify"."""
     return action.task in ("notify", "notified") and "notify_key_type" in action.meta
 
 
@@ -43,7 +40,7 @@ def printed_key(action: Action) -> str:
 
 
 def display_name(action: Action) -> str:
-    """Return the name in pictures: "KEY NODE", "KEY", "stonith 'OP' NODE" ..."""
+    """Return the name in dot output, such as "KEY NODE" or "stonith 'off' NODE"."""
     if action.task == "stonith" and action.node is not None:
         return f"stonith '{action.fence_mode}' {action.node.name}"
     if action.task == "do_shutdown" and action.node is not None:

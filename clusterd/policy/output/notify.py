@@ -1,4 +1,4 @@
-"""Telling a clone's instances what is about to happen and what has (04 section 10)."""
+"""Create clone notification actions and their `notify_*` variables (ACT-100..106)."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
@@ -45,12 +45,12 @@ _META = (
     "notify_key_type",
     "notify_key_operation",
 )
-"""The last two are the words in keys that are built from a history name."""
+"""The last two are used to rebuild the key from a history name."""
 
 
 @dataclass(slots=True)
 class NotifyLists:
-    """Who is in which state and who changes, by word."""
+    """Instances and their nodes, by state ("active") or action ("start")."""
 
     entries: dict[str, list[Entry]] = field(default_factory=dict)
 
@@ -81,9 +81,9 @@ class Boundaries:
 
 
 def collect_lists(resource: Resource, lists: NotifyLists, *, activity: bool) -> None:
-    """Sort the leaves by original role and by what they will do (ACT-101).
+    """Add the primitives to the lists by role and scheduled action (ACT-101).
 
-    `activity` false: only the states.
+    Without `activity`, only the roles are collected.
     """
     for leaf in resource.leaves():
         where = leaf.active[0] if leaf.active else None
@@ -97,7 +97,7 @@ def collect_lists(resource: Resource, lists: NotifyLists, *, activity: bool) -> 
 
 
 def _announced(action: Action) -> bool:
-    """Tell whether it will happen; stops on unclean nodes do, by fencing."""
+    """Return whether the action will happen; fencing implies a stop."""
     if action.optional or action.node is None:
         return False
     return action.runnable or (action.task == "stop" and action.node.unclean)
@@ -106,7 +106,7 @@ def _announced(action: Action) -> bool:
 def set_notify_meta(
     w: World, resource: Resource, lists: NotifyLists, actions: Iterable[Action]
 ) -> None:
-    """Give `actions` the notify_* meta (ACT-105)."""
+    """Attach the `notify_*` meta-attributes to `actions` (ACT-105)."""
     actions = tuple(actions)
     if not actions:
         return
@@ -116,7 +116,7 @@ def set_notify_meta(
 
 
 def lists_text(w: World, resource: Resource, lists: NotifyLists) -> dict[str, str]:
-    """Return the notify_* meta: names joined by blanks, a blank if there is none."""
+    """Return the `notify_*` values: space-separated names, or one space if empty."""
     table: dict[str, str] = {}
     for word in (*_CHANGES, "active", "promoted", "unpromoted", "inactive"):
         chosen = _unique_by_resource(lists.of(word))
@@ -157,10 +157,10 @@ def _host(node: Node) -> Node:
 def order_notifications(
     w: World, clone: Resource, kind: str, action: Action, complete: Action
 ) -> None:
-    """Create the pseudo-actions of `kind` around `action` and `complete` (ACT-100).
+    """Create the pre and post pseudo-actions around a clone's action (ACT-100).
 
-    To be called when the clone's pseudo-actions are created: start and stop first,
-    then promote and demote. Orders against the kinds that exist already, too.
+    Call it for start and stop first, then for promote and demote. The new
+    pseudo-actions are also ordered relative to those of the existing kinds.
     """
     pre, pre_done = _pair(w, clone, "pre", kind, kind, action)
     post, post_done = _pair(w, clone, "post", kind, _COMPLETIONS[kind], complete)
@@ -172,7 +172,7 @@ def order_notifications(
 
 
 def fence_notifications(w: World, stop: Action, fence_op: Action) -> None:
-    """Tell the others about a stop that fencing implies (ACT-106)."""
+    """Create the post-notifications for a stop that fencing implies (ACT-106)."""
     resource = stop.resource
     assert resource is not None, "stops belong to resources"
     post, post_done = _pair(w, resource, "post", "stop", "stonith", fence_op)
@@ -203,7 +203,7 @@ def create_notifications(w: World, clone: Resource) -> None:
 def _pair(
     w: World, resource: Resource, when: str, kind: str, suffix: str, origin: Action
 ) -> tuple[Action, Action]:
-    """Create `when`'s notify and its confirmation, as needed as `origin` is."""
+    """Create a notify pseudo-action and its confirmation, optional if `origin` is."""
     notify = _pseudo(w, resource, f"{when}_notify_{suffix}", "notify", origin)
     done = _pseudo(w, resource, f"confirmed-{when}_notify_{suffix}", "notified", origin)
     for each, type_ in ((notify, when), (done, f"confirmed-{when}")):
@@ -277,13 +277,13 @@ def _mark_leaves(w: World, top: Resource, lists: NotifyLists) -> None:
 
 
 def _mark(w: World, leaf: Resource, lists: NotifyLists) -> None:
-    """Its own required actions learn the lists as well (ACT-103)."""
+    """Attach the lists to the instance's own required actions (ACT-103)."""
     own = tuple(a for a in leaf.actions if a.required and a.task in KINDS)
     set_notify_meta(w, leaf, lists, own)
 
 
 def _notify_stop_or_demote(w: World, leaf: Resource, around: Boundaries) -> None:
-    """ACT-103 for stop and demote: whoever is active hears it."""
+    """Notify the instance on each of its active nodes (ACT-103)."""
     if leaf.role is Role.STOPPED:
         return
     stop = _newest(leaf, "stop")
@@ -296,7 +296,7 @@ def _notify_stop_or_demote(w: World, leaf: Resource, around: Boundaries) -> None
 
 
 def _notify_start_or_promote(w: World, leaf: Resource, around: Boundaries) -> None:
-    """ACT-103 for start and promote: whoever will be active hears it."""
+    """Notify the instance on its assigned node (ACT-103)."""
     if leaf.next_role is Role.STOPPED:
         return
     start = _newest(leaf, "start")
@@ -311,7 +311,7 @@ def _notify_start_or_promote(w: World, leaf: Resource, around: Boundaries) -> No
 
 
 def _unreachable(start: Action) -> bool:
-    """Tell whether the start waits for a connection that cannot start."""
+    """Return whether the start waits for a connection that cannot start."""
     connection = start.node.connection if start.node is not None else None
     if connection is None:
         return False
@@ -332,7 +332,7 @@ def _post(w: World, leaf: Resource, node: Node, around: Boundaries) -> None:
     notify = _notify(w, leaf, node, (around.post, around.post_done))
     if notify is not None:
         notify.priority = INFINITY
-    # Monitors wait for the boundary, whether or not this leaf hears anything.
+    # Monitors wait for the confirmation even if this instance is not notified.
     for each in leaf.actions:
         if each.interval and each.task == "monitor":
             add_edge(w, around.post_done, each, ORDERED, "ACT-104")
@@ -341,9 +341,9 @@ def _post(w: World, leaf: Resource, node: Node, around: Boundaries) -> None:
 def _notify(
     w: World, leaf: Resource, node: Node, pair: tuple[Action, Action]
 ) -> Action | None:
-    """Create one notify action between the two of `pair` (ACT-104).
+    """Create one notify action between the two pseudo-actions (ACT-104).
 
-    If it exists, it keeps the words for the key that its first creator gave it.
+    An existing action keeps its `notify_key_*` values.
     """
     parent, done = pair
     if not node.online or not parent.runnable:

@@ -1,4 +1,4 @@
-"""What a plan leaves behind, as events: its last state is where the next one begins."""
+"""Convert a simulated transition's actions into events to inject into the CIB."""
 
 from collections.abc import Iterable, Iterator, Mapping
 
@@ -29,9 +29,9 @@ _CLEARED = {
 def result_events(
     fired: Iterable[Action], codes: Mapping[Action, int] | None = None
 ) -> Iterator[Event]:
-    """Yield what has happened after `fired`, in that order.
+    """Yield the events that the actions in `fired` cause, in order.
 
-    `codes`: the exit codes of those that failed; the others end as expected.
+    `codes` holds the exit codes of failed actions; the others return the expected code.
     """
     for action in fired:
         if action.node is None:
@@ -45,7 +45,7 @@ def result_events(
 
 
 def _takes_node_down(action: Action) -> bool:
-    """Tell whether the node is off afterwards."""
+    """Return whether the action fences or shuts down its node."""
     fenced = action.task == "stonith" and action.fence_mode != "on"
     return fenced or action.task == "do_shutdown"
 
@@ -67,7 +67,7 @@ def _of_resource(
             target=action.meta.get("migrate_target", ""),
         )
     elif action.task == "reload-agent":
-        # The agent has its new parameters now: they are recorded with its last rise.
+        # A reload stores the new digest in the entry of the last start or promote.
         task = "promote" if resource.role is Role.PROMOTED else "start"
         yield OperationEvent(
             resource=name, task=task, interval=0, node=node.name, code=code or 0

@@ -1,4 +1,4 @@
-"""Scores as lines of text: why everything is where it is (OUT-50, OUT-51)."""
+"""Format allocation and promotion scores like `crm_simulate -s` (OUT-50, OUT-51)."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.world.node import Node
@@ -16,10 +16,10 @@ def format_score(score: int) -> str:
 
 
 def print_scores(w: World, func: str, resource: Resource) -> None:
-    """Note the tables of `resource` and of all below it as they are now (OUT-50).
+    """Append the current scores of `resource` and its descendants (OUT-50).
 
-    `func` names the phase: pcmk__primitive_assign, pcmk__group_assign ... Removed
-    resources and what is below them are left out.
+    `func` is the line prefix that Pacemaker uses, such as `pcmk__group_assign`. Removed
+    resources and their descendants are skipped.
     """
     if w.score_lines is None or resource.removed:
         return
@@ -32,7 +32,7 @@ def print_scores(w: World, func: str, resource: Resource) -> None:
 
 
 def print_promotion(w: World, resource: Resource, node: Node | None) -> None:
-    """Note the promotion score of an instance; `node`: its assigned one (OUT-51)."""
+    """Append an instance's promotion score on its assigned `node` (OUT-51)."""
     if w.score_lines is None:
         return
     place = f"on {node.name}" if node is not None else "(inactive)"

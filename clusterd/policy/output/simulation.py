@@ -1,4 +1,4 @@
-"""Carrying a graph out in mind (06 section 2)."""
+"""Simulate the execution of a transition graph (OUT-20..25)."""
 
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass, field
@@ -10,35 +10,33 @@ from clusterd.policy.world.action import Action
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Execution:
-    """What would be done, in order, and what would wait for ever."""
+    """The result of a simulated transition."""
 
     fired: tuple[Synapse, ...]
     """In the order in which they are fired (OUT-25)."""
     failed: frozenset[Action] = frozenset()
-    """Those of `fired` that did not end as expected."""
+    """The fired actions that failed."""
     stuck: tuple[Synapse, ...]
-    """Never ready: they wait for what is not done, or for each other (OUT-22), or
-    what failed ended the transition before their turn (OUT-21)."""
+    """Never fired: an input is missing or cyclic (OUT-22), or a failure came first."""
     waves: dict[int, int]
-    """Synapse id -> 1 for what can begin at once, 2 for what waits for that ... Steps
-    that are only joints take no wave of their own."""
+    """The parallel step of each synapse id, from 1. Pseudo-actions add no step."""
 
     @property
     def done(self) -> tuple[Synapse, ...]:
-        """Return what ended as expected."""
+        """The fired synapses that succeeded."""
         return tuple(each for each in self.fired if each.action not in self.failed)
 
     @property
     def complete(self) -> bool:
-        """Tell whether everything is done (OUT-22)."""
+        """Whether every synapse was fired (OUT-22)."""
         return not self.stuck
 
 
 def execute(graph: Graph, failing: AbstractSet[Action] = frozenset()) -> Execution:
-    """Fire ready synapses in their order, pass by pass, each ended at once.
+    """Fire ready synapses in order, pass by pass, completing each at once (OUT-25).
 
-    `failing`: what does not end as expected. After the first of them nothing new is
-    begun but what completes something (OUT-20, OUT-21). Source: OUT-25.
+    The actions in `failing` fail. After the first failure, only pseudo-actions and
+    actions of priority INFINITY are fired (OUT-20, OUT-21).
     """
     course = _Run(failing)
     waiting = list(graph.synapses)
@@ -59,12 +57,12 @@ def execute(graph: Graph, failing: AbstractSet[Action] = frozenset()) -> Executi
 class _Run:
     failing: AbstractSet[Action]
     ended: dict[Action, int] = field(default_factory=dict)
-    """With the wave of each."""
+    """The wave of each finished action."""
     fired: list[Synapse] = field(default_factory=list)
     aborted: bool = False
 
     def fire(self, synapse: Synapse) -> bool:
-        """End the action if all it waits for has ended well; note its wave."""
+        """Fire the synapse if its inputs have succeeded; return whether it fired."""
         completes = synapse.priority >= INFINITY
         if self.aborted and not (completes or synapse.action.pseudo):
             return False

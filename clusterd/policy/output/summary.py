@@ -1,4 +1,4 @@
-"""What changes, in one line per resource and node (04 section 12)."""
+"""Build the transition summary: a line per changed resource or node (ACT-120..124)."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -15,7 +15,7 @@ from clusterd.policy.world.world import World
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Change:
-    """A primitive with its places, roles and the actions that matter."""
+    """A primitive's nodes, roles and relevant actions (ACT-122)."""
 
     resource: Resource
     current: Node | None
@@ -31,7 +31,7 @@ class Change:
 
     @property
     def moving(self) -> bool:
-        """Tell whether it leaves one node for another."""
+        """Whether it leaves one node for another."""
         return (
             self.current is not None
             and self.assigned is not None
@@ -45,14 +45,14 @@ class Change:
 
 @dataclass(frozen=True, slots=True)
 class _Cause:
-    """The action a line is about, and the one whose reason it tells."""
+    """The action that a line describes, and the action that supplies its reason."""
 
     action: Action | None
     because: Action | None
 
 
 def change_of(w: World, resource: Resource) -> Change | None:
-    """Return what `resource` will do; None: not worth a line."""
+    """Return the resource's change, or None if it gets no line (ACT-121)."""
     current, assigned = current_node(w, resource), resource.assigned_node
     role = resource.role
     if current is not None and role is Role.STOPPED:
@@ -89,16 +89,16 @@ def _stop(
 
 
 def newest_on(resource: Resource, task: str, node: Node | None) -> Action | None:
-    """Return the newest action of `task` on `node`; None: on any.
+    """Return the newest action for `task` on `node`, or on any node if it is None.
 
-    One without a node counts as being on `node` and gets it (OUT-56).
+    As a side effect, an action without a node is assigned to `node` (OUT-56).
     """
     found = find_actions(resource, f"{resource.id}_{task}_0", node)
     return found[0] if found else None
 
 
 def summarize(w: World) -> Iterator[Line]:
-    """Yield the lines: nodes first, newest action first; then the resources."""
+    """Yield the node lines, newest action first, and then the resource lines."""
     for action in reversed(w.actions):
         line = _node_line(action)
         if line is not None:
@@ -108,7 +108,7 @@ def summarize(w: World) -> Iterator[Line]:
 
 
 def _node_line(action: Action) -> NodeLine | None:
-    """ACT-120."""
+    """Return the line for a fencing or shutdown action (ACT-120)."""
     if action.optional or action.node is None:
         return None
     if action.task == "stonith":
@@ -171,7 +171,7 @@ def _leaf_lines(w: World, resource: Resource) -> Iterator[ResourceLine]:
 
 
 def _same_role(c: Change) -> ResourceLine | None:
-    """ACT-123."""
+    """Return the line for a resource that keeps its role (ACT-123)."""
     if c.migrates:
         return _between(c, Verb.MIGRATE, c.start, None)
     if c.resource.reload:
@@ -183,7 +183,7 @@ def _same_role(c: Change) -> ResourceLine | None:
 
 
 def _restart_line(c: Change, start: Action) -> ResourceLine:
-    """ACT-123 (4) to (7)."""
+    """Return the line for a resource whose start is required (ACT-123.4 to 123.7)."""
     if not start.runnable:
         return _leaving(c, c.current, c.stop, _reasoned(c.stop, start))
     if c.resource.failed:
@@ -199,14 +199,14 @@ def _must_stop(c: Change) -> bool:
 
 
 def _stops(c: Change) -> Iterator[ResourceLine]:
-    """ACT-124 (1): one line per node it leaves."""
+    """Yield one Stop line per active node (ACT-124.1)."""
     for node in c.resource.active:
         stop = c.stop_on(node)
         yield _leaving(c, node, stop, _reasoned(stop, c.start))
 
 
 def _other_role(c: Change) -> ResourceLine | None:
-    """ACT-124 (2) to (8)."""
+    """Return the line for a resource that changes its role (ACT-124.2 to 124.8)."""
     if c.stop is not None and c.resource.failed and c.resource.must_stop:
         return _between(c, Verb.RECOVER, c.stop, c.start or c.stop)
     if c.moving:
@@ -219,7 +219,7 @@ def _other_role(c: Change) -> ResourceLine | None:
 
 
 def _role_alone(c: Change) -> ResourceLine | None:
-    """ACT-124 (6) to (8): the process is not replaced."""
+    """Return a Demote, Promote or Start line (ACT-124.6 to 124.8)."""
     if c.role is Role.PROMOTED:
         return _between(c, Verb.DEMOTE, c.demote, c.demote)
     if c.next_role is Role.PROMOTED:

@@ -1,4 +1,4 @@
-"""A line of the transition summary, as data and as text (ACT-125, ACT-126)."""
+"""Lines of the transition summary and their text format (ACT-125, ACT-126)."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -9,7 +9,7 @@ from clusterd.policy.world.enums import Role
 
 
 class Verb(Enum):
-    """What happens; the value is the printed word."""
+    """The kind of change; the value is the printed word."""
 
     START = "Start"
     STOP = "Stop"
@@ -53,25 +53,25 @@ class NodeLine:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResourceLine:
-    """A primitive or instance changes its node, role or process."""
+    """A primitive or instance is started, stopped, moved or changes its role."""
 
     verb: Verb
     resource: str
     source: str | None
-    """The node it is on; None: it was stopped."""
+    """The current node, or None if it is stopped."""
     target: str | None
-    """The node it shall be on; None: it stops."""
+    """The next node, or None if it stops."""
     role: Role
     next_role: Role
     role_matters: bool
-    """It is or becomes more than started."""
+    """Whether promotion is involved, so that the roles are printed."""
     reason: str = ""
     blocked: bool = False
-    """Wanted, but it cannot be done."""
+    """Whether the action is unrunnable."""
 
     @property
     def details(self) -> str:
-        """Return where and as what (ACT-125)."""
+        """Return the nodes and roles as text (ACT-125)."""
         old = _ROLES[self.role] if self.role_matters else ""
         new = _ROLES[self.next_role] if self.role_matters else ""
         if self.source is None:
@@ -90,7 +90,7 @@ class ResourceLine:
 
     @property
     def because(self) -> str:
-        """Return the reason as words, or nothing (ACT-126)."""
+        """Return the "due to ..." text, or "" (ACT-126)."""
         if not self.reason:
             return "blocked" if self.blocked else ""
         return f"due to {self.reason}" + (" (blocked)" if self.blocked else "")
@@ -108,7 +108,7 @@ _ROLES = {
 
 
 def role_name(role: Role) -> str:
-    """Return the role as people write it."""
+    """Return the role's name as Pacemaker prints it."""
     return _ROLES[role]
 
 

@@ -1,1 +1,1 @@
-"""What is wanted, `model.configuration`, in the scheduler's terms, `model.cib`."""
+"""Convert a clusterd `Configuration` into the CIB that the scheduler reads."""

@@ -1,4 +1,4 @@
-"""Values with and without rules, as blocks of a CIB (INP-17)."""
+"""Build CIB attribute sets from plain and rule-based values (INP-17)."""
 
 from collections.abc import Iterable, Mapping, Sequence
 
@@ -6,13 +6,13 @@ from clusterd.model.cib import Block, Condition, Rule
 from clusterd.policy.live.notation import Pair, block
 
 Choice = tuple[Condition | None, Mapping[str, str]]
-"""Values, and when they count."""
+"""A condition and the values that apply when it passes."""
 
 
 def blocks(
     identity: str, pairs: Iterable[Pair], choices: Iterable[Choice] = ()
 ) -> tuple[Block, ...]:
-    """Return the blocks of one list: each choice outranks those after it."""
+    """Return the attribute sets; earlier choices outrank later ones and `pairs`."""
     ruled = [each for each in choices if each[1]]
     found = [
         _ruled(f"{identity}-{number}", len(ruled) - number + 1, each)

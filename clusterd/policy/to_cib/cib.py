@@ -1,4 +1,4 @@
-"""A configuration as a CIB without a status section: nothing added, nothing lost."""
+"""Convert a whole `Configuration` into a CIB without a status section."""
 
 from clusterd.model.cib import Block, Cib, Tag
 from clusterd.model.configuration import Configuration
@@ -10,7 +10,7 @@ from clusterd.policy.to_cib.resources import resource
 
 
 def configuration_to_cib(configuration: Configuration) -> Cib:
-    """Return what is configured, as Pacemaker would be told it."""
+    """Return the equivalent CIB, without adding or dropping any setting."""
     return Cib(
         options=options(configuration),
         nodes=tuple(node(each) for each in configuration.nodes),
@@ -23,7 +23,7 @@ def configuration_to_cib(configuration: Configuration) -> Cib:
 
 
 def resource_defaults(configuration: Configuration) -> tuple[Block, ...]:
-    """Return the meta-attributes of what does not say otherwise."""
+    """Return the `rsc_defaults` section."""
     return meta_blocks(
         "rsc-options",
         configuration.resource_defaults,
@@ -32,7 +32,7 @@ def resource_defaults(configuration: Configuration) -> tuple[Block, ...]:
 
 
 def operation_defaults(configuration: Configuration) -> tuple[Block, ...]:
-    """Return the options of operations that do not say otherwise."""
+    """Return the `op_defaults` section."""
     defaults = configuration.operation_defaults
     return blocks(
         "op-options",
@@ -42,5 +42,5 @@ def operation_defaults(configuration: Configuration) -> tuple[Block, ...]:
 
 
 def tags(configuration: Configuration) -> tuple[Tag, ...]:
-    """Return the names for several things."""
+    """Return the `tags` section."""
     return tuple(Tag(id=each.name, members=each.members) for each in configuration.tags)

@@ -1,4 +1,4 @@
-"""Constraints (INP-107 to INP-116, ORD-1 to ORD-8)."""
+"""Convert configured constraints into CIB constraints (INP-107..116, ORD-1..8)."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -22,7 +22,7 @@ from clusterd.policy.to_cib.blocks import as_rule
 
 
 def constraint(config: Constraint) -> CibConstraint:
-    """Return a constraint as a CIB says it."""
+    """Convert one constraint."""
     match config:
         case Location() | RuledLocation():
             return _location(config)
@@ -55,7 +55,7 @@ def _location(config: Location | RuledLocation) -> CibConstraint:
 
 
 def _rule(config: RuledLocation, rule: Rule) -> Rule:
-    """Return a rule that says how much, and of which role (INP-109)."""
+    """Add the location's score and role to its rule (INP-109)."""
     return replace(
         rule,
         id=f"{config.name}-rule",

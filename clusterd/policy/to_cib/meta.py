@@ -1,4 +1,4 @@
-"""Meta attributes (INP-40 to INP-50)."""
+"""Convert resource options into CIB meta-attributes (INP-40..50)."""
 
 from collections.abc import Iterable, Iterator
 
@@ -11,13 +11,13 @@ from clusterd.policy.to_cib.blocks import blocks
 def meta_blocks(
     identity: str, meta: Meta, rules: Iterable[Ruled] = (), own: Iterable[Pair] = ()
 ) -> tuple[Block, ...]:
-    """Return meta-attributes; of a name that is there twice `own` counts (INP-17)."""
+    """Return the meta-attribute sets; `own` wins over `meta` (INP-17)."""
     choices = ((each.when, each.meta) for each in rules)
     return blocks(identity, [*own, *meta_pairs(meta)], choices)
 
 
 def meta_pairs(meta: Meta) -> Iterator[Pair]:
-    """Yield what is set; ours beside the scheduler's, so that they are inherited."""
+    """Yield the options that are set; clusterd's own too, so they are inherited."""
     written = {
         "target-role": meta.target_role and role(meta.target_role),
         "is-managed": _boolean(meta.is_managed),
@@ -41,7 +41,8 @@ def meta_pairs(meta: Meta) -> Iterator[Pair]:
     yield from meta.extra.items()
 
 
-def _boolean(value: bool | None) -> str | None:  # noqa: FBT001  # What is written.
+# A value, not a switch.
+def _boolean(value: bool | None) -> str | None:  # noqa: FBT001
     return None if value is None else boolean(value)
 
 

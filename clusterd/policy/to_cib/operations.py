@@ -1,4 +1,4 @@
-"""Configured operations (INP-90 to INP-94)."""
+"""Convert configured operations into CIB `op` elements (INP-90..94)."""
 
 from collections.abc import Iterator
 

@@ -1,4 +1,4 @@
-"""Cluster options and nodes (INP-19 to INP-24)."""
+"""Convert cluster properties and node settings into CIB elements (INP-19..24)."""
 
 from collections.abc import Iterator
 
@@ -21,7 +21,7 @@ def options(configuration: Configuration) -> tuple[Block, ...]:
 
 
 def _always(properties: Properties) -> Iterator[Pair]:
-    """Yield the options that have a value of their own in every configuration."""
+    """Yield the options that have a value in every configuration."""
     yield "no-quorum-policy", properties.no_quorum_policy.value
     yield "symmetric-cluster", boolean(properties.symmetric)
     yield "maintenance-mode", boolean(properties.maintenance)
@@ -33,7 +33,7 @@ def _always(properties: Properties) -> Iterator[Pair]:
 
 
 def explicit_options(properties: Properties) -> Iterator[Pair]:
-    """Yield the options that are set only where somebody set them."""
+    """Yield the options that appear only if they were set explicitly."""
     yield from _flags(properties)
     yield from _durations(properties)
     yield from _choices(properties)

@@ -1,4 +1,4 @@
-"""Primitives, groups, clones and bundles (INP-40 to INP-70)."""
+"""Convert primitives, groups, clones and bundles into CIB resources (INP-40..70)."""
 
 from collections.abc import Iterator
 
@@ -18,7 +18,7 @@ from clusterd.policy.to_cib.meta import meta_blocks
 from clusterd.policy.to_cib.operations import operations
 
 CLASSES = {"fence": "stonith"}
-"""Our standards under the names the scheduler knows, where these differ."""
+"""Agent standards whose Pacemaker class has a different name."""
 
 
 def agent_class(agent: AgentName) -> str:
@@ -27,7 +27,7 @@ def agent_class(agent: AgentName) -> str:
 
 
 def resource(config: Resource) -> CibResource:
-    """Return a resource as a CIB says it."""
+    """Convert a resource of any kind."""
     match config:
         case Primitive():
             return primitive(config)
@@ -40,7 +40,7 @@ def resource(config: Resource) -> CibResource:
 
 
 def primitive(config: Primitive) -> CibPrimitive:
-    """Return one service."""
+    """Convert a primitive."""
     name = config.name
     return CibPrimitive(
         id=name,
@@ -59,7 +59,7 @@ def primitive(config: Primitive) -> CibPrimitive:
 
 
 def group(config: Group) -> CibGroup:
-    """Return a group; what is not said of it is as groups are."""
+    """Convert a group, omitting options that have Pacemaker's default."""
     name = config.name
     own = [
         (word, boolean(flag))
@@ -78,7 +78,7 @@ def group(config: Group) -> CibGroup:
 
 
 def clone(config: Clone) -> CibClone:
-    """Return a clone; what is not said of it is as clones are."""
+    """Convert a clone, omitting options that have Pacemaker's default."""
     name = config.name
     child = config.child
     return CibClone(
@@ -115,7 +115,7 @@ def _clone_options(clone: Clone) -> Iterator[Pair]:
 
 
 def bundle(config: Bundle) -> CibBundle:
-    """Return a bundle."""
+    """Convert a bundle."""
     name = config.name
     return CibBundle(
         id=name,
@@ -143,7 +143,7 @@ def _container(bundle: Bundle) -> Iterator[Pair]:
 
 
 def param_blocks(config: Resource) -> tuple[Block, ...]:
-    """Return the parameters of a resource, or of all inside it (INP-85)."""
+    """Return a resource's instance attributes, which children inherit (INP-85)."""
     return blocks(
         f"{config.name}-instance_attributes",
         config.params.items(),

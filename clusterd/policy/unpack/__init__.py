@@ -1,1 +1,1 @@
-"""The configuration, read into the working memory (chapter INP)."""
+"""Read the CIB's configuration section into the working set (INP rules)."""

@@ -1,4 +1,4 @@
-"""Blocks of nvpairs as one table (INP-17, INP-18)."""
+"""Merge CIB attribute sets (blocks of nvpairs) into one dict (INP-17, INP-18)."""
 
 from collections.abc import Iterable, Sequence
 from typing import Unpack
@@ -21,9 +21,9 @@ def flatten(
 def merge(
     w: World, table: dict[str, str], blocks: Sequence[Block], **given: Unpack[RuleInput]
 ) -> None:
-    """Add the blocks of one element to `table`, where earlier values win.
+    """Add an element's blocks to `table`, keeping the values already there.
 
-    `#default` takes away a value set so far, whoever set it (INP-18).
+    The value `#default` removes an existing value, whichever block set it (INP-18).
     """
     for block in sort_blocks(w, blocks):
         if not block.rules or rules_pass(w, block.rules, **given):
@@ -31,7 +31,7 @@ def merge(
 
 
 def sort_blocks(w: World | None, blocks: Sequence[Block]) -> Iterable[Block]:
-    """Sort by score descending; of equal scores the later block first (INP-17)."""
+    """Sort by descending score; on a tie, the later block comes first (INP-17)."""
     if len(blocks) < 2:
         return blocks
     later_first = tuple(reversed(blocks))

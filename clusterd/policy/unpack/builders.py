@@ -1,4 +1,4 @@
-"""Building one resource with everything below it (INP-39 to INP-53)."""
+"""Build primitives, groups and clones from their CIB elements (INP-39..53)."""
 
 from collections.abc import Iterable
 
@@ -19,9 +19,9 @@ _REMOTE_AGENT = ("ocf", "pacemaker", "remote")
 
 
 def init_score_table(w: World, resource: Resource) -> None:
-    """Allow every node known at this moment, in a symmetric cluster.
+    """Allow every node known so far, if the cluster is symmetric (PLC-5).
 
-    Otherwise only connections to guests start with entries (PLC-7).
+    In an asymmetric cluster only guest connections get default scores (PLC-7).
     """
     is_guest = resource.remote_connection and "container" in resource.meta
     if w.options.symmetric or is_guest:
@@ -30,7 +30,7 @@ def init_score_table(w: World, resource: Resource) -> None:
 
 
 def _allow(w: World, resource: Resource, nodes: Iterable[Node]) -> None:
-    """PLC-5, PLC-6: entries that exist stay, for what is added to them is 0."""
+    """Add the missing nodes, keeping existing scores (PLC-5, PLC-6)."""
     if resource.exclusive_probes:
         return
     for child in resource.children:
@@ -45,7 +45,7 @@ def _allow(w: World, resource: Resource, nodes: Iterable[Node]) -> None:
 def build_primitive(
     w: World, cib: CibPrimitive, parent: Resource | None, suffix: str = ""
 ) -> Resource:
-    """Build a leaf. `suffix`: `:N` within a clone."""
+    """Build a primitive; `suffix` is `:N` within a clone."""
     resource = _new_resource(cib, Kind.PRIMITIVE, parent, suffix)
     resource.standard = cib.standard
     resource.provider = cib.provider
@@ -99,7 +99,7 @@ def build_clone(w: World, cib: CibClone, parent: Resource | None) -> Resource:
 
 
 def add_instance(w: World, clone: Resource) -> Resource:
-    """Append the next instance; beyond clone-max it counts as removed (HIS-22)."""
+    """Append the clone's next instance; beyond clone-max it is removed (HIS-22)."""
     assert isinstance(clone.cib, CibClone)
     child = clone.cib.child
     assert child is not None
@@ -118,7 +118,7 @@ def add_instance(w: World, clone: Resource) -> Resource:
 
 
 def register(w: World, resource: Resource) -> None:
-    """Make a resource and everything below it known by id."""
+    """Index a resource and its descendants by id."""
     for each in resource.subtree():
         w.by_id[each.id] = each
 
@@ -134,14 +134,14 @@ def _new_resource(
         parent=parent,
         param_blocks=cib.params,
     )
-    # The instances in a bundle may be on their own bundle node only (INP-71).
+    # A bundled instance may run only on its own bundle node (INP-71).
     if parent is not None and parent.is_clone and parent.parent is not None:
         resource.exclusive_probes = True
     return resource
 
 
 def _apply_meta(w: World, resource: Resource) -> None:
-    """Fill meta-attributes and what follows from them."""
+    """Compute the effective meta-attributes and the fields derived from them."""
     resource.meta = final_meta(w, resource)
     top = resource.top_below_bundle
     if top.is_clone:
@@ -151,7 +151,7 @@ def _apply_meta(w: World, resource: Resource) -> None:
 
 
 def new_instance(w: World, clone: Resource) -> Resource:
-    """Append the clone's next instance; beyond clone-max it is a removed one."""
+    """Add and index an instance that only the history needs (HIS-22)."""
     instance = add_instance(w, clone)
     register(w, instance)
     return instance

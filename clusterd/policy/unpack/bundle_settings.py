@@ -1,4 +1,4 @@
-"""What a bundle's elements say, with the defaults filled in (INP-70, INP-71)."""
+"""Parse a bundle's container and network settings (INP-70, INP-71)."""
 
 from dataclasses import dataclass
 
@@ -12,7 +12,7 @@ _REMOTE_PORT = "3121"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BundleSettings:
-    """A bundle's numbers and its network."""
+    """A bundle's replica counts and network settings, with defaults applied."""
 
     cib: CibBundle
     replicas: int
@@ -21,7 +21,7 @@ class BundleSettings:
     addresses: tuple[str, ...]
     """One per replica; empty without ip-range-start."""
     port: str
-    """Where the remote executor inside listens."""
+    """The Pacemaker Remote port inside the container."""
     add_host: bool
 
     @property
@@ -38,26 +38,24 @@ class BundleSettings:
         return self.cib.container.get(name)
 
     def node_name(self, number: int) -> str:
-        """Return the name of a replica: its node, its host name."""
+        """Return a replica's node name, which is also its host name."""
         return replica_name(self.id, number)
 
 
 def read_settings(cib: CibBundle) -> BundleSettings:
-    """Return the settings; raises Unusable if the bundle cannot be."""
+    """Return the bundle's settings. Raises InvalidResourceError."""
     if not cib.engine:
-        raise InvalidResourceError("the bundle has no container technology")
+        raise InvalidResourceError("the bundle has no docker or podman element")
     network = cib.network or {}
     start, control = network.get("ip-range-start"), network.get("control-port")
     if cib.child is not None and start is None and control is None:
         raise InvalidResourceError(
-            "a resource inside needs ip-range-start or control-port"
+            "a bundled primitive needs ip-range-start or control-port"
         )
     promoted = _count(cib, "promoted-max", 0, least=0)
     replicas = _count(cib, "replicas", promoted or 1, least=1)
     if replicas > REPLICAS_MAX:
-        raise InvalidResourceError(
-            f"{replicas} replicas: more than {REPLICAS_MAX} are not planned"
-        )
+        raise InvalidResourceError(f"{replicas} replicas: the limit is {REPLICAS_MAX}")
     per_host = _count(cib, "replicas-per-host", 1, least=1)
     return BundleSettings(
         cib=cib,

@@ -1,4 +1,4 @@
-"""Bundles: containers, each with address, connection and instance (INP-70 to 73)."""
+"""Build a bundle with its containers, IPs, connections and clone (INP-70..73)."""
 
 from clusterd.model.cib import CibBundle
 from clusterd.model.score import INFINITY
@@ -23,11 +23,11 @@ from clusterd.policy.world.scores import set_score
 from clusterd.policy.world.world import World
 
 _OWN_NODE_SCORE = 500
-"""What makes the instance prefer the only node it may use (INP-73)."""
+"""A bundled instance's score on its own bundle node (INP-73)."""
 
 
 def build_bundle(w: World, cib: CibBundle) -> Resource:
-    """Build a bundle and its parts; raises Unusable if it cannot be."""
+    """Build a bundle and its parts. Raises InvalidResourceError."""
     settings = read_settings(cib)
     bundle = Resource(
         id=cib.id,
@@ -51,7 +51,7 @@ def build_bundle(w: World, cib: CibBundle) -> Resource:
 
 
 def _build_inside(w: World, bundle: Resource, settings: BundleSettings) -> None:
-    """Build the clone of the resource inside, if there is one (INP-71)."""
+    """Build the clone of the bundled primitive, if there is one (INP-71)."""
     child = settings.cib.child
     if child is None:
         return
@@ -120,9 +120,9 @@ def _connect(
 
 
 def _bundle_node(w: World, name: str) -> Node:
-    """Return the node, closed to everything but its own instance (INP-73).
+    """Return the bundle node, banned for all but its own instance (INP-73).
 
-    What was read before, other than this bundle, may have an entry for it already.
+    Resources that were read before this bundle may already have a score for it.
     """
     node = remote_node(w, name)
     node.score = -INFINITY

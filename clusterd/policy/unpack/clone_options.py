@@ -1,4 +1,4 @@
-"""Clones: how many instances, and what is alike in all of them (INP-43, INP-52)."""
+"""Parse clone meta-attributes: instance limits, uniqueness, promotion (INP-43)."""
 
 from clusterd.model.cib import CibClone, CibGroup, CibPrimitive
 from clusterd.policy.unpack.errors import InvalidResourceError
@@ -7,22 +7,23 @@ from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
 INSTANCES_MAX = 300
-"""Instances of one clone: more than nodes can hold, and no typing error hangs us."""
+"""Upper bound for `clone-max`, so that a typo cannot stall the scheduler."""
 
 _UNIQUE_STANDARDS = frozenset({"ocf", "stonith"})
 
 
 def set_clone_options(w: World, clone: Resource, cib: CibClone) -> None:
-    """Fill the fields of a clone and make globally-unique explicit (INP-40).
+    """Set a clone's options and make `globally-unique` explicit (INP-40).
 
-    Raises Unusable if nothing is cloned, or something that cannot be promoted shall be.
+    Raises InvalidResourceError if the clone is empty, or is promotable with an agent
+    that is not OCF.
     """
     if cib.child is None:
-        raise InvalidResourceError("the clone has nothing to clone")
+        raise InvalidResourceError("the clone contains no resource")
     members = _primitives(cib.child)
     clone.clone_max = _count(w, clone, "clone-max", max(len(w.nodes), 1))
     if clone.clone_max > INSTANCES_MAX:
-        w.notices.append(f"{clone.id}: clone-max is {INSTANCES_MAX}, not more")
+        w.notices.append(f"{clone.id}: clone-max reduced to the limit, {INSTANCES_MAX}")
         clone.clone_max = INSTANCES_MAX
     clone.clone_node_max = _count(w, clone, "clone-node-max", 1)
     _set_unique(w, clone, members)
@@ -37,7 +38,7 @@ def set_clone_options(w: World, clone: Resource, cib: CibClone) -> None:
 
 
 def _set_unique(w: World, clone: Resource, members: tuple[CibPrimitive, ...]) -> None:
-    """INP-43: unique instances need a standard that can tell them apart."""
+    """Decide `globally-unique`, which needs an OCF or fence agent (INP-43)."""
     configured = clone.meta.get("globally-unique")
     clone.unique = (
         clone.clone_node_max > 1 if configured is None else is_true(configured)
@@ -50,7 +51,7 @@ def _set_unique(w: World, clone: Resource, members: tuple[CibPrimitive, ...]) ->
         clone.clone_node_max = 1
         clone.clone_max = min(clone.clone_max, max(len(w.nodes), 1))
     if not clone.unique and clone.clone_node_max > 1:
-        w.notices.append(f"{clone.id}: clone-node-max is 1: instances are anonymous")
+        w.notices.append(f"{clone.id}: anonymous clone; using clone-node-max=1")
         clone.clone_node_max = 1
     clone.meta["globally-unique"] = "true" if clone.unique else "false"
 
@@ -64,7 +65,7 @@ def _check_promotable(members: tuple[CibPrimitive, ...]) -> None:
 
 
 def _promoted(w: World, clone: Resource, name: str, legacy: str) -> int:
-    """PLC-128."""
+    """Read a promotion limit by its current or legacy name (PLC-128)."""
     return _count(w, clone, name if name in clone.meta else legacy, 1)
 
 
@@ -75,7 +76,7 @@ def _count(w: World, clone: Resource, name: str, default: int) -> int:
         return default
     number = parse_int(text)
     if number is None or number < 0:
-        w.notices.append(f"{clone.id}: {name}: `{text}` is invalid")
+        w.notices.append(f"{clone.id}: {name}: `{text}` is invalid; using {default}")
         return default
     return number
 
@@ -85,5 +86,5 @@ def _primitives(child: CibPrimitive | CibGroup) -> tuple[CibPrimitive, ...]:
 
 
 def group_flag(group: Resource, name: str) -> bool:
-    """PLC-70: true unless a valid false value."""
+    """Read a group option that is true unless set to false (PLC-70)."""
     return parse_bool(group.meta.get(name)) is not False

@@ -1,4 +1,4 @@
-"""Colocation constraints and the two lists each is kept in (PLC-42, PLC-44a)."""
+"""Read colocation constraints and index them by resource (INP-110..114, PLC-42)."""
 
 from bisect import bisect_left
 from dataclasses import dataclass, replace
@@ -26,13 +26,13 @@ class _ResolvedSet:
     score: int
     sequential: bool
     reverse: bool
-    """The legacy attribute `ordering` is not "group": the previous with the next."""
+    """Legacy `ordering` other than "group": each member depends on the next."""
 
 
 def add_colocation(
     w: World,
     *,
-    id: str,  # noqa: A002  # The field's own word, as in the XML.
+    id: str,  # noqa: A002  # Named as in the XML.
     dependent: Resource,
     primary: Resource,
     score: int,
@@ -42,10 +42,10 @@ def add_colocation(
     influence: bool = True,
     explicit: bool = False,
 ) -> None:
-    """Add "`dependent` goes where `primary` is"; a score of 0 says nothing (PLC-42).
+    """Colocate `dependent` with `primary`; a score of 0 is dropped (PLC-42).
 
-    The role STARTED means any. `explicit`: written in the CIB. -INFINITY also orders
-    the stop of one before the start of the other (ORD-60).
+    The role STARTED means any role. `explicit` marks a constraint from the CIB. A score
+    of -INFINITY also orders the stop of each before the start of the other (ORD-60).
     """
     if score == 0:
         return
@@ -92,7 +92,7 @@ def _rank(resource: Resource) -> tuple[int, int, bool, str]:
 
 
 def unpack_colocation(w: World, constraint: CibConstraint) -> None:
-    """Read one `rsc_colocation`; raises ValueError if it cannot be used."""
+    """Read one `rsc_colocation`. Raises ValueError if it is invalid."""
     constraint = _with_sets_for_tags(w, constraint)
     score = parse_score(w, constraint.get("score"))
     if not constraint.sets:
@@ -156,7 +156,7 @@ def _side(
 
 
 def _read_side(w: World, one: ResourceSet, default: int) -> _ResolvedSet:
-    """Resolve a set; raises ValueError before any pair is made of it."""
+    """Resolve a set. Raises ValueError before any colocation is created."""
     return _ResolvedSet(
         members=tuple(_resource(w, name) for name in one.members),
         role=parse_role(one.get("role")),
@@ -217,7 +217,7 @@ def _colocate(
     primary: tuple[Resource, Role],
     score: int,
 ) -> None:
-    """Create one pair; its influence is the dependent's business (INP-113, PLC-43)."""
+    """Add one colocation; `influence` defaults to `critical` (INP-113, PLC-43)."""
     influence = parse_bool(constraint.get("influence"))
     add_colocation(
         w,

@@ -1,4 +1,4 @@
-"""The two readings of the configuration: before and after the status (OVR-2)."""
+"""Entry points that read the configuration, before and after the status (OVR-2)."""
 
 from clusterd.model.cib import CibConstraint
 from clusterd.policy.order.constraints import unpack_order
@@ -18,7 +18,7 @@ from clusterd.policy.world.world import World
 
 
 def unpack_configuration(w: World) -> None:
-    """Read what needs no status: options, nodes, resources, tags (OVR-2, 1 to 4)."""
+    """Read options, nodes, resources, tags and ticket states."""
     unpack_options(w)
     unpack_nodes(w)
     unpack_resources(w, create_remote_nodes(w))
@@ -27,15 +27,15 @@ def unpack_configuration(w: World) -> None:
 
 
 def unpack_constraints(w: World) -> None:
-    """Read health, then constraints in document order (OVR-2, 6).
+    """Read transient capacities, node health and constraints, in that order.
 
-    Capacities that the status reports are taken up as well.
+    Call this after the status section has been read.
     """
     unpack_transient_capacity(w)
     unpack_health(w)
     for constraint in w.cib.constraints:
         if not constraint.id:
-            w.notices.append(f"line {constraint.line}: a constraint without id")
+            w.notices.append(f"line {constraint.line}: constraint without id ignored")
             continue
         try:
             _unpack_constraint(w, constraint)
@@ -57,4 +57,4 @@ def _unpack_constraint(w: World, constraint: CibConstraint) -> None:
         case "rsc_ticket":
             unpack_ticket_constraint(w, constraint)
         case _:
-            raise ValueError("its type is unknown")
+            raise ValueError("unknown constraint type")

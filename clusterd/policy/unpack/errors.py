@@ -1,5 +1,5 @@
-"""Why a resource cannot be used (INP-39)."""
+"""The error raised for an invalid resource definition (INP-39)."""
 
 
 class InvalidResourceError(ValueError):
-    """The configuration of a resource makes no sense; the resource is ignored."""
+    """A resource's configuration is invalid, so the scheduler ignores it."""

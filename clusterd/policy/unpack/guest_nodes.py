@@ -1,4 +1,4 @@
-"""Guests: resources that are machines, with a connection to each (INP-22)."""
+"""Create the remote and guest nodes that resources define (INP-22)."""
 
 from collections.abc import Iterator, Mapping
 
@@ -9,9 +9,9 @@ from clusterd.policy.world.world import World
 
 
 def create_remote_nodes(w: World) -> tuple[CibPrimitive, ...]:
-    """Make the remote and guest nodes that the resources imply.
+    """Create the remote and guest nodes, and return the guests' connections.
 
-    Returns the connections to the guests, which come after all resources.
+    The caller builds these connections after all configured resources.
     """
     taken = set(_ids(w.cib))
     connections: list[CibPrimitive] = []
@@ -29,7 +29,7 @@ def create_remote_nodes(w: World) -> tuple[CibPrimitive, ...]:
 
 
 def _guest_connection(primitive: CibPrimitive, taken: set[str]) -> CibPrimitive | None:
-    """Return the connection to the guest, None if there is none or it is configured."""
+    """Return the implicit connection; None without a guest or if its id is taken."""
     given = _plain_meta(primitive)
     name = given.get("remote-node")
     if name is None or name in taken:
@@ -64,7 +64,7 @@ def _is_remote(resource: CibResource) -> bool:
 
 
 def _candidates(resource: CibResource) -> tuple[CibPrimitive, ...]:
-    """Return the primitives that may be guests: at the top level or in a group."""
+    """Return the primitives that can launch a guest: top-level or in a group."""
     match resource:
         case CibPrimitive():
             return (resource,)

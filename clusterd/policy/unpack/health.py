@@ -1,4 +1,4 @@
-"""Node health as location constraints (INP-60)."""
+"""Turn node health attributes into location constraints (INP-60)."""
 
 from clusterd.model.score import add_scores
 from clusterd.policy.unpack.locations import add_location
@@ -9,7 +9,7 @@ from clusterd.policy.world.world import World
 
 
 def unpack_health(w: World) -> None:
-    """Let every top-level resource prefer or shun nodes by their health."""
+    """Add each node's health score to every top-level resource."""
     if w.options.health_strategy == "none":
         return
     for node in w.nodes:

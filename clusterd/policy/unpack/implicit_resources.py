@@ -1,7 +1,7 @@
-"""Parameters of a bundle's container resource (INP-74).
+"""Implicit resources for guest node connections and bundles (INP-22, INP-71..74).
 
-They enter the digests that tell whether a running container is still the one wanted:
-every blank counts.
+A container's parameters enter its operation digests, so they must match Pacemaker's
+exactly, including whitespace.
 """
 
 from collections.abc import Iterator, Mapping
@@ -22,7 +22,7 @@ class _Mount:
     target: str
     options: str | None = None
     is_own: bool = False
-    """The source is this replica's own directory below a root."""
+    """The source is a per-replica directory under `source-dir-root`."""
 
 
 def container_parameters(bundle: BundleSettings, number: int) -> dict[str, str]:
@@ -49,7 +49,7 @@ def container_parameters(bundle: BundleSettings, number: int) -> dict[str, str]:
 def _options(
     bundle: BundleSettings, number: int, mounts: list[_Mount]
 ) -> Iterator[str]:
-    """Yield the pieces 1 to 8 of run_opts."""
+    """Yield the container's `run_opts`, except for the host entries."""
     if bundle.cib.engine == "docker":
         yield "--restart=no"
     if bundle.addresses:
@@ -73,7 +73,7 @@ def _options(
 
 
 def _host_options(bundle: BundleSettings) -> str:
-    """Return piece 9: how the replicas know each other's addresses."""
+    """Return the options that map the replicas' names to their addresses."""
     pieces = [
         f" --add-host={bundle.node_name(number)}:{address}"
         if bundle.add_host
@@ -84,7 +84,7 @@ def _host_options(bundle: BundleSettings) -> str:
 
 
 def _mounts(bundle: BundleSettings, number: int) -> Iterator[_Mount]:
-    """Yield the configured mounts, then those that a resource inside needs."""
+    """Yield the configured mounts, then those that a bundled primitive needs."""
     name = bundle.node_name(number)
     for each in bundle.cib.storage:
         if each.target_dir is None:
@@ -107,7 +107,7 @@ def _own_mount(root: str, name: str, target: str, options: str | None) -> _Mount
 
 
 def _ports(bundle: BundleSettings) -> Iterator[tuple[str, str]]:
-    """Yield (outside, inside) of every port, the executor's own last."""
+    """Yield (host port, container port) pairs, the control port last."""
     for each in bundle.cib.ports:
         if each.port is not None:
             yield each.port, each.internal_port or each.port
@@ -125,9 +125,9 @@ def connection_element(
     meta: Mapping[str, str],
     connect_timeout: str = "60s",
 ) -> CibPrimitive:
-    """Return the connection to a guest that the resource `launcher` starts.
+    """Return the connection resource for the guest node that `launcher` runs.
 
-    `meta`: what it has beside its launcher. `connect_timeout`: of its start.
+    `meta` holds additional meta-attributes; `connect_timeout` is the start timeout.
     """
     own = {"internal_rsc": "true", "container": launcher, **meta}
     return CibPrimitive(
@@ -145,7 +145,7 @@ def connection_element(
 
 
 def container_element(bundle: BundleSettings, number: int) -> CibPrimitive:
-    """Return a replica's container; what the resource inside uses is its (PLC-147)."""
+    """Return a replica's container, with the child's utilization (PLC-147)."""
     engine, child = bundle.cib.engine, bundle.cib.child
     name = f"{bundle.id}-{engine}-{number}"
     params = container_parameters(bundle, number)
@@ -161,7 +161,7 @@ def container_element(bundle: BundleSettings, number: int) -> CibPrimitive:
 
 
 def address_element(bundle: BundleSettings, number: int) -> CibPrimitive:
-    """Return a replica's IP address."""
+    """Return a replica's IP address resource."""
     address = bundle.addresses[number]
     name = f"{bundle.id}-ip-{address}"
     params = {"ip": address}
@@ -180,9 +180,9 @@ def address_element(bundle: BundleSettings, number: int) -> CibPrimitive:
 
 
 def bundle_connection_element(bundle: BundleSettings, number: int) -> CibPrimitive:
-    """Return the connection to the executor inside a replica.
+    """Return the remote connection to a replica.
 
-    Without an address of its own it is reached where the container runs: `#uname`.
+    Without its own IP address, a replica is reached at its host: `#uname`.
     """
     address = bundle.addresses[number] if bundle.addresses else "#uname"
     return connection_element(
@@ -194,7 +194,7 @@ def bundle_connection_element(bundle: BundleSettings, number: int) -> CibPrimiti
 
 
 def bundled_clone_element(bundle: BundleSettings, child: CibPrimitive) -> CibClone:
-    """Return the clone around the resource inside (INP-71)."""
+    """Return the implicit clone of the bundled primitive (INP-71)."""
     suffix = "master" if bundle.promoted_max > 0 else "clone"
     name = f"{bundle.id}-{suffix}"
     meta = {

@@ -1,4 +1,4 @@
-"""Dates and durations of ISO 8601, as far as CIBs use them (INP-104, INP-13)."""
+"""Parse the ISO 8601 dates and durations that a CIB can contain (INP-104, INP-13)."""
 
 import re
 from calendar import monthrange
@@ -26,9 +26,9 @@ _ZONE = re.compile(r"\s*(?:(Z)|([+-])(\d{2}):?(\d{2})?)$", re.ASCII)
 
 
 def parse_duration(text: str) -> int | None:
-    """Return the seconds of `P1Y2M3DT4H5M6S` or `P2W`, None if it is no duration.
+    """Parse `P1Y2M3DT4H5M6S` or `P2W` into seconds; None if it is invalid.
 
-    The T only tells minutes from months: the field also writes `P10S`.
+    `T` only distinguishes minutes from months, because Pacemaker also accepts `P10S`.
     """
     if _DURATION.match(text) is None:
         return None
@@ -45,9 +45,9 @@ def parse_duration(text: str) -> int | None:
 
 
 def parse_date(text: str, today: datetime | None = None) -> datetime | None:
-    """Return the instant in UTC, None if it cannot be read.
+    """Parse a date into UTC; None if it is invalid.
 
-    `today` gives the day of a text that is only a time. Without a zone it is UTC.
+    A time without a date is taken to be on `today`. A missing time zone means UTC.
     """
     text = text.strip()
     if not text:
@@ -116,7 +116,7 @@ def _day(text: str) -> date | None:
 
 
 def _at(day: datetime, text: str) -> datetime | None:
-    """Add the time of day; 24:00:00 is the next day's beginning."""
+    """Add the time of day; 24:00:00 is the start of the next day."""
     zone = _ZONE.search(text)
     offset = timedelta()
     if zone is not None:

@@ -1,4 +1,4 @@
-"""Location constraints: reading them, and applying them later (INP-108, PLC-15..19)."""
+"""Read location constraints and apply their scores (INP-108, PLC-15..19)."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -36,16 +36,16 @@ _PROBE_MODES = {
 def match_resources(
     w: World, pattern: str
 ) -> Iterator[tuple[Resource, tuple[str, ...]]]:
-    """Yield top-level resources with the submatches %0 to %9.
+    """Yield the top-level resources matching `rsc-pattern`, with submatches.
 
-    A leading "!" asks for those that do not match. Raises ValueError for a pattern that
-    is no regular expression.
+    A leading "!" inverts the match. Raises ValueError for an invalid regular
+    expression.
     """
     inverted = pattern.startswith("!")
     try:
         expression = re.compile(_translate_posix_classes(pattern.removeprefix("!")))
     except re.error as error:
-        raise ValueError(f"`{pattern}` is no regular expression: {error}") from error
+        raise ValueError(f"`{pattern}` is not a regular expression: {error}") from error
     for resource in w.resources:
         match = expression.search(resource.id)
         if inverted and match is None:
@@ -55,14 +55,14 @@ def match_resources(
 
 
 def _translate_posix_classes(pattern: str) -> str:
-    """Spell POSIX character classes as Python does."""
+    """Replace POSIX character classes with their Python equivalents."""
     for name, members in _CLASSES.items():
         pattern = pattern.replace(name, members)
     return pattern
 
 
 def unpack_location(w: World, constraint: CibConstraint) -> None:
-    """Read one `rsc_location`; raises ValueError if it cannot be used (INP-108)."""
+    """Read one `rsc_location`. Raises ValueError if it is invalid (INP-108)."""
     if constraint.sets:
         for each in constraint.sets:
             for member in each.members:
@@ -105,7 +105,7 @@ def _constrain_named(
 ) -> None:
     """Constrain a resource, or every member of a template or tag (INP-107).
 
-    What is unknown ends the constraint; who was named before it keeps his part.
+    An unknown name raises ValueError; members before it stay constrained.
     """
     for member in named_members(w, name) or (name,):
         resource = find_referenced(w, member)
@@ -170,7 +170,7 @@ def _rule_scores(
 def _rule_score(
     w: World, rule: Rule, node: Node, submatches: Sequence[str], override: str | None
 ) -> int | None:
-    """Return the rule's score or the node's attribute it names; None: not here."""
+    """Return the rule's `score` or `score-attribute` value; None skips the node."""
     if rule.score_attribute is None or override is not None:
         return parse_score(w, override or rule.score)
     name = with_submatches(rule.score_attribute, submatches)
@@ -205,7 +205,7 @@ def _apply_to_members(w: World, group: Resource, location: Location) -> None:
 
 
 def _apply_to_parts(w: World, bundle: Resource, location: Location) -> None:
-    """PLC-19: containers and addresses; a Promoted filter also the clone inside."""
+    """Apply to containers and IPs; for Promoted, also to the clone (PLC-19)."""
     for replica in bundle.replicas:
         apply_location(w, replica.container, location)
         if replica.ip is not None:
@@ -217,9 +217,9 @@ def _apply_to_parts(w: World, bundle: Resource, location: Location) -> None:
 
 
 def _apply_to_table(w: World, resource: Resource, location: Location) -> None:
-    """PLC-16, PLC-17: a missing entry starts with exactly the score.
+    """Add the scores; a missing entry starts at exactly the score (PLC-17).
 
-    A role other than the one it shall have by now leaves the table alone.
+    A constraint for a role other than the next role is skipped (PLC-16).
     """
     if location.role is not Role.UNKNOWN and location.role != resource.next_role:
         return

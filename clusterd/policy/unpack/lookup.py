@@ -1,4 +1,4 @@
-"""Resources by what a constraint or a history calls them (INP-107)."""
+"""Look up resources by id, history name, tag or template (INP-107)."""
 
 from clusterd.model.cib import primitives_within
 from clusterd.policy.world.resource import Resource
@@ -15,9 +15,10 @@ def find_resource(w: World, name: str) -> Resource | None:
 
 
 def find_referenced(w: World, name: str) -> Resource | None:
-    """Find what a constraint names; an instance means its whole clone (INP-107).
+    """Find the resource that a constraint names (INP-107).
 
-    Not one with an id of its own, as only a live cluster has it.
+    A clone instance stands for its whole clone, unless it is a named instance, which
+    only a live cluster has.
     """
     found = find_resource(w, name)
     if found is None:

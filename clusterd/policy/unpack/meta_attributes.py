@@ -1,4 +1,4 @@
-"""What a resource's meta-attributes make of it (INP-41, 42, 45, 50)."""
+"""Compute and parse a resource's effective meta-attributes (INP-40..50)."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.unpack.attribute_sets import merge
@@ -27,9 +27,10 @@ _REQUIRES = {
 
 
 def final_meta(w: World, resource: Resource) -> dict[str, str]:
-    """Return the table: element, own blocks, ancestors', defaults, then the parent's.
+    """Return the effective meta-attributes; the first value found wins.
 
-    The first value wins. Rules see the time and the resource, no node.
+    The order is: XML attributes, own blocks, ancestors' blocks, defaults, the parent's
+    result. Rules can test the time and the resource, but not a node.
     """
     assert resource.cib is not None
     table = dict(resource.cib.attributes)
@@ -40,7 +41,7 @@ def final_meta(w: World, resource: Resource) -> dict[str, str]:
         each = each.parent
     merge(w, table, w.cib.rsc_defaults, resource=resource)
     if resource.is_clone:
-        # What keeps instances from being shuffled around for nothing (PLC-22).
+        # Keeps instances from moving needlessly (PLC-22).
         table.setdefault("resource-stickiness", _CLONE_STICKINESS)
     if resource.parent is not None:
         for name, value in resource.parent.meta.items():
@@ -55,7 +56,7 @@ def meta_value(resource: Resource, name: str) -> str | None:
 
 
 def apply_meta_attributes(w: World, resource: Resource) -> None:
-    """Fill the fields that follow from the final table of meta-attributes."""
+    """Set the resource's fields from its effective meta-attributes."""
     meta = resource.meta
     resource.priority = parse_score(w, meta.get("priority"))
     resource.critical = parse_bool(meta.get("critical")) is not False
@@ -77,7 +78,7 @@ def apply_meta_attributes(w: World, resource: Resource) -> None:
 
 
 def target_role(w: World, resource: Resource) -> Role:
-    """Return the role that target-role restricts it to, UNKNOWN for none (INP-41)."""
+    """Return the role limit set by `target-role`, or UNKNOWN for none (INP-41)."""
     text = resource.meta.get("target-role")
     if text is None or text.lower() == "default":
         return Role.UNKNOWN
@@ -109,7 +110,7 @@ def _may_migrate(resource: Resource) -> bool:
 
 
 def _set_reconnect(w: World, resource: Resource) -> None:
-    """INP-42: a connection's failures last until it is tried again."""
+    """Use a connection's `reconnect_interval` as its failure timeout (INP-42)."""
     text = parameters(w, resource, None).get("reconnect_interval")
     interval = parse_interval(text)
     if interval > 0:
@@ -118,7 +119,7 @@ def _set_reconnect(w: World, resource: Resource) -> None:
 
 
 def _set_managed(w: World, resource: Resource) -> None:
-    """INP-45: maintenance of resource or cluster outweighs is-managed."""
+    """Apply `is-managed`, which maintenance mode overrides (INP-45)."""
     managed = parse_bool(meta_value(resource, "is-managed"))
     resource.managed = managed is not False
     if w.options.maintenance or is_true(resource.meta.get("maintenance")):
@@ -127,7 +128,7 @@ def _set_managed(w: World, resource: Resource) -> None:
 
 
 def _requires(w: World, resource: Resource) -> Requires:
-    """INP-50."""
+    """Return the effective `requires` (INP-50)."""
     wanted = _REQUIRES.get(resource.meta.get("requires", "").lower())
     if wanted is None:
         return _requires_by_default(w, resource)
@@ -142,7 +143,7 @@ def _requires_by_default(w: World, resource: Resource) -> Requires:
     if resource.fence_device or resource.remote_connection:
         return Requires.QUORUM
     if w.unfencing:
-        # The default is judged like a value that is written.
+        # As for an explicit value, unfencing needs fencing to be enabled.
         return Requires.UNFENCING if w.options.fencing_enabled else Requires.QUORUM
     if w.options.fencing_enabled:
         return Requires.FENCING

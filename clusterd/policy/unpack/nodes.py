@@ -1,4 +1,4 @@
-"""Nodes: the configured ones, and those that resources imply (INP-20 to INP-30)."""
+"""Read the CIB's nodes and keep them sorted by name (INP-20..30)."""
 
 import re
 from bisect import bisect_left
@@ -31,7 +31,7 @@ def node_rank(name: str) -> tuple[tuple[int, int, int, str], ...]:
 
 
 def unpack_nodes(w: World) -> None:
-    """Read the nodes section; a node of unknown type ends it (INP-21)."""
+    """Read the nodes section, stopping at a node of unknown type (INP-21)."""
     for cib_node in w.cib.nodes:
         if not cib_node.id:
             continue
@@ -52,9 +52,9 @@ def add_node(
     kind: NodeKind,
     score: int = 0,
 ) -> Node:
-    """Add a node in its place; a later equal name goes before (INP-20).
+    """Insert a node in name order, before any node of the same name (INP-20).
 
-    A cluster node starts unclean where startup fencing applies (INP-30).
+    With startup fencing, a cluster node starts unclean (INP-30).
     """
     node = Node(id=node_id, name=name, kind=kind, score=score)
     node.is_dc = kind is NodeKind.CLUSTER and node_id == w.cib.get("dc-uuid")
@@ -73,15 +73,15 @@ def add_node(
 
 
 def remote_node(w: World, name: str) -> Node:
-    """Return the node of that name, made if missing, to be reached remotely."""
+    """Return the node with this name, creating it as a remote node if missing."""
     return w.node(name) or add_node(w, name, name, NodeKind.REMOTE)
 
 
 def link_connection(w: World, connection: Resource) -> None:
-    """Tie a connection resource and its node together (INP-30, HIS-111).
+    """Link a connection resource to its node (INP-30, HIS-111).
 
-    A remote node starts unclean like a cluster node; a guest node does not, for its
-    state follows from the resource that launches it.
+    A remote node starts unclean like a cluster node. A guest node does not, because its
+    state follows from its launcher.
     """
     node = w.node(connection.node_name)
     if node is None:
@@ -94,7 +94,7 @@ def link_connection(w: World, connection: Resource) -> None:
 
 
 def set_builtin_attributes(w: World, node: Node) -> None:
-    """Set the attributes every node has; configured ones stay (INP-23)."""
+    """Set built-in attributes such as `#uname` and `#kind` (INP-23)."""
     builtin = node.attributes
     builtin["#uname"] = node.name
     builtin["#id"] = node.id

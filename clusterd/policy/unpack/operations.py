@@ -1,4 +1,4 @@
-"""Configured operations and their meta-attributes (INP-90..93, HIS-60)."""
+"""Look up configured operations and compute their options (INP-90..93, HIS-60)."""
 
 from clusterd.model.cib import Op
 from clusterd.policy.unpack.attribute_sets import merge
@@ -17,12 +17,12 @@ _MIGRATIONS = ("migrate_to", "migrate_from")
 
 
 def op_interval(op: Op) -> int:
-    """Return its interval in milliseconds."""
+    """Return the operation's interval in milliseconds."""
     return parse_interval(op.get("interval"))
 
 
 def op_enabled(op: Op) -> bool:
-    """Tell whether it is not switched off by the XML attribute `enabled`."""
+    """Return whether the operation is enabled."""
     enabled = op.get("enabled")
     return enabled is None or is_true(enabled)
 
@@ -81,7 +81,7 @@ def _borrow_timeout(resource: Resource, meta: dict[str, str]) -> None:
 
 
 def _set_interval(meta: dict[str, str], interval_ms: int) -> None:
-    """INP-91."""
+    """Store the interval in milliseconds, or omit it if it is 0 (INP-91)."""
     meta.pop("interval", None)
     if interval_ms > 0:
         meta["interval"] = str(interval_ms)
@@ -90,7 +90,7 @@ def _set_interval(meta: dict[str, str], interval_ms: int) -> None:
 def _set_timeout(
     w: World, resource: Resource, meta: dict[str, str], *, fence_check: bool
 ) -> None:
-    """INP-92: starts and probes of fence devices obey their own parameter."""
+    """Set the timeout; `pcmk_monitor_timeout` wins for device checks (INP-92)."""
     timeout = meta.get("timeout")
     if fence_check and resource.fence_device:
         own = parameters(w, resource, None).get("pcmk_monitor_timeout")
@@ -99,7 +99,7 @@ def _set_timeout(
 
 
 def _set_start_delay(w: World, meta: dict[str, str], interval_ms: int) -> None:
-    """INP-93."""
+    """Set the delay from `start-delay` or `interval-origin` (INP-93)."""
     delay = meta.get("start-delay")
     if delay is not None:
         meta["start-delay"] = str(valid_interval(delay) or 0)

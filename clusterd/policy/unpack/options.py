@@ -1,4 +1,4 @@
-"""Cluster options (INP-19): looked up by name, else by legacy name."""
+"""Parse the cluster options, including their legacy names (INP-19)."""
 
 from collections.abc import Callable, Mapping
 from typing import TypeVar
@@ -115,12 +115,12 @@ def _valid(
         return None
     value = parse(text)
     if value is None:
-        w.notices.append(f"option {name}: `{text}` is invalid, the default counts")
+        w.notices.append(f"option {name}: `{text}` is invalid; using the default")
     return value
 
 
 def _set(options: Options, option: str, value: object) -> None:
-    """Leave the default where nothing valid is configured."""
+    """Set the option, or keep its default if `value` is None."""
     if value is not None:
         setattr(options, option, value)
 
@@ -133,7 +133,7 @@ def _one_of(choices: tuple[str, ...]) -> Callable[[str], str | None]:
 
 
 def _plain_score(text: str) -> int | None:
-    """Read a score; a colour cannot be defined by a colour."""
+    """Parse a score without resolving health colours, which it may define."""
     return valid_score(None, text)
 
 
@@ -145,7 +145,7 @@ def _policy(text: str) -> QuorumPolicy | None:
 def _allowed_policy(
     w: World, options: Options, policy: QuorumPolicy | None
 ) -> QuorumPolicy:
-    """INP-36: fencing everyone needs fencing, and quorum to have been there once."""
+    """Allow `fence` only with fencing enabled and quorum once held (INP-36)."""
     if policy is not QuorumPolicy.FENCE:
         return policy or QuorumPolicy.STOP
     panic = parse_int(w.cib.get("no-quorum-panic")) or 0

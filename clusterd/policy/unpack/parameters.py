@@ -1,4 +1,4 @@
-"""Resource parameters as a node sees them (INP-85)."""
+"""Evaluate a resource's parameters (instance attributes) for a node (INP-85)."""
 
 from clusterd.policy.unpack.attribute_sets import merge
 from clusterd.policy.world.node import Node
@@ -7,10 +7,10 @@ from clusterd.policy.world.world import World
 
 
 def parameters(w: World, resource: Resource, node: Node | None) -> dict[str, str]:
-    """Return the instance attributes: the resource's own, then its ancestors'.
+    """Return the resource's own parameters, merged with its ancestors'.
 
-    `node`: whose attributes rules may use; None: they see none. The table is shared:
-    copy it before you change it.
+    Rules see the attributes of `node`, or none if it is None. The result is cached and
+    shared: copy it before modifying it.
     """
     if node is not None and not _depends_on_node(resource):
         node = None
@@ -32,7 +32,7 @@ def _evaluate(w: World, resource: Resource, node: Node | None) -> dict[str, str]
 
 
 def _depends_on_node(resource: Resource) -> bool:
-    """Tell whether any block has a rule."""
+    """Return whether any block has a rule."""
     each: Resource | None = resource
     while each is not None:
         if any(block.rules for block in each.param_blocks):

@@ -1,4 +1,4 @@
-"""Resources that are known from the history only (HIS-14)."""
+"""Create removed (orphan) resources, which exist only in the history (HIS-14)."""
 
 from clusterd.model.cib import CibPrimitive, HistoryResource
 from clusterd.model.score import INFINITY
@@ -10,9 +10,10 @@ from clusterd.policy.world.world import World
 
 
 def new_removed(w: World, history: HistoryResource) -> Resource:
-    """Make a resource of what a node remembers; it may run nowhere.
+    """Create a removed resource from a history entry, after all others (PLC-28).
 
-    It comes after all others (PLC-28). A connection brings its node, which shuts down.
+    It is banned everywhere, or unmanaged if `stop-removed-resources` is false. A
+    removed remote connection also creates its node, marked as shutting down.
     """
     cib = CibPrimitive(
         id=history.id,

@@ -1,4 +1,4 @@
-"""The resources section as the tree of resources (INP-39, PLC-28)."""
+"""Read the CIB's resources section into a resource tree (INP-39, PLC-28)."""
 
 from itertools import chain
 from typing import assert_never
@@ -25,9 +25,9 @@ from clusterd.policy.world.world import World
 
 
 def unpack_resources(w: World, implied: tuple[CibPrimitive, ...]) -> None:
-    """Build every resource, then put them in base order (PLC-28).
+    """Build all resources and sort them by priority (PLC-28).
 
-    `implied`: connections to guests, which count as written last (INP-22).
+    `implied` holds the guest connections, which come after the others (INP-22).
     """
     w.unfencing = _unfencing_in_use(w)
     for cib in (*w.cib.resources, *implied):
@@ -47,13 +47,13 @@ def unpack_resources(w: World, implied: tuple[CibPrimitive, ...]) -> None:
 
 
 def link_launcher(w: World, leaf: Resource) -> None:
-    """Tie a resource to the one that its meta-attribute `container` names (OVR-15)."""
+    """Link a resource to the one its `container` meta-attribute names (OVR-15)."""
     name = leaf.meta.get("container")
     if name is None or leaf.launcher is not None:
         return
     launcher = find_resource(w, name)
     if launcher is leaf:
-        return  # A group names the member that contains the others.
+        return  # Inherited from a group that names this member.
     if launcher is None:
         w.notices.append(f"{leaf.id}: its container {name} does not exist")
         return
@@ -76,7 +76,7 @@ def _build(w: World, cib: CibResource) -> Resource:
 
 
 def _unfencing_in_use(w: World) -> bool:
-    """ACT-95: whatever the rules say, and wherever it is written."""
+    """Return whether any meta-attribute asks for unfencing, ignoring rules (ACT-95)."""
     written = chain.from_iterable(_meta_blocks(each) for each in w.cib.resources)
     return any(
         name in ("provides", "requires") and value == "unfencing"
@@ -86,7 +86,7 @@ def _unfencing_in_use(w: World) -> bool:
 
 
 def _meta_blocks(cib: CibResource) -> tuple[Block, ...]:
-    """Return the meta-attributes of an element and of those inside."""
+    """Return the meta-attribute blocks of an element and its descendants."""
     match cib:
         case CibPrimitive():
             return cib.meta

@@ -1,4 +1,4 @@
-"""Rules: conditions that make a block or a constraint count (INP-100)."""
+"""Evaluate CIB rules: attribute, date, resource and op expressions (INP-100..106)."""
 
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -49,7 +49,7 @@ _PARTS: dict[str, Callable[[datetime], int]] = {
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RuleContext:
-    """What a rule is evaluated for."""
+    """The node, resource and operation that a rule is evaluated for."""
 
     node: Node | None = None
     """None: expressions see no node attributes."""
@@ -57,13 +57,13 @@ class RuleContext:
     op: tuple[str, int] | None = None
     """Name and interval in milliseconds."""
     params: Mapping[str, str] | None = None
-    """What `value-source=param` looks into."""
+    """The parameters that `value-source=param` reads."""
     submatches: Sequence[str] = ()
     """%0 to %9 of the resource pattern."""
 
 
 class RuleInput(TypedDict, total=False):
-    """What rules are evaluated for; the fields of `Context`."""
+    """Keyword arguments for rule evaluation; the fields of `RuleContext`."""
 
     node: Node | None
     resource: Resource | None
@@ -126,7 +126,7 @@ def with_submatches(name: str, submatches: Sequence[str]) -> str:
 
 
 def _reference(expression: Expression, context: RuleContext) -> str | None:
-    """Return what the attribute is compared with."""
+    """Return the value that the attribute is compared with."""
     value = expression.value
     assert value is not None
     match expression.value_source:
@@ -158,7 +158,7 @@ def _default_type(operation: str, actual: str, reference: str) -> str:
 
 
 def _order(kind: str, left: str, right: str) -> int:
-    """Return a number below, at or above zero, as `left` is to `right`."""
+    """Compare two values by type; the result is negative, zero or positive."""
     match kind:
         case "integer":
             return _numeric(parse_int(left), parse_int(right), left, right)
@@ -171,7 +171,7 @@ def _order(kind: str, left: str, right: str) -> int:
 
 
 def _numeric(one: float | None, other: float | None, left: str, right: str) -> int:
-    """Compare numbers; texts that are none are compared as text."""
+    """Compare numerically, or as text if either value is not a number."""
     if one is None or other is None:
         return _textual(left, right)
     return (one > other) - (one < other)
@@ -202,7 +202,7 @@ def _textual(left: str, right: str) -> int:
 
 
 def date_expression_passes(w: World, expression: DateExpression) -> bool:
-    """INP-102; what time alone will change is noted as a recheck (INP-106)."""
+    """Evaluate a date expression and set the recheck time (INP-102, INP-106)."""
     w.time_dependent = True
     now = datetime.fromtimestamp(int(w.now), UTC)
     match expression.operation or "in_range":
@@ -219,7 +219,7 @@ def date_expression_passes(w: World, expression: DateExpression) -> bool:
 
 
 def date_spec_passes(spec: Mapping[str, str], now: datetime) -> bool:
-    """INP-103: every part given must contain now's value."""
+    """Return whether every field of a date_spec contains `now` (INP-103)."""
     return all(
         _range_contains(text, _PARTS[name](now))
         for name, text in spec.items()
@@ -228,7 +228,7 @@ def date_spec_passes(spec: Mapping[str, str], now: datetime) -> bool:
 
 
 def _range_contains(text: str, value: int) -> bool:
-    """Read "n", "a-b", "a-", "-b", inclusive; invalid contains nothing."""
+    """Test an inclusive range "n", "a-b", "a-" or "-b"; an invalid one fails."""
     low, dash, high = text.strip().partition("-")
     if not dash:
         return low.isdecimal() and int(low) == value
@@ -257,7 +257,7 @@ def _in_range(w: World, expression: DateExpression, now: datetime) -> bool:
 def _limits(
     expression: DateExpression, now: datetime
 ) -> tuple[datetime | None, datetime | None]:
-    """Return both ends; raises ValueError if there are none or they are invalid."""
+    """Return (start, end). Raises ValueError if both are missing or one is invalid."""
     start = _date(expression.start, now)
     end = _date(expression.end, now)
     if end is None and expression.duration is not None:
@@ -274,7 +274,7 @@ def _date(text: str | None, now: datetime) -> datetime | None:
         return None
     moment = parse_date(text, now)
     if moment is None:
-        raise ValueError(f"`{text}` is no date")
+        raise ValueError(f"`{text}` is not a valid date")
     return moment
 
 
@@ -297,7 +297,7 @@ def _before_end(w: World, expression: DateExpression, now: datetime) -> bool:
 
 
 def rules_pass(w: World, rules: Iterable[Rule], **given: Unpack[RuleInput]) -> bool:
-    """Tell whether all rules pass; without rules it is true."""
+    """Return whether all rules pass; true if there are none."""
     context = RuleContext(**given)
     return all(_rule_passes(w, rule, context) for rule in rules)
 

@@ -1,4 +1,4 @@
-"""Tickets of a geo cluster, and what depends on them (INP-117, PLC-150..153)."""
+"""Read ticket states and enforce ticket constraints (INP-117, PLC-150..153)."""
 
 from clusterd.model.cib import CibConstraint
 from clusterd.model.score import INFINITY
@@ -26,10 +26,10 @@ def unpack_ticket_states(w: World) -> None:
 
 
 def unpack_ticket_constraint(w: World, constraint: CibConstraint) -> None:
-    """Read one `rsc_ticket`, which acts at once; raises ValueError if unusable."""
+    """Read and enforce one `rsc_ticket`. Raises ValueError if it is invalid."""
     name = constraint.get("ticket")
     if not name:
-        raise ValueError("it names no ticket")
+        raise ValueError("the ticket attribute is missing")
     # A ticket that only constraints name is not granted (PLC-153).
     ticket = w.tickets.setdefault(name, Ticket(id=name))
     if constraint.sets:
@@ -45,9 +45,9 @@ def unpack_ticket_constraint(w: World, constraint: CibConstraint) -> None:
 def _add_dependency(
     w: World, constraint: CibConstraint, ticket: Ticket, name: str, role: Role
 ) -> None:
-    """Let a resource, or every member of a template or tag, need the ticket.
+    """Make a resource, or every member of a template or tag, need the ticket.
 
-    The role STARTED means any, as in colocations.
+    The role STARTED means any role, as in colocations.
     """
     role = Role.UNKNOWN if role is Role.STARTED else role
     for member in named_members(w, name) or (name,):
@@ -69,7 +69,7 @@ def _add_dependency(
 
 
 def _loss_policy(w: World, configured: str | None, role: Role) -> str:
-    """PLC-150."""
+    """Return the effective `loss-policy` (PLC-150)."""
     policy = (configured or "").lower()
     if policy not in _POLICIES:
         return "demote" if role is Role.PROMOTED else "stop"
@@ -79,7 +79,7 @@ def _loss_policy(w: World, configured: str | None, role: Role) -> str:
 
 
 def _apply_loss_policy(w: World, needed: TicketConstraint, leaf: Resource) -> None:
-    """PLC-151, for a ticket that is lost or in standby."""
+    """Handle a ticket that is not granted or is in standby (PLC-151)."""
     if needed.ticket.granted or not leaf.active:
         if needed.role is not Role.PROMOTED or needed.loss_policy == "stop":
             _ban(w, needed, leaf)

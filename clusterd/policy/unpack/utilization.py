@@ -1,4 +1,4 @@
-"""What nodes have to give (INP-24, PLC-140)."""
+"""Read node capacities from utilization attributes (INP-24, PLC-140)."""
 
 from collections.abc import Sequence
 
@@ -10,14 +10,14 @@ from clusterd.policy.world.world import World
 
 
 def set_capacity(w: World, node: Node, blocks: Sequence[Block]) -> None:
-    """Set capacities, over those the node has already; invalid ones are 0."""
+    """Set the node's capacities, overriding earlier values; invalid ones are 0."""
     for name, text in flatten(w, blocks).items():
         node.utilization[name] = parse_int(text) or 0
     node.free = dict(node.utilization)
 
 
 def unpack_transient_capacity(w: World) -> None:
-    """Let what the status reports override what is configured."""
+    """Override configured capacities with those in the status section."""
     for state in w.cib.node_states:
         if state.transient_utilization:
             node = w.nodes_by_id.get((state.get("id") or "").lower())

@@ -1,6 +1,6 @@
-"""Texts of the CIB as values: booleans, integers, scores, times, roles (INP-10..16).
+"""Parse CIB values: booleans, integers, scores, durations and roles (INP-10..16).
 
-Invalid text never raises, roles excepted: the rules say what it means instead.
+Invalid text gives None or a default. Only `parse_role` raises.
 """
 
 import re
@@ -30,7 +30,7 @@ _ROLES = {
 
 
 def parse_bool(text: str | None) -> bool | None:
-    """Return the boolean written, None if it is none (INP-10)."""
+    """Parse a boolean; None if it is invalid (INP-10)."""
     folded = (text or "").lower()
     if folded in _TRUE:
         return True
@@ -38,7 +38,7 @@ def parse_bool(text: str | None) -> bool | None:
 
 
 def is_true(text: str | None) -> bool:
-    """Tell whether it says true; invalid is false (INP-10)."""
+    """Return whether the text means true; invalid text is false (INP-10)."""
     return (text or "").lower() in _TRUE
 
 
@@ -46,7 +46,7 @@ def parse_int(text: str | None) -> int | None:
     """Return the leading integer, None without digits (INP-11)."""
     if text is None:
         return None
-    if text.isdigit() and text.isascii():  # Nearly always; a fifth of the time.
+    if text.isdigit() and text.isascii():  # Fast path for the common case.
         return int(text)
     match = _INTEGER.match(text)
     return int(match[1]) if match else None
@@ -62,7 +62,7 @@ def parse_score(w: World | None, text: str | None, default: int = 0) -> int:
 
 
 def valid_score(w: World | None, text: str | None) -> int | None:
-    """Return a score, None if the text is missing or is none (INP-12)."""
+    """Parse a score; None if it is missing or invalid (INP-12)."""
     if text is None:
         return None
     if text in _INFINITIES:
@@ -75,7 +75,7 @@ def valid_score(w: World | None, text: str | None) -> int | None:
 
 
 def colour_score(options: Options, colour: str) -> int:
-    """Return what red, yellow or green is worth by the health strategy (INP-61)."""
+    """Return the score of red, yellow or green under the health strategy (INP-61)."""
     match options.health_strategy:
         case "migrate-on-red":
             return -INFINITY if colour == "red" else 0
@@ -130,7 +130,7 @@ def parse_role(text: str | None) -> Role:
         return Role.UNKNOWN
     role = _ROLES.get(text.lower())
     if role is None:
-        raise ValueError(f"`{text}` is no role")
+        raise ValueError(f"`{text}` is not a valid role")
     return role
 
 
@@ -147,7 +147,7 @@ def _amount_ms(text: str) -> int | None:
 
 
 def _factor_ms(unit: str) -> int | None:
-    """Return what one unit is in milliseconds: prefixes, "ms" before "m"."""
+    """Return the unit's length in milliseconds; units match by prefix."""
     if not unit or unit.startswith("s"):
         return 1000
     if unit.startswith("ms"):

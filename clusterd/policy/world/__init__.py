@@ -1,1 +1,1 @@
-"""The scheduler's working memory: mutable, one per decision, filled phase by phase."""
+"""The scheduler's mutable working set, which each run fills phase by phase."""

@@ -1,4 +1,4 @@
-"""Action, Edge and Ordering (ACT-1, OVR-23)."""
+"""Scheduled actions and the orderings between them (ACT-1, OVR-23)."""
 
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
@@ -12,25 +12,23 @@ if TYPE_CHECKING:
 
 @dataclass(slots=True, eq=False, repr=False)
 class Edge:
-    """`first` before `then` with flags of `world.flags`; flags 0: disabled."""
+    """Orders `first` before `then`. `flags` are `order_flags`; 0 disables it."""
 
     first: "Action"
     then: "Action"
     flags: int
     used: bool = False
-    """It became an input in the graph."""
+    """Whether it became an input in the transition graph."""
     origin: str = ""
-    """The constraint or rule it stems from, for people."""
+    """The id of the constraint or rule that created it."""
 
 
 @dataclass(slots=True, eq=False, repr=False)
 class Action:
-    """One thing that could be done. Numbers count from 1 in order of creation.
+    """An action that the transition may contain, numbered from 1 in creation order.
 
-    `before` holds the edges whose `then` is this action, `after` those whose `first` it
-    is, both *oldest
-    first*: the specification's lists are newest first, so go through them with
-    `reversed()` (ORD-27).
+    `before` holds its incoming edges and `after` its outgoing edges. Both lists are
+    oldest first; the rules process edges newest first, so use `reversed()` (ORD-27).
     """
 
     number: int
@@ -43,10 +41,10 @@ class Action:
     needs: Requires = Requires.NOTHING
     meta: dict[str, str] = field(default_factory=dict)
     params: dict[str, str] = field(default_factory=dict)
-    """Instance attributes of its own (of its op)."""
+    """The instance attributes of the configured operation."""
     reason: str = ""
     reasons: list[tuple[str, str, str]] = field(default_factory=list)
-    """Trail for people: (text, rule id, source), the deciding one first."""
+    """All reasons as (text, rule id, source), the decisive one first."""
     priority: int = 0
     before: list[Edge] = field(default_factory=list)
     after: list[Edge] = field(default_factory=list)
@@ -59,18 +57,18 @@ class Action:
     reschedule: bool = False
     dangling: bool = False
     required_runnable: int = 0
-    """Minimum of runnable firsts (ORD-5); 0: none."""
+    """How many predecessors must be runnable (ORD-5); 0 for no minimum."""
     counter: int = 0
     cancel_of: str = ""
-    """Task of the recurring operation a cancel ends."""
+    """For a cancel, the task of the recurring operation that it ends."""
     call_id: str = ""
     in_graph: bool = False
     notify_tables: dict[str, str] = field(default_factory=dict)
-    """The notify_* meta (ACT-105)."""
+    """The `notify_*` meta-attributes (ACT-105)."""
     op: object | None = None
     """The configured `Op` it carries out, if any."""
     fence_mode: str = ""
-    """off, reboot or on, of a fence op."""
+    """For a fencing action: off, reboot or on."""
     priority_delay: int | None = None
     visited: int = 0
 
@@ -80,13 +78,12 @@ class Action:
         return not self.optional
 
     def __repr__(self) -> str:
-        """Name it in failures of tests."""
         return f"<{self.key} on {self.node.name if self.node else None}>"
 
 
 @dataclass(slots=True, eq=False, repr=False)
 class Ordering:
-    """A constraint between actions that is resolved into edges late (ORD-20)."""
+    """An ordering that is resolved into edges once all actions exist (ORD-20)."""
 
     rsc1: "Resource | None"
     action1: "Action | None"

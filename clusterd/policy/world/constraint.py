@@ -1,4 +1,4 @@
-"""Constraints as the scheduler works with them."""
+"""Location, colocation and ticket constraints with resolved references."""
 
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 @dataclass(slots=True, eq=False, repr=False)
 class Location:
-    """PLC-15. `role` UNKNOWN: any."""
+    """A location constraint (PLC-15). The role UNKNOWN means any role."""
 
     id: str
     resource: "Resource"
@@ -23,9 +23,9 @@ class Location:
 
 @dataclass(slots=True, eq=False, repr=False)
 class Colocation:
-    """PLC-42: `dependent` goes where `primary` is.
+    """A colocation of `dependent` with `primary` (PLC-42).
 
-    Roles UNKNOWN: any (STARTED is read as any).
+    The role UNKNOWN means any role; STARTED is stored as UNKNOWN.
     """
 
     id: str
@@ -41,7 +41,7 @@ class Colocation:
 
 @dataclass(slots=True, eq=False, repr=False)
 class Ticket:
-    """A ticket of the geo cluster (INP-117)."""
+    """The state of a multi-site ticket (INP-117)."""
 
     id: str
     granted: bool = False
@@ -51,7 +51,7 @@ class Ticket:
 
 @dataclass(slots=True, eq=False, repr=False)
 class TicketConstraint:
-    """PLC-150. `loss_policy`: stop, demote, fence or freeze."""
+    """A ticket dependency; `loss_policy` is stop, demote, fence or freeze (PLC-150)."""
 
     id: str
     resource: "Resource"

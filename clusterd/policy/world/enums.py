@@ -1,10 +1,10 @@
-"""Roles and small closed sets of the specification."""
+"""Enums of the scheduler: roles, resource and node kinds, and policy options."""
 
 from enum import Enum, IntEnum
 
 
 class Role(IntEnum):
-    """Roles in the specification's order (HIS): comparisons mean "at least"."""
+    """A resource role. The order matters: `>=` means "at least"."""
 
     UNKNOWN = 0
     STOPPED = 1
@@ -14,7 +14,7 @@ class Role(IntEnum):
 
 
 class Kind(IntEnum):
-    """What a resource is (OVR-10); the order is that of PLC-44a."""
+    """The kind of a resource (OVR-10), in the sort order of PLC-44a."""
 
     PRIMITIVE = 1
     GROUP = 2
@@ -23,12 +23,11 @@ class Kind(IntEnum):
 
 
 class NodeKind(Enum):
-    """What a node is: `#kind` is its value."""
+    """The kind of a node; the value is its `#kind` attribute."""
 
     CLUSTER = "cluster"
     REMOTE = "remote"
-    """A node whose pacemaker_remote connection is a resource: remote, guest or bundle
-    node."""
+    """A remote, guest or bundle node, reached through a connection resource."""
 
 
 class ProbeMode(IntEnum):
@@ -40,7 +39,7 @@ class ProbeMode(IntEnum):
 
 
 class Requires(IntEnum):
-    """What a start needs (INP-50). UNFENCING includes FENCING (`needs_fencing`)."""
+    """The `requires` meta-attribute (INP-50). Each level includes the lower ones."""
 
     NOTHING = 0
     QUORUM = 1

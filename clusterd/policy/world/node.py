@@ -1,4 +1,4 @@
-"""Node: a machine, or a guest that looks like one (OVR-15 to OVR-20)."""
+"""The scheduler's view of a cluster, remote or guest node (OVR-20)."""
 
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
@@ -11,15 +11,15 @@ if TYPE_CHECKING:
 
 @dataclass(slots=True, eq=False, repr=False)
 class Node:
-    """One node. Compared and hashed by identity; tables are keyed by it."""
+    """A node. Compared and hashed by identity, because it keys the score tables."""
 
     id: str
     name: str
     kind: NodeKind
     score: int
-    """The global score (PLC-5, INP-37)."""
+    """The node's own score, which applies to all resources (PLC-5, INP-37)."""
     probe_mode: ProbeMode = ProbeMode.ALWAYS
-    """Global probe mode: NEVER for bundle nodes (PLC-6)."""
+    """The default probe mode; NEVER for bundle nodes (PLC-6)."""
     online: bool = False
     unclean: bool = False
     pending: bool = False
@@ -33,26 +33,25 @@ class Node:
     expected_up: bool = False
     needs_reset: bool = False
     remote_fenced: bool = False
-    """`node_fenced` of a remote node's state."""
+    """The `node_fenced` attribute of a remote node's state."""
     remote_maintenance: bool = False
-    """`node_in_maintenance` as recorded (HIS-114)."""
+    """The recorded `node_in_maintenance` attribute (HIS-114)."""
     probes_allowed: bool = True
-    """False: resource-discovery-enabled=false (HIS-113)."""
+    """False if `resource-discovery-enabled` is false (HIS-113)."""
     unpacked: bool = False
-    """Its history was read (HIS-2)."""
+    """Whether its history has been read (HIS-2)."""
     is_dc: bool = False
     lost_membership: bool = False
-    """Fenced as "peer is no longer part of the cluster": priority delay applies
-    (ACT-80, ACT-88)."""
+    """It left unexpectedly, so `priority-fencing-delay` applies (ACT-88)."""
     attributes: dict[str, str] = field(default_factory=dict)
-    """Permanent, overridden by transient, and built-in ones (INP-23)."""
+    """Permanent, transient and built-in node attributes (INP-23)."""
     utilization: dict[str, int] = field(default_factory=dict)
     free: dict[str, int] = field(default_factory=dict)
     """Capacity left (PLC-141)."""
     assigned_count: int = 0
     """Primitives assigned in this run (PLC-35)."""
     priority: int = 0
-    """HIS-75."""
+    """The sum of the priorities of its active resources (HIS-75)."""
     connection: "Resource | None" = None
     """The connection resource of a remote, guest or bundle node."""
     running: "list[Resource]" = field(default_factory=list)
@@ -60,21 +59,21 @@ class Node:
     digests: dict[tuple[str, str, int], object] = field(default_factory=dict)
     """Cache of digest comparisons (HIS-105)."""
     fenced_reason: str = ""
-    """Why it became unclean, for people."""
+    """Why it became unclean."""
 
     @property
     def is_remote(self) -> bool:
-        """Tell whether it is any remote, guest or bundle node ("remote/guest node")."""
+        """Whether it is a remote, guest or bundle node."""
         return self.kind is NodeKind.REMOTE
 
     @property
     def is_guest(self) -> bool:
-        """Tell whether it is a guest or bundle node: its connection has a launcher."""
+        """Whether it is a guest or bundle node: its connection has a launcher."""
         return self.connection is not None and self.connection.launcher is not None
 
     @property
     def is_bundle_node(self) -> bool:
-        """Tell whether it is the node of a bundle replica."""
+        """Whether it is the node of a bundle replica."""
         return (
             self.is_guest
             and self.connection is not None
@@ -83,7 +82,7 @@ class Node:
 
     @property
     def is_plain_remote(self) -> bool:
-        """Tell whether it is a remote node: a connection without launcher."""
+        """Whether it is a remote node but not a guest or bundle node."""
         return (
             self.is_remote
             and self.connection is not None
@@ -92,11 +91,10 @@ class Node:
 
     @property
     def avail(self) -> bool:
-        """PLC-10."""
+        """Whether the node is available to run resources (PLC-10)."""
         return self.online and not (
             self.shutdown or self.unclean or self.standby or self.maintenance
         )
 
     def __repr__(self) -> str:
-        """Name it in failures of tests."""
         return f"<Node {self.name}>"

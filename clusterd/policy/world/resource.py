@@ -1,7 +1,4 @@
-"""Resource: a primitive.
-
-Group, clone or bundle while the scheduler thinks about it (OVR-21).
-"""
+"""The scheduler's view of a primitive, group, clone or bundle (OVR-21)."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -20,10 +17,7 @@ if TYPE_CHECKING:
 
 @dataclass(slots=True, eq=False, repr=False)
 class Replica:
-    """One replica of a bundle.
-
-    Container, then optional address, connection and bundled instance (INP-72).
-    """
+    """A bundle replica: container, and optional IP, connection and child (INP-72)."""
 
     number: int
     container: "Resource"
@@ -38,25 +32,27 @@ class Replica:
 
 @dataclass(slots=True, eq=False, repr=False)
 class Resource:
-    """One resource. Compared and hashed by identity."""
+    """A resource and its state in one run. Compared and hashed by identity."""
 
     id: str
     """With `:N` for instances and members of cloned groups (INP-39)."""
     kind: Kind
     cib: CibResource | None
     base_id: str = ""
-    """The configured id, without `:N`; set by whoever makes it."""
+    """The configured id, without `:N`."""
     parent: "Resource | None" = None
     children: "list[Resource]" = field(default_factory=list)
-    """Members, instances, or (bundle) per replica container, ip, connection, and the
-    clone last. Re-sortable."""
+    """Group members, clone instances, or a bundle's parts with its clone last.
+
+    The scheduler re-sorts this list.
+    """
     standard: str = ""
     provider: str = ""
     type: str = ""
     meta: dict[str, str] = field(default_factory=dict)
-    """The final table of INP-40, raw texts."""
+    """The effective meta-attributes, unparsed (INP-40)."""
     param_blocks: tuple[Block, ...] = ()
-    """Own instance_attributes; ancestors' follow (INP-85, `unpack.parameters`)."""
+    """Its own instance attributes; `unpack.parameters` adds inherited ones (INP-85)."""
     ops: tuple[Op, ...] = ()
     utilization: dict[str, int] = field(default_factory=dict)
     priority: int = 0
@@ -70,18 +66,18 @@ class Resource:
     critical: bool = True
     allow_migrate: bool = False
     unique: bool = True
-    """INP-43."""
+    """False within an anonymous clone (INP-43)."""
     promotable: bool = False
-    """A promotable clone, its instances and what is in them."""
+    """True for a promotable clone and its descendants."""
     notify: bool = False
     interleave: bool = False
     ordered: bool = False
     """Clone: default false. Group: default true (PLC-70)."""
     collocated: bool = True
     clone_max: int = 0
-    """Clone: instances; bundle: replicas (PLC-90's max-total)."""
+    """The number of clone instances or bundle replicas."""
     clone_node_max: int = 0
-    """Clone: per node; bundle: replicas-per-host."""
+    """`clone-node-max`, or a bundle's `replicas-per-host`."""
     promoted_max: int = 0
     promoted_node_max: int = 0
     removed: bool = False
@@ -91,27 +87,26 @@ class Resource:
     remote_connection: bool = False
     """An ocf:pacemaker:remote primitive."""
     internal: bool = False
-    """Invented by the engine: guest connections, bundle parts."""
+    """Created implicitly, as a guest connection or a part of a bundle."""
     allow_unhealthy: bool = False
     reconnect_interval: int = 0
-    """Seconds, of a remote connection."""
+    """A remote connection's reconnect interval in seconds."""
     number: int = 0
     """Instance number."""
     launcher: "Resource | None" = None
-    """OVR-15."""
+    """The resource that runs this guest node or contains this resource (OVR-15)."""
     launched: "list[Resource]" = field(default_factory=list)
     bundle: "Resource | None" = None
-    """The bundle this is a direct part of (container, ip, connection, clone) or is
-    inside (instances)."""
+    """The bundle that this container, IP, connection, clone or instance belongs to."""
     replica: "Replica | None" = None
     replicas: "list[Replica]" = field(default_factory=list)
     bundled_clone: "Resource | None" = None
     node_name: str = ""
-    """Name of the node a connection stands for."""
+    """For a remote connection, the name of its node."""
     history_id: str = ""
     """The history name (HIS-13), empty if none."""
     role: Role = Role.STOPPED
-    """Original role (OVR-11): stopped until history says otherwise."""
+    """The current role (OVR-11); stopped unless the history says otherwise."""
     next_role: Role = Role.UNKNOWN
     active: "list[Node]" = field(default_factory=list)
     """Active nodes in discovery order."""
@@ -138,12 +133,12 @@ class Resource:
     stop_unexpected: bool = False
     restarting: bool = False
     exclusive_probes: bool = False
-    """Marked "exclusive discovery" (PLC-17)."""
+    """Whether `resource-discovery=exclusive` applies (PLC-17)."""
     table: ScoreTable = field(default_factory=ScoreTable)
     assigned: bool = False
     assigned_node: "Node | None" = None
     assigned_score: int = 0
-    """The score of the entry it was assigned with (OVR-21)."""
+    """Its score on the assigned node at the time of assignment (OVR-21)."""
     assigning: bool = False
     merging: bool = False
     this_with: "list[Colocation]" = field(default_factory=list)
@@ -155,32 +150,32 @@ class Resource:
     promotion_constrained: bool = False
     promotion_scores_added: bool = False
     actions: "list[Action]" = field(default_factory=list)
-    """Oldest first: go through with `reversed()` where a rule says newest first."""
+    """Oldest first; use `reversed()` where a rule needs the newest first."""
     actions_by_key: "dict[str, list[Action]]" = field(default_factory=dict)
     """The same by lower-case key."""
     score_parts: "list[tuple[Node | None, str, int, str]]" = field(default_factory=list)
-    """Trail: (node or None for all, what, score, source)."""
+    """Score components for `explain`: (node or None for all, text, score, source)."""
     notes: list[tuple[str, str, str]] = field(default_factory=list)
-    """Trail: (text, rule, source) of decisions about the whole resource."""
+    """Remarks about the whole resource for `explain`: (text, rule id, source)."""
 
     @property
     def is_collective(self) -> bool:
-        """Tell whether it is not a primitive."""
+        """Whether it is a group, clone or bundle."""
         return self.kind is not Kind.PRIMITIVE
 
     @property
     def is_clone(self) -> bool:
-        """Tell whether it is a clone."""
+        """Whether it is a clone."""
         return self.kind is Kind.CLONE
 
     @property
     def is_group(self) -> bool:
-        """Tell whether it is a group."""
+        """Whether it is a group."""
         return self.kind is Kind.GROUP
 
     @property
     def is_bundle(self) -> bool:
-        """Tell whether it is a bundle."""
+        """Whether it is a bundle."""
         return self.kind is Kind.BUNDLE
 
     @property
@@ -201,27 +196,27 @@ class Resource:
 
     @property
     def needs_fencing(self) -> bool:
-        """Tell whether its starts wait for fencing."""
+        """Whether its starts wait for fencing."""
         return self.requires >= Requires.FENCING
 
     @property
     def needs_quorum(self) -> bool:
-        """Tell whether its starts wait for quorum."""
+        """Whether its starts wait for quorum."""
         return self.requires >= Requires.QUORUM
 
     @property
     def in_clone(self) -> bool:
-        """Tell whether an ancestor below a bundle is a clone (or itself)."""
+        """Whether it is a clone or is inside one."""
         return self.top_below_bundle.is_clone
 
     @property
     def is_named_instance(self) -> bool:
-        """Tell whether it is one of a clone's copies of which each is configured."""
+        """Whether it is a clone instance configured with its own id."""
         is_copy = self.parent is not None and self.parent.is_clone
         return is_copy and self.id == self.base_id
 
     def leaves(self) -> Iterator["Resource"]:
-        """Yield the primitives at and below it, depth first in the child order."""
+        """Yield the primitives in its subtree, depth first."""
         if not self.is_collective:
             yield self
             return
@@ -235,17 +230,17 @@ class Resource:
 
     @property
     def highest_next_role(self) -> Role:
-        """Return the role it shall have; of a collective, the highest of its parts."""
+        """Return the next role; for a collective, the highest of its parts."""
         return max((leaf.next_role for leaf in self.leaves()), default=Role.UNKNOWN)
 
     def subtree(self) -> Iterator["Resource"]:
-        """Yield it and everything below, depth first."""
+        """Yield the resource and all its descendants, depth first."""
         yield self
         for child in self.children:
             yield from child.subtree()
 
     def is_ancestor_of(self, other: "Resource") -> bool:
-        """Tell whether `other` is below it."""
+        """Return whether `other` is one of its descendants."""
         each = other.parent
         while each is not None:
             if each is self:
@@ -254,5 +249,4 @@ class Resource:
         return False
 
     def __repr__(self) -> str:
-        """Name it in failures of tests."""
         return f"<{self.kind.name.lower()} {self.id}>"

@@ -1,16 +1,15 @@
-"""Table: the allowed nodes of one resource with their scores (PLC-5, OVR-22)."""
+"""A resource's allowed nodes and their scores (PLC-5, OVR-22)."""
 
 from clusterd.policy.world.enums import ProbeMode
 from clusterd.policy.world.node import Node
 
 
 class ScoreTable:
-    """Node -> score, count, probe mode. Iterates in insertion order. Cheap to copy."""
+    """Score, instance count and probe mode per node, in insertion order."""
 
     __slots__ = ("counts", "modes", "scores")
 
     def __init__(self) -> None:
-        """Make an empty table."""
         self.scores: dict[Node, int] = {}
         self.counts: dict[Node, int] = {}
         """Instances assigned there (PLC-90); absent is 0."""
@@ -26,7 +25,7 @@ class ScoreTable:
         return other
 
     def add_node(self, node: Node) -> None:
-        """Begin an entry for `node`: a copy of it, its probe mode included (OVR-22)."""
+        """Add `node` with its own score and probe mode (OVR-22)."""
         self.scores[node] = node.score
         if node.probe_mode is not ProbeMode.ALWAYS:
             self.modes[node] = node.probe_mode

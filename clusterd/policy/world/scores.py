@@ -1,4 +1,7 @@
-"""Adding to scores (PLC-2, PLC-8)."""
+"""Change a resource's node scores and record their components (PLC-2, PLC-8).
+
+The components recorded for a node, added in order with `add_scores`, give its score.
+"""
 
 from clusterd.model.score import INFINITY, add_scores
 from clusterd.policy.world.node import Node
@@ -7,7 +10,7 @@ from clusterd.policy.world.world import World
 
 NODE_SCORE = "score of the node"
 PROMOTED_ROLE = "location of the promoted role"
-"""Parts of who is promoted, not of where an instance runs."""
+"""Labels components that affect promotion but not placement."""
 
 
 def set_score(
@@ -18,7 +21,7 @@ def set_score(
     what: str,
     source: str = "",
 ) -> None:
-    """Replace the entry for `node`; what it was made of before is forgotten."""
+    """Replace the score on `node`, discarding its recorded components."""
     resource.table.scores[node] = score
     if w.trail:
         parts = resource.score_parts
@@ -27,7 +30,7 @@ def set_score(
 
 
 def record_node_score(w: World, resource: Resource, node: Node) -> None:
-    """Tell with which score of the node itself an entry begins (PLC-5)."""
+    """Record the node's own score as the first component (PLC-5)."""
     if w.trail and node.score:
         resource.score_parts.append((node, NODE_SCORE, node.score, node.name))
 
@@ -40,9 +43,9 @@ def add_node_score(
     what: str,
     source: str = "",
 ) -> None:
-    """Add `score` to the resource's entry for `node`, children first (PLC-8).
+    """Add `score` on `node` to the resource and its descendants (PLC-8).
 
-    `what` and `source` go to the trail.
+    `what` and `source` describe the component for `explain`.
     """
     for child in resource.children:
         add_node_score(world, child, node, score, what, source)
@@ -60,9 +63,9 @@ def add_node_score(
 def add_score_everywhere(
     world: World, resource: Resource, score: int, what: str, source: str = ""
 ) -> None:
-    """PLC-8 for every node.
+    """Add `score` on every node (PLC-8).
 
-    A ban also forgets the assigned node (the mark "assigned" stays).
+    A ban also clears the assigned node, but the resource stays marked as assigned.
     """
     for node in world.nodes:
         add_node_score(world, resource, node, score, what, source)

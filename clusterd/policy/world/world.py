@@ -1,4 +1,4 @@
-"""World: everything one decision works with."""
+"""The working set of one scheduler run: options, nodes, resources and actions."""
 
 from dataclasses import dataclass, field
 
@@ -18,7 +18,7 @@ from clusterd.policy.world.resource import Resource
 
 @dataclass(slots=True, kw_only=True)
 class Options:
-    """Cluster options after INP-19. Times in milliseconds."""
+    """Parsed cluster options (INP-19). Times are in milliseconds."""
 
     no_quorum_policy: QuorumPolicy = QuorumPolicy.STOP
     symmetric: bool = True
@@ -53,7 +53,7 @@ class Options:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ActionSetup:
-    """What the configuration says about one operation: shared by all its actions."""
+    """The evaluated configuration of an operation, shared by all its actions."""
 
     op: Op | None
     meta: dict[str, str]
@@ -62,9 +62,9 @@ class ActionSetup:
 
 @dataclass(slots=True, kw_only=True, eq=False)
 class World:
-    """The working memory.
+    """The working set of one scheduler run.
 
-    Lists are oldest first; rules that say "newest first" use `reversed()`.
+    Lists are oldest first; rules that need the newest first use `reversed()`.
     """
 
     cib: Cib
@@ -79,7 +79,7 @@ class World:
     nodes_by_name: dict[str, Node] = field(default_factory=dict)
     """By lower-case name."""
     resources: list[Resource] = field(default_factory=list)
-    """Top level, in base order (PLC-28)."""
+    """Top-level resources in assignment order (PLC-28)."""
     by_id: dict[str, Resource] = field(default_factory=dict)
     """Every resource in the tree by its full id; clones' instances as well."""
     by_history: dict[str, list[Resource]] = field(default_factory=dict)
@@ -100,7 +100,7 @@ class World:
     """Unfencing is in use (ACT-95)."""
     has_remote_nodes: bool = False
     stop_containers: list[Resource] = field(default_factory=list)
-    """HIS-6: containers to be stopped after history was read."""
+    """Containers to stop once all histories have been read (HIS-6)."""
     states: dict[Node, NodeState] = field(default_factory=dict)
     """The node state of each known node, in document order (HIS-1)."""
     histories: dict[Node, dict[str, HistoryResource]] = field(default_factory=dict)
@@ -109,31 +109,32 @@ class World:
     """`id()` of expired recurring failures: their restart digest counts as changed
     (HIS-52)."""
     sanitized: bool = False
-    """Private parameters are missing, as in a simulation: secure digests count
-    (HIS-103, OVR-31)."""
+    """Private parameters may be masked: use secure digests (HIS-103, OVR-31)."""
     deferred_digests: list[tuple[Resource, Node, object]] = field(default_factory=list)
     """Digest checks that wait for assignment (HIS-45, HIS-102)."""
     recheck: float | None = None
-    """The earliest instant at which time alone changes the plan."""
+    """The earliest time at which the plan can change without any event."""
     time_dependent: bool = False
-    """A condition on time was evaluated, whether or not it is noted in `recheck`."""
+    """Whether a date expression was evaluated, even one that sets no `recheck`."""
     balanced: set[Resource] = field(default_factory=set)
-    """Top-level resources whose place depended on how many others a node has
-    (PLC-33): what is decided about them is not theirs alone."""
+    """Top-level resources whose placement depended on the nodes' resource counts.
+
+    Their result depends on unrelated resources (PLC-33), so it cannot be cached.
+    """
     score_lines: list[str] | None = None
-    """OUT-50 lines; None: not wanted."""
+    """Allocation score lines (OUT-50), or None if they are not collected."""
     trail: bool = True
-    """Collect `score_parts`, `reasons` and `notes`."""
+    """Whether to record `score_parts`, `reasons` and `notes` for `explain`."""
     notices: list[str] = field(default_factory=list)
     """Configuration errors and warnings."""
     parameters_cache: dict[tuple[Resource, Node | None], dict[str, str]] = field(
         default_factory=dict
     )
-    """INP-85 by resource and node (None: without a node's attributes)."""
+    """Parameters by resource and node; None means no node attributes (INP-85)."""
     action_setups: dict[str, ActionSetup] = field(default_factory=dict)
     """By operation key: evaluated once, copied into each action."""
     visit_mark: int = 0
-    """Visit numbers for traversals (08): take the next with `marks += 1`."""
+    """Marks the actions visited by a graph traversal; increment it to begin one."""
 
     @property
     def fencing_possible(self) -> bool:
@@ -143,7 +144,7 @@ class World:
         )
 
     def note_recheck(self, when: float) -> None:
-        """Remember when the plan may change; the earliest future instant counts."""
+        """Lower `recheck` to `when`, if that is in the future."""
         if when > self.now and (self.recheck is None or when < self.recheck):
             self.recheck = when
 

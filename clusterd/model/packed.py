@@ -13,7 +13,7 @@ class PackedMapping(Mapping[str, str]):
     attributes; a dict for each takes four times as much.
     """
 
-    __slots__ = ("_places", "_texts")
+    __slots__ = ("_indexes", "_values")
 
     def __init__(self, places: dict[str, int], texts: tuple[str, ...]) -> None:
         """Take the place of each name in `texts`; `places` is kept, not copied."""

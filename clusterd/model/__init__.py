@@ -1,1 +1,1 @@
-"""The nouns everybody shares: frozen types without behaviour that could surprise."""
+"""Immutable data types shared by all packages: configuration, status and plans."""

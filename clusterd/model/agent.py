@@ -1,21 +1,21 @@
-"""How one kind of resource is handled, and what its metadata says."""
+"""Resource agent names and metadata."""
 
 from dataclasses import dataclass
 from enum import Enum
 
 RELOAD = "reload-agent"
-"""The action by which an agent takes new parameters over. Source: OCF 1.1."""
+"""The OCF 1.1 action that applies changed parameters without a restart."""
 
 
 class Standard(Enum):
-    """Who defines how an agent is called. What each can do: agents/standard.py."""
+    """The agent's standard (resource class); see `agents/standard.py`."""
 
     OCF = "ocf"
     SYSTEMD = "systemd"
     LSB = "lsb"
     SERVICE = "service"
     FENCE = "fence"
-    """Its resources are devices: to start one is to look whether it answers."""
+    """A fence agent. Starting its resource checks that the device responds."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -41,20 +41,20 @@ class AgentName:
 
     @property
     def is_remote_node(self) -> bool:
-        """Tell whether its resources are nodes that run others without a vote."""
+        """Tell whether this is `ocf:pacemaker:remote`, a remote node connection."""
         return (self.provider, self.type) == ("pacemaker", "remote")
 
     @classmethod
     def parse(cls, text: str) -> "AgentName":
         """Read `ocf:PROVIDER:TYPE`, `PROVIDER:TYPE` (ocf) or `STANDARD:TYPE`.
 
-        Raises ValueError with a sentence for the user.
+        Raises ValueError with a message for the user.
         """
         parts = text.split(":")
         if not all(parts) or len(parts) not in (2, 3):
             raise ValueError(f"`{text}` is not PROVIDER:TYPE or ocf:PROVIDER:TYPE")
         if parts[0] in ("systemd", "lsb", "service", "fence"):
-            # Instances of units may hold colons: `systemd:tunnel@10:eth0`.
+            # Template unit instances may contain colons: `systemd:tunnel@10:eth0`.
             return cls(parts[0], "", ":".join(parts[1:]))
         if len(parts) == 3:
             return cls(*parts)
@@ -63,7 +63,7 @@ class AgentName:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Parameter:
-    """One parameter an agent understands."""
+    """A parameter declared in an agent's metadata."""
 
     name: str
     kind: str = "string"
@@ -74,7 +74,7 @@ class Parameter:
     private: bool = False
     summary: str = ""
     replaces: str = ""
-    """An older name of it, which the agent understands as well."""
+    """A deprecated name that the agent also accepts."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -87,14 +87,14 @@ class OperationAdvice:
     depth: int = 0
     role: str | None = None
     automatic: bool = False
-    """Of a fence agent's `on`: a node needs it before it may run resources."""
+    """For a fence agent's `on`: nodes must be unfenced before running resources."""
     on_target: bool = False
-    """It has to be called on the node that it is about."""
+    """The action must run on the target node itself."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AgentMetadata:
-    """What `meta-data` of an agent says."""
+    """The parsed output of an agent's `meta-data` action."""
 
     name: AgentName
     version: str = ""

@@ -1,4 +1,4 @@
-"""What is known of a node, or of the cluster, by name: for rules, scores, agents."""
+"""Node and cluster attributes, as used by rules, scores and agents."""
 
 from dataclasses import dataclass
 from enum import Enum
@@ -6,34 +6,33 @@ from enum import Enum
 from clusterd.model.names import NodeName
 
 NAME_MAX = 255
-"""Characters in the name of an attribute."""
+"""Maximum length of an attribute name, in characters."""
 VALUE_MAX = 64 * 1024
-"""Characters in a value."""
+"""Maximum length of an attribute value, in characters."""
 
 
 class AttributeKind(Enum):
-    """How long an attribute lasts, and who hears of it."""
+    """The lifetime and scope of an attribute."""
 
     PERMANENT = "permanent"
-    """Until somebody takes it away."""
+    """Kept until it is deleted."""
     TRANSIENT = "transient"
-    """Until the session of its node ends: what was true of a running node."""
+    """Deleted when the node's session ends."""
     PRIVATE = "private"
-    """As transient, but the scheduler is not told: agents talk to each other."""
+    """Transient and hidden from the scheduler; for coordination between agents."""
     UTILIZATION = "utilization"
-    """Permanent, and a capacity of the node."""
+    """A permanent capacity of the node."""
     CLUSTER = "cluster"
-    """Permanent, of no node: where agents keep what concerns them all."""
+    """Permanent and cluster-wide; for state that agents share."""
 
     TICKET = "ticket"
-    """Of no node either: a ticket of this site, `granted` or in `standby`."""
+    """A cluster-wide ticket, with the value `granted` or `standby`."""
     NEED = "need"
-    """Nor this: what a resource takes of a node's capacity, as its agent found out.
-    Its name is `RESOURCE/CAPACITY`."""
+    """A resource's utilization as set by its agent, named `RESOURCE/CAPACITY`."""
 
     @property
     def is_per_node(self) -> bool:
-        """Tell whether each node has one of its own."""
+        """Tell whether the attribute belongs to a node rather than the cluster."""
         return self not in (
             AttributeKind.CLUSTER,
             AttributeKind.TICKET,
@@ -42,21 +41,21 @@ class AttributeKind(Enum):
 
     @property
     def ends_with_session(self) -> bool:
-        """Tell whether nothing is left of it when its node comes back."""
+        """Tell whether the attribute is deleted when its node's session ends."""
         return self in (AttributeKind.TRANSIENT, AttributeKind.PRIVATE)
 
     @property
     def affects_scheduling(self) -> bool:
-        """Tell whether the scheduler looks at it."""
+        """Tell whether the scheduler reads the attribute."""
         return self not in (AttributeKind.PRIVATE, AttributeKind.CLUSTER)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeAttribute:
-    """One attribute. `node` is empty for what is of no node.
+    """A stored attribute; `node` is empty for a cluster-wide one.
 
-    `value` None: it was deleted. That is remembered of transient ones alone, whose
-    readers tell "deleted" from "never heard of".
+    `value` is None for a deleted attribute. Only transient attributes keep such a
+    record, because their readers distinguish "deleted" from "never set".
     """
 
     node: NodeName
@@ -69,9 +68,9 @@ class NodeAttribute:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AttributeChange:
-    """What somebody wants an attribute to be; `value` None deletes it.
+    """A requested attribute change; `value` None deletes the attribute.
 
-    `value++`, `value--`, `value+=N` and `value-=N` count from what is there.
+    `value++`, `value--`, `value+=N` and `value-=N` adjust the current value.
     """
 
     node: NodeName

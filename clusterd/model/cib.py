@@ -1,13 +1,9 @@
-"""The typed CIB: what the scheduler decides from, in the field's own terms.
+"""The scheduler's input: a Pacemaker CIB as dataclasses.
 
-A faithful picture of a Pacemaker CIB after normalisation to the current schema (INP-3)
-and with every
-`id-ref` resolved (INP-4). Values stay the texts that were written: what an invalid
-value means is for the
-rules of the specification to say (INP-10 ff.), not for the reader. `line` is the place
-in the source, 0 if
-there is none. `config.cib` reads it from XML; `policy.observed` makes it from a
-`ClusterState`.
+The CIB is normalized to the current schema (INP-3), with every `id-ref` resolved
+(INP-4). Values remain strings as written, because the scheduler rules define what an
+invalid value means (INP-10 and following). `line` is the source line, or 0.
+`config.cib` reads a CIB from XML; `policy.live.cib` builds one from a `ClusterState`.
 """
 
 from collections.abc import Iterator, Mapping
@@ -42,7 +38,7 @@ class DateExpression:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResourceExpression:
-    """`<rsc_expression>`: class, provider, type of the resource at hand (INP-105)."""
+    """`<rsc_expression>`: a test of class, provider and type (INP-105)."""
 
     standard: str | None = None
     provider: str | None = None
@@ -51,7 +47,7 @@ class ResourceExpression:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OperationExpression:
-    """`<op_expression>`: name and interval of the operation at hand (INP-105)."""
+    """`<op_expression>`: a test of operation name and interval (INP-105)."""
 
     name: str | None = None
     interval: str | None = None
@@ -75,7 +71,7 @@ class Rule:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Malformed:
-    """A condition nobody can read: it always fails (INP-100)."""
+    """A condition that could not be parsed; it evaluates to false (INP-100)."""
 
     text: str
     line: int = 0
@@ -108,9 +104,10 @@ class Block:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Op:
-    """`<op>`. `attributes`.
+    """`<op>`: a configured operation.
 
-    All XML attributes but id and id-ref (name, interval, timeout, on-fail, role ...).
+    `attributes` holds all XML attributes except id and id-ref (name, interval, timeout,
+    on-fail, role ...).
     """
 
     id: str = ""
@@ -126,9 +123,9 @@ class Op:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Body:
-    """What primitives, groups, clones and bundles share.
+    """The fields common to primitives, groups, clones and bundles.
 
-    `attributes`: XML attributes but id (INP-40).
+    `attributes` holds the XML attributes except id (INP-40).
     """
 
     id: str
@@ -162,10 +159,10 @@ class CibGroup(Body):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CibClone(Body):
-    """`<clone>` (a `<master>` has become one with promotable=true).
+    """`<clone>`; a legacy `<master>` is read as one with promotable=true.
 
-    `copies`: the instances, where each has an id and parameters of its own. No CIB
-    can say that; a live cluster does.
+    `copies` lists named instances, each with its own id and parameters. This is a
+    clusterd extension that CIB XML cannot express.
     """
 
     child: CibPrimitive | CibGroup | None = None
@@ -239,11 +236,10 @@ class ResourceSet:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CibConstraint:
-    """A constraint. `kind`: rsc_location, rsc_colocation, rsc_order or rsc_ticket.
+    """A constraint; `kind` is rsc_location, rsc_colocation, rsc_order or rsc_ticket.
 
-    `attributes`: the XML attributes but id (rsc, node, score, with-rsc, first ...). A
-    location has at
-    most one rule (INP-3).
+    `attributes` holds the XML attributes except id (rsc, node, score, with-rsc, first
+    ...). A location has at most one rule (INP-3).
     """
 
     kind: str
@@ -268,11 +264,11 @@ class Tag:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HistoryOp:
-    """`<lrm_rsc_op>`: one remembered operation.
+    """`<lrm_rsc_op>`: one operation history entry.
 
-    `attributes`: all XML attributes (id, operation, operation_key, interval, rc-code,
-    op-status, call-id,
-    transition-key, transition-magic, last-rc-change, op-digest ...).
+    `attributes` holds all XML attributes (id, operation, operation_key, interval,
+    rc-code, op-status, call-id, transition-key, transition-magic, last-rc-change,
+    op-digest ...).
     """
 
     attributes: Mapping[str, str]
@@ -285,7 +281,7 @@ class HistoryOp:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HistoryResource:
-    """`<lrm_resource>`: what one node did with one resource, in document order."""
+    """`<lrm_resource>`: a resource's operation history on one node."""
 
     id: str
     attributes: Mapping[str, str] = field(default_factory=dict)
@@ -351,13 +347,13 @@ class Cib:
         return self.attributes.get(name)
 
     def primitives(self) -> Iterator[CibPrimitive]:
-        """Yield every primitive that is written, wherever it is."""
+        """Yield every configured primitive, including nested ones."""
         for each in self.resources:
             yield from primitives_within(each)
 
 
 def primitives_within(resource: CibResource) -> Iterator[CibPrimitive]:
-    """Yield the primitives written inside `resource` (itself, if it is one)."""
+    """Yield the primitives inside `resource`, or the primitive itself."""
     match resource:
         case CibPrimitive():
             yield resource

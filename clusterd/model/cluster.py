@@ -1,4 +1,4 @@
-"""All the policy may look at."""
+"""`ClusterState`, the input of the planner."""
 
 from dataclasses import dataclass
 
@@ -9,19 +9,19 @@ from clusterd.model.status import Status
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterState:
-    """The input of `policy.plan`: wanted, observed, members, at one log index.
+    """Configuration, status and membership at one log index.
 
-    `now_wall` is the coordinator's wall clock (seconds): it decides only what
-    users express in dates (expiry of failures and holds), never safety.
+    `now_wall` is the coordinator's wall clock in seconds. It affects only date-based
+    settings, such as the expiry of failures and holds, and never safety.
     """
 
     index: int
     configuration: Configuration
     version: int
-    """Number of the configuration: 0 before the first one."""
+    """The configuration version; 0 before the first configuration."""
     members: tuple[Member, ...]
     status: Status
     has_quorum: bool
     now_wall: float
     can_lose_one: bool = True
-    """A majority is left without one more of the members that are online."""
+    """The cluster keeps quorum if one more online member is lost."""

@@ -1,4 +1,4 @@
-"""What the administrator wants: the root of everything wanted."""
+"""The cluster configuration: properties, nodes, resources and constraints."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
@@ -22,7 +22,7 @@ from clusterd.model.resource import (
 
 
 class NoQuorumPolicy(Enum):
-    """What a part of the cluster without quorum does with its resources."""
+    """What a partition without quorum does with its resources."""
 
     STOP = "stop"
     FREEZE = "freeze"
@@ -32,7 +32,7 @@ class NoQuorumPolicy(Enum):
 
 
 class PlacementStrategy(Enum):
-    """How the capacity of nodes and its use count. Source: Pacemaker."""
+    """How utilization affects placement (Pacemaker's `placement-strategy`)."""
 
     DEFAULT = "default"
     UTILIZATION = "utilization"
@@ -41,7 +41,7 @@ class PlacementStrategy(Enum):
 
 
 class HealthStrategy(Enum):
-    """What the health of a node, its attributes `#health-*`, leads to."""
+    """How the `#health-*` node attributes affect placement."""
 
     NONE = "none"
     MIGRATE_ON_RED = "migrate-on-red"
@@ -51,7 +51,7 @@ class HealthStrategy(Enum):
 
 
 class NodeKind(Enum):
-    """How a node takes part."""
+    """Whether a node is a full cluster member or a remote node."""
 
     MEMBER = "member"
     REMOTE = "remote"
@@ -59,7 +59,7 @@ class NodeKind(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Properties:
-    """Cluster options. Times in seconds. Built-in values are Pacemaker's."""
+    """Cluster options. Times are in seconds; the defaults are Pacemaker's."""
 
     no_quorum_policy: NoQuorumPolicy = NoQuorumPolicy.STOP
     symmetric: bool = True
@@ -72,7 +72,7 @@ class Properties:
     """Actions in flight per node; 0 is twice its cores."""
     recheck_interval: float = 900.0
     fencing: bool | None = None
-    """Whether a lost node has to be fenced; None: not said, which is yes."""
+    """Whether a lost node must be fenced; None (unset) means yes."""
     fencing_action: str | None = None
     fencing_timeout: float | None = None
     watchdog: bool | None = None
@@ -90,27 +90,27 @@ class Properties:
     shutdown_lock: bool | None = None
     shutdown_lock_limit: float | None = None
     stop_removed: bool | None = None
-    """Stop what runs and is not configured any more; None: yes."""
+    """Stop resources that are no longer configured; None means yes."""
     cancel_removed: bool | None = None
     startup_probes: bool | None = None
     advice: bool = True
-    """What the text of an operation leaves out is filled in by its agent's advice."""
+    """Fill in unset operation timeouts and intervals from the agent's metadata."""
     tolerant: bool = False
-    """Loops, contradictions and references to nothing are no errors."""
+    """Accept constraint loops, contradictions and dangling references."""
     extra: Mapping[str, str] = field(default_factory=dict)
-    """Options without a field of ours, under Pacemaker's names."""
+    """Options without a field of their own, by Pacemaker name."""
     rules: tuple[Ruled, ...] = ()
 
     @property
     def default_fence_action(self) -> FenceAction:
-        """Return what is done with a node that must be made harmless."""
+        """The configured fencing action: off, or by default reboot."""
         is_off = self.fencing_action == FenceAction.OFF.value
         return FenceAction.OFF if is_off else FenceAction.REBOOT
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeSettings:
-    """What the configuration says of one node; membership itself is not here."""
+    """The configuration of one node. Membership is stored separately."""
 
     name: NodeName
     attributes: Mapping[str, str] = field(default_factory=dict)
@@ -118,17 +118,17 @@ class NodeSettings:
     maintenance: bool = False
     kind: NodeKind = NodeKind.MEMBER
     number: str = ""
-    """The id it has in a CIB, if that is not its name."""
+    """The node's CIB id, if it differs from the name."""
     score: int | None = None
     """Added to every resource's score for this node."""
     utilization: Mapping[str, str] = field(default_factory=dict)
-    """Its capacity."""
+    """The node's capacity."""
     rules: tuple[Ruled, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OperationDefaults:
-    """Options of every operation that does not set its own (Pacemaker's names)."""
+    """Default options for all operations, by Pacemaker name (`op_defaults`)."""
 
     meta: Mapping[str, str] = field(default_factory=dict)
     rules: tuple[Ruled, ...] = ()
@@ -136,10 +136,10 @@ class OperationDefaults:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FencingLevel:
-    """The devices that fence a node, together; a higher level if the lower fails.
+    """A fencing topology level: devices that must all succeed.
 
-    Which nodes: `node`, those matching `pattern`, or those whose `attribute` is
-    `value`. Kept and checked; who fences reads it.
+    If a level fails, the next one is tried. It applies to `node`, to nodes matching
+    `pattern`, or to nodes whose `attribute` equals `value`.
     """
 
     level: int
@@ -160,7 +160,7 @@ class Tag:
 
 @dataclass(frozen=True, kw_only=True)
 class Configuration:
-    """Everything wanted. Names of resources are unique over all kinds."""
+    """The complete configuration. Resource names are unique across all kinds."""
 
     cluster_name: str = "cluster"
     properties: Properties = Properties()
@@ -175,11 +175,11 @@ class Configuration:
 
     @property
     def has_fencing(self) -> bool:
-        """Tell whether there is a device that may fence, and nobody forbids it."""
+        """Tell whether fencing is enabled and a usable device is configured."""
         return self.properties.fencing is not False and any(self.fence_devices())
 
     def fence_devices(self) -> Iterator[Primitive]:
-        """Yield the devices that may be used: one whose role is Stopped may not."""
+        """Yield the usable fence devices: those whose target role is not Stopped."""
         for each in self.devices:
             if each.meta.target_role is not Role.STOPPED:
                 yield each
@@ -204,7 +204,7 @@ class Configuration:
 
     @cached_property
     def _tops(self) -> Mapping[ResourceName, Resource]:
-        """Asked for every resource at every change: a search each would be felt."""
+        """Index for `top_of`, which is called for every resource on every change."""
         return {name: each for each in self.resources for name in _names_in(each)}
 
 

@@ -1,4 +1,4 @@
-"""Wishes and bans that connect resources with nodes and with each other."""
+"""Location, colocation, order and ticket constraints."""
 
 from dataclasses import dataclass
 from enum import Enum
@@ -11,7 +11,7 @@ from clusterd.model.score import INFINITY
 
 
 class Discovery(Enum):
-    """Where it is looked whether a resource runs unasked (INP-109)."""
+    """Where a resource is probed (`resource-discovery`, INP-109)."""
 
     ALWAYS = "always"
     NEVER = "never"
@@ -19,7 +19,7 @@ class Discovery(Enum):
 
 
 class LossPolicy(Enum):
-    """What happens with a resource when its ticket is lost."""
+    """What happens to a resource when its ticket is revoked."""
 
     STOP = "stop"
     DEMOTE = "demote"
@@ -29,14 +29,14 @@ class LossPolicy(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResourceSet:
-    """Several resources that a constraint treats alike, or one after the other.
+    """A resource set within a constraint.
 
-    None: not said here; the constraint's own word, then Pacemaker's applies.
+    None means unset: the constraint's value applies, then Pacemaker's default.
     """
 
     members: tuple[ResourceName, ...]
     name: str = ""
-    """Stands in the names of what waits for one of the members."""
+    """Used in the names of the pseudo-actions that wait for any one member."""
     sequential: bool | None = None
     """None: yes, but an order of whole sets is not one of their ends (ORD-7)."""
     require_all: bool = True
@@ -46,12 +46,12 @@ class ResourceSet:
     score: int | None = None
     kind: "OrderKind | None" = None
     ordering: str | None = None
-    """The old attribute of colocations (INP-111)."""
+    """The legacy `ordering` attribute of colocation sets (INP-111)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Location:
-    """`resource` likes (positive) or avoids (negative score) `node`."""
+    """`resource` prefers (positive score) or avoids (negative score) `node`."""
 
     name: ConstraintName
     resource: ResourceName
@@ -63,11 +63,12 @@ class Location:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RuledLocation:
-    """A location of several resources, or of nodes that a condition selects.
+    """A location constraint with a rule, a pattern or resource sets.
 
-    Who: one of `resource` (a tag counts as its members), `pattern` (a regular
-    expression, `!` before it: all others) and `sets`. Where: `node`, or where `when`
-    holds. How much: `score`, or the node attribute `score_attribute`.
+    It applies to one of `resource` (a tag stands for its members), `pattern` (a regular
+    expression; a leading `!` inverts it) and `sets`. It selects `node`, or the nodes
+    where `when` is true. The score is `score`, or the value of the node attribute
+    `score_attribute`.
     """
 
     name: ConstraintName
@@ -84,9 +85,9 @@ class RuledLocation:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Colocation:
-    """`resource` goes where `with_resource` is; negative score: where it is not.
+    """Place `resource` with `with_resource`, or apart if the score is negative.
 
-    INFINITY is mandatory: without `with_resource` somewhere, `resource` stops.
+    INFINITY is mandatory: `resource` stops if `with_resource` is not running.
     """
 
     name: ConstraintName
@@ -96,14 +97,18 @@ class Colocation:
     role: Role | None = None
     with_role: Role | None = None
     node_attribute: str | None = None
-    """Not the same node, but nodes with the same value of this attribute."""
+    """Compare nodes by this attribute instead of by name."""
     influence: bool | None = None
-    """Whether `resource` has a say in where both go; None: if it is critical."""
+    """Whether `resource` affects where both are placed; None: if critical."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetColocation:
-    """Sets that go together: in a set later with earlier, each set with the next."""
+    """A colocation of resource sets.
+
+    Within a set, each member is placed with the previous one; each set is placed with
+    the next set.
+    """
 
     name: ConstraintName
     sets: tuple[ResourceSet, ...]
@@ -113,7 +118,7 @@ class SetColocation:
 
 
 class OrderKind(Enum):
-    """How binding an order is. Source: Pacemaker `kind`."""
+    """How strictly an order is enforced (Pacemaker's `kind`)."""
 
     MANDATORY = "mandatory"
     OPTIONAL = "optional"
@@ -135,12 +140,12 @@ class Order:
     kind: OrderKind = OrderKind.MANDATORY
     symmetrical: bool = True
     require_all: bool = True
-    """Whether all copies of a clone `first` have to be active; else one is enough."""
+    """Whether all instances of a clone `first` must be active, or just one."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetOrder:
-    """Sets in order: each waits for the one before."""
+    """An ordering of resource sets: each set waits for the previous one."""
 
     name: ConstraintName
     sets: tuple[ResourceSet, ...]

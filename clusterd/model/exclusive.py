@@ -1,4 +1,7 @@
-"""Which resources may exist only once, and who takes them from a lost node."""
+"""Decide which resources are exclusive and how a lost node releases them.
+
+An exclusive resource must never be active on two nodes at once.
+"""
 
 from dataclasses import dataclass
 
@@ -22,7 +25,7 @@ from clusterd.model.status import NodeHistory, Operation
 _ACTIVATING = ("start", "migrate_from")
 _ON_DOUBT_BY_QUORUM_POLICY = {
     NoQuorumPolicy.STOP: OnDoubt.STOP,
-    NoQuorumPolicy.DEMOTE: OnDoubt.STOP,  # Nobody could see whether it was in time.
+    NoQuorumPolicy.DEMOTE: OnDoubt.STOP,  # No other node could verify a demotion.
     NoQuorumPolicy.FENCE: OnDoubt.STOP,
     NoQuorumPolicy.FREEZE: OnDoubt.FREEZE,
     NoQuorumPolicy.IGNORE: OnDoubt.KEEP,
@@ -31,19 +34,19 @@ _ON_DOUBT_BY_QUORUM_POLICY = {
 
 @dataclass(frozen=True, slots=True)
 class LeaseLossPolicy:
-    """What becomes of a resource on a node whose lease ended, as it is configured."""
+    """What the configuration says happens to a resource when a lease ends."""
 
     on_doubt: OnDoubt
     release: Release
 
     @property
     def is_leased(self) -> bool:
-        """Whether it may run only while the lease of its node lasts."""
+        """Whether the resource may run only while its node holds a lease."""
         return self.on_doubt is OnDoubt.STOP
 
     @property
     def proof(self) -> Release | None:
-        """How others know that it is gone; None: they need not."""
+        """The release class that a failover waits for; None if it does not wait."""
         match self.on_doubt:
             case OnDoubt.KEEP:
                 return None
@@ -54,13 +57,13 @@ class LeaseLossPolicy:
 
 
 ORPHAN_POLICY = LeaseLossPolicy(OnDoubt.STOP, Release.PROCESS)
-"""Of what is no longer configured: nobody can say that a second one does no harm."""
+"""The policy for a removed resource, which is assumed to be exclusive."""
 
 
 def lease_loss_policies(
     configuration: Configuration,
 ) -> dict[ResourceName, LeaseLossPolicy | None]:
-    """Return what becomes of each primitive; None: nothing, it is bound to its node."""
+    """Return the policy of each primitive; None if it is not exclusive."""
     return {
         each.name: _lease_loss_policy(configuration, top, each.name)
         for top in configuration.resources
@@ -69,10 +72,10 @@ def lease_loss_policies(
 
 
 def release_of(configuration: Configuration, name: ResourceName) -> Release | None:
-    """Return how primitive `name` leaves a node whose lease ended; None: it stays.
+    """Return the configured release class of a primitive; None if there is no wait.
 
-    This is the class by the configuration alone. It applies to a node that was never
-    told to start or probe the resource; for others see `release_in_force`.
+    This applies to a node that was never told to start or probe the resource. For other
+    nodes, see `release_in_force`.
     """
     loss_policy = _lease_loss_policy(configuration, configuration.top_of(name), name)
     return None if loss_policy is None else loss_policy.proof
@@ -81,22 +84,23 @@ def release_of(configuration: Configuration, name: ResourceName) -> Release | No
 def _lease_loss_policy(
     configuration: Configuration, top: Resource | None, name: ResourceName
 ) -> LeaseLossPolicy | None:
-    """Return what becomes of primitive `name` in `top`; None: it is bound to its node.
+    """Return the policy of primitive `name` in `top`; None if not exclusive.
 
-    So are the copies of a clone: no second one can appear elsewhere. Those of a
-    promotable clone do leave: nobody could say that one is not promoted any more. And
-    so does an only copy, which is to be the only one, and one with something of its
-    own, such as an address.
+    Anonymous clone instances are not exclusive, because they never fail over. The
+    exceptions are promotable clones (an instance may still be promoted), clones limited
+    to one instance, and named instances (each has its own identity, such as an
+    address).
     """
     primitive = _primitive(top, name)
-    if top is None or primitive is None:  # Perhaps a copy from before they had names.
+    # Removed, or from before the clone had named instances.
+    if top is None or primitive is None:
         return ORPHAN_POLICY
     if isinstance(top, Clone) and not (
         top.promotable or top.maximum == 1 or top.copies
     ):
         return None
     if isinstance(top, Primitive) and top.agent.is_fence:
-        return None  # Every node may call a device; to run it is to look after it.
+        return None  # Any node may use a device; running it only monitors it.
     metas = _meta_chain(top, name, configuration.resource_defaults)
     on_doubt = next((each.on_doubt for each in metas if each.on_doubt), None)
     release, _ = _setting(configuration, primitive, metas)
@@ -135,10 +139,10 @@ def _primitive(top: Resource | None, name: ResourceName) -> Primitive | None:
 def release_in_force(
     configuration: Configuration, name: ResourceName, history: NodeHistory | None
 ) -> Release | None:
-    """Return how primitive `name` leaves the node of `history`, as `release_of` does.
+    """Return the release class of primitive `name` on the node of `history`.
 
-    What counts is how it was started there: a configuration that changed since
-    cannot change what its guard was told.
+    The class it was started with applies: a later configuration change does not change
+    what the node's guard was told.
     """
     if history is not None and (protection := history.protection) is not None:
         is_leased = protection.suspension is Suspension.NONE
@@ -148,17 +152,17 @@ def release_in_force(
         return release_of(configuration, name)
     if operation.exclusive:
         return Release(operation.release)
-    # It was let run without a lease: if it has to be the only one by now, nobody
-    # on that node knows to take it away.
+    # It was started without a lease. If it has since become exclusive, that node's
+    # guard will not stop it, so only fencing can.
     return None if release_of(configuration, name) is None else Release.FENCE
 
 
 def is_unleased(
     configuration: Configuration, name: ResourceName, history: NodeHistory | None
 ) -> bool:
-    """Tell whether primitive `name` goes on there, whatever becomes of the lease.
+    """Tell whether primitive `name` keeps running on the node after its lease ends.
 
-    Not even a watchdog ends it: the guard of that node was never told of it.
+    The watchdog does not cover it either, because the guard does not know about it.
     """
     if history is not None and history.protection is not None:
         return history.protection.suspension is not Suspension.NONE
@@ -170,9 +174,9 @@ def is_unleased(
 
 
 def activating_operation(history: NodeHistory | None) -> Operation | None:
-    """Return the order by which it runs, or is about to; None: it does not.
+    """Return the operation that started, or is starting, the resource.
 
-    What was found running has none but that of the probe that found it.
+    For a resource that was found running, this is the probe. None if it is not running.
     """
     if history is None:
         return None
@@ -181,7 +185,7 @@ def activating_operation(history: NodeHistory | None) -> Operation | None:
 
 
 def _meta_chain(top: Resource, name: ResourceName, defaults: Meta) -> list[Meta]:
-    """Return where a meta attribute of primitive `name` may stand, nearest first."""
+    """Return the meta-attribute sets that apply to `name`, most specific first."""
     own = [each.meta for each in primitives_of(top) if each.name == name]
     match top:
         case Primitive():

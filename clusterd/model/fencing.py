@@ -1,4 +1,4 @@
-"""What the cluster remembers of making nodes harmless."""
+"""Fencing actions and the fencing history record."""
 
 from dataclasses import dataclass
 from enum import Enum
@@ -7,7 +7,7 @@ from clusterd.model.names import NodeName
 
 
 class FenceAction(Enum):
-    """What a fence agent can be told, in the agents' words."""
+    """The actions of a fence agent."""
 
     OFF = "off"
     REBOOT = "reboot"
@@ -18,7 +18,7 @@ class FenceAction(Enum):
 
 
 class FencingState(Enum):
-    """How far a fencing is."""
+    """The state of a fencing operation."""
 
     PENDING = "pending"
     SUCCEEDED = "succeeded"
@@ -29,12 +29,12 @@ class FencingState(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fencing:
-    """One fencing in the log: who wanted it, why, and how it ended.
+    """One fencing operation: its requester, reason and outcome.
 
-    `number` is the log entry that began it, so no two are alike. `session`: the
-    lease session of the target that it ends. `by_operator`: a person asked, and is
-    never held back. `delegate`: who did it: node and device, or a human;
-    `detail`: why it failed. Times are wall seconds, for people.
+    `number` is the log index that started it, which is unique. `session` is the
+    target's lease session. `by_operator`: requested manually, so it is never deferred.
+    `delegate`: the node and device that did it, or the operator who confirmed it.
+    `detail`: why it failed. Times are wall-clock seconds, for display.
     """
 
     number: int
@@ -52,10 +52,10 @@ class Fencing:
 
     @property
     def is_pending(self) -> bool:
-        """Tell whether its end is not known yet."""
+        """Tell whether the operation is still in progress."""
         return self.state is FencingState.PENDING
 
     @property
     def stops_resources(self) -> bool:
-        """Tell whether the target loses what it runs."""
+        """Tell whether the action ends the target's resources (all but `on`)."""
         return self.action is not FenceAction.ON

@@ -1,14 +1,14 @@
-"""HistoryEntry: what users read later."""
+"""`HistoryEntry`, one event in the output of `clusterctl history`."""
 
 from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HistoryEntry:
-    """One thing that happened to the cluster, in the order of the log.
+    """One cluster event, in log order.
 
-    `kind` is a stable word (`node-lost`, `started`, `failed`, `configured` ...);
-    `cause` says why where it is known. `at_wall` in seconds since 1970.
+    `kind` is a stable identifier (`node-lost`, `started`, `failed`, `configured` ...).
+    `cause` gives the reason, if known. `at_wall` is Unix time.
     """
 
     index: int

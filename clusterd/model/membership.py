@@ -1,4 +1,4 @@
-"""Who belongs to the cluster, as the replicated log knows it."""
+"""Cluster members and their states, as stored in the replicated log."""
 
 from dataclasses import dataclass
 from enum import Enum
@@ -8,11 +8,11 @@ from clusterd.model.resource import Release
 
 
 class MemberState(Enum):
-    """Where a member stands.
+    """The state of a member.
 
-    PENDING: joined, never admitted. ONLINE: its lease session is open. LOST:
-    evicted; what it ran may still be active (unclean). OFFLINE: known to hold
-    nothing exclusive any more.
+    PENDING: joined but never admitted. ONLINE: its lease session is open. LOST:
+    evicted, and its resources may still be active (Pacemaker's "unclean"). OFFLINE:
+    known to run no exclusive resource.
     """
 
     PENDING = "pending"
@@ -22,25 +22,24 @@ class MemberState(Enum):
 
 
 class Proof(Enum):
-    """Why a lost node is known to hold nothing exclusive any more."""
+    """The evidence that a lost node no longer runs exclusive resources."""
 
     LEASE = "lease"
-    """Its lease and the release bound ran out (the inequality of `safety.lease`)."""
+    """Its lease and the release bound have expired (see `safety.lease`)."""
     RELEASED = "released"
-    """It said so itself."""
+    """The node itself reported that it released them."""
     FENCED = "fenced"
     CONFIRMED = "confirmed"
-    """The operator vouched for it."""
+    """An operator confirmed that it is off (`node confirm-off`)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Member:
-    """One machine of the cluster.
+    """One node of the cluster.
 
-    `address`: `host:port`; several with commas are several links, the most wanted
-    first. `raft_id` is its number in the log's voter sets, never reused. `session` is
-    the number of its lease session; each admission opens a new one. `boot`
-    changes when the runner starts anew; see `machine_of`.
+    `address` is `host:port`, or a comma-separated list of links in order of preference.
+    `raft_id` is never reused. `session` numbers the lease session; each admission opens
+    a new one. `boot` changes whenever the runner restarts; see `machine_boot_id`.
     """
 
     name: NodeName
@@ -49,25 +48,24 @@ class Member:
     session: int = 0
     state: MemberState = MemberState.PENDING
     evicted_at: int = 0
-    """The log entry that closed the session last evicted; 0 if none ever was."""
+    """The log index of the latest eviction; 0 if it was never evicted."""
     cleared: tuple[Release, ...] = ()
-    """While LOST: the release classes of which it certainly holds nothing."""
+    """While LOST: the release classes that are known to be released."""
     boot: str = ""
     since_wall: float = 0.0
     reason: str = ""
     proof: Proof | None = None
     version: str = ""
     has_filter: bool = False
-    """Its guard can filter addresses to the millisecond (`safety.timing`)."""
+    """Its guard can use nftables to expire addresses precisely (`safety.timing`)."""
     watchdog: float = 0.0
-    """Its machine resets when its guard stands still for so many seconds; 0: never."""
+    """Its watchdog timeout in seconds; 0 if it has no watchdog."""
     is_witness: bool = False
-    """It votes and holds the log, but never runs a resource, nor coordinates."""
+    """A witness votes and stores the log, but never runs resources or coordinates."""
     has_vote: bool = True
-    """Without one it holds the log and runs resources, but no majority needs it, and
-    it never coordinates."""
+    """A non-voter stores the log and runs resources, but never coordinates."""
 
 
 def machine_boot_id(boot: str) -> str:
-    """Return the part of `boot` that changes only when the whole machine starts."""
+    """Return the part of `boot` that changes only when the machine reboots."""
     return boot.partition(".")[0]

@@ -1,29 +1,29 @@
-"""Names: no bare string crosses a border between rooms."""
+"""Distinct string types for node, resource, instance and constraint names."""
 
 from typing import NewType
 
 NodeName = NewType("NodeName", str)
-"""A configured machine, as `uname -n` says it: letters, digits, `-`, `_`, `.`."""
+"""A node name, as from `uname -n`: letters, digits, `-`, `_` and `.`."""
 
 ResourceName = NewType("ResourceName", str)
-"""What the administrator calls a primitive, group or clone."""
+"""The configured name of a primitive, group or clone."""
 
 InstanceName = NewType("InstanceName", str)
-"""One running copy: the primitive's name, plus `:N` below a clone (`haproxy:1`)."""
+"""A primitive's name, followed by `:N` for a clone instance (`haproxy:1`)."""
 
 ConstraintName = NewType("ConstraintName", str)
 """The id of a constraint; derived from its parts where the user gave none."""
 
 
 def instance_name(primitive: ResourceName, number: int | None) -> InstanceName:
-    """Return the name of copy `number` (from 0), or of the only one if None."""
+    """Return the name of clone instance `number` (from 0); None: not cloned."""
     return InstanceName(primitive if number is None else f"{primitive}:{number}")
 
 
 def history_name(instance: InstanceName) -> ResourceName:
-    """Return the primitive whose agent speaks for `instance` (`haproxy:1`: `haproxy`).
+    """Return the primitive's name for an instance: `haproxy` for `haproxy:1`.
 
-    Copies of an anonymous clone are interchangeable, so what a node remembers is
-    filed under the primitive (Pacemaker's rule HIS for anonymous clones).
+    Instances of an anonymous clone are interchangeable, so a node's operation history
+    is stored under the primitive's name, as in Pacemaker.
     """
     return ResourceName(instance.partition(":")[0])

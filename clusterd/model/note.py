@@ -1,4 +1,4 @@
-"""Facts a pure room noticed, for the log, the history and for tests."""
+"""`Note`, a structured log record that pure code returns instead of logging."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -6,7 +6,7 @@ from enum import IntEnum
 
 
 class Level(IntEnum):
-    """How loud a note is. A failover stays under 20 lines at NOTICE."""
+    """Log levels. A failover logs fewer than 20 lines at NOTICE."""
 
     DEBUG = 10
     INFO = 20
@@ -17,7 +17,7 @@ class Level(IntEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Note:
-    """A named fact with fields: `Note(name="node-lost", fields={"node": "n1"})`."""
+    """A log event with fields: `Note(name="node-lost", fields={"node": "n1"})`."""
 
     name: str
     level: Level = Level.INFO

@@ -1,4 +1,4 @@
-"""Attributes of many things with the same names, in little memory."""
+"""A compact read-only mapping for many records that have the same keys."""
 
 from collections.abc import Iterator, Mapping
 from typing import TypeVar, overload
@@ -7,21 +7,21 @@ T = TypeVar("T")
 
 
 class PackedMapping(Mapping[str, str]):
-    """A mapping whose names are shared with others like it: only the texts are its own.
+    """A string mapping that shares its key table with other instances.
 
-    A node of a large cluster remembers thousands of operations with the same dozen
-    attributes; a dict for each takes four times as much.
+    A large CIB has thousands of history entries with the same dozen attributes; a dict
+    for each would use four times the memory.
     """
 
     __slots__ = ("_indexes", "_values")
 
     def __init__(self, places: dict[str, int], texts: tuple[str, ...]) -> None:
-        """Take the place of each name in `texts`; `places` is kept, not copied."""
+        """`places` maps each key to its index in `texts`; it is shared, not copied."""
         self._indexes = places
         self._values = texts
 
     def __getitem__(self, name: str) -> str:
-        """Return the text of a name. Raises KeyError."""
+        """Return the value of a key. Raises KeyError."""
         return self._values[self._indexes[name]]
 
     @overload
@@ -31,18 +31,18 @@ class PackedMapping(Mapping[str, str]):
     def get(self, key: str, /, default: str | T) -> str | T: ...
 
     def get(self, key: str, /, default: object = None) -> object:
-        """Return the text of a name, `default` without it."""
+        """Return the value of a key, or `default`."""
         place = self._indexes.get(key)
         return default if place is None else self._values[place]
 
     def __iter__(self) -> Iterator[str]:
-        """Go through the names as they were written."""
+        """Iterate over the keys in their original order."""
         return iter(self._indexes)
 
     def __len__(self) -> int:
-        """Count the attributes."""
+        """Return the number of keys."""
         return len(self._values)
 
     def __repr__(self) -> str:
-        """Show it as the dict it stands for."""
+        """Format the mapping like a dict."""
         return repr(dict(self))

@@ -1,4 +1,4 @@
-"""How one running exclusive resource is protected, and what its guard is told.
+"""The release protection record of an exclusive resource, and its guard rule.
 
 The coordinator reads `Protection` to know how long to wait for a lost node. The node
 derives a `GuardRule` from the same record. The node may lag behind the log, so the
@@ -18,7 +18,7 @@ class Suspension(Enum):
 
     NONE = "none"
     ACTIVE = "active"
-    """The guard leaves it alone, and nobody starts it elsewhere."""
+    """The guard leaves the resource alone, and it is not started elsewhere."""
     ENDING = "ending"
     """The node was told to put it under the lease, and has not confirmed that."""
 

@@ -1,4 +1,4 @@
-"""Why a decision fell, in words and numbers."""
+"""Reasons and score breakdowns that explain the scheduler's decisions."""
 
 from dataclasses import dataclass
 
@@ -7,12 +7,12 @@ from clusterd.model.names import InstanceName, NodeName
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Reason:
-    """One cause. `rule` is the number in the scheduler specification (PLC-20)."""
+    """One reason for a decision; `rule` is a scheduler rule id such as PLC-20."""
 
     text: str
     rule: str = ""
     source: str = ""
-    """The constraint, failure or hold it stems from, by name."""
+    """The name of the constraint, failure or hold that caused it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,9 +36,10 @@ class NodeScore:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Placement:
-    """Where an instance is and shall be, with the scores that decided it.
+    """The current and planned node of an instance, with the deciding scores.
 
-    `node` None: nowhere; then `reasons` says why, the first blocking check first.
+    If `node` is None the instance cannot run, and `reasons` starts with the first
+    blocking check.
     """
 
     instance: InstanceName

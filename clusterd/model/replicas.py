@@ -1,23 +1,23 @@
-"""What the replicas of a bundle have each of their own: a name and an address."""
+"""Names and IP addresses of bundle replicas."""
 
 from ipaddress import IPv4Address, ip_address
 
 from clusterd.model.resource import Bundle
 
 REPLICAS_MAX = 200
-"""Replicas of one bundle. Their options name each other: the cost is the square."""
+"""Replicas per bundle. Each lists all others, so the cost is quadratic."""
 
 _LAST_OCTET = 253
-"""The highest last octet that is handed out (INP-72)."""
+"""The highest last octet that is assigned (INP-72)."""
 
 
 def replica_name(bundle: str, number: int) -> str:
-    """Return the name of a replica: of its host, and of its folders."""
+    """Return a replica's name, used as its host name and for its directories."""
     return f"{bundle}-{number}"
 
 
 def replica_addresses(start: str, count: int) -> tuple[str, ...]:
-    """Count up from `start`, one for each replica. Raises ValueError."""
+    """Return `count` consecutive addresses from `start`. Raises ValueError."""
     address = ip_address(start)
     found: list[str] = []
     for _ in range(count):
@@ -29,13 +29,13 @@ def replica_addresses(start: str, count: int) -> tuple[str, ...]:
 
 
 def replicas_of(bundle: Bundle) -> int:
-    """Return how many copies a bundle has (INP-70)."""
+    """Return the number of replicas of a bundle (INP-70)."""
     if bundle.replicas is None:
         return bundle.promoted_maximum or 1
     return bundle.replicas
 
 
 def addresses_of(bundle: Bundle) -> tuple[str, ...]:
-    """Return the address of each copy; none: they have none. Raises ValueError."""
+    """Return each replica's address; empty without a range. Raises ValueError."""
     first = (bundle.network or {}).get("ip-range-start")
     return replica_addresses(first, replicas_of(bundle)) if first else ()

@@ -1,4 +1,4 @@
-"""Things kept running: primitives, groups and clones."""
+"""Resource definitions: primitives, groups, clones and bundles."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
@@ -11,7 +11,7 @@ from clusterd.model.names import NodeName, ResourceName
 
 
 class Role(Enum):
-    """How a resource can be present on a node."""
+    """The role of a resource on a node."""
 
     STOPPED = "stopped"
     STARTED = "started"
@@ -20,7 +20,7 @@ class Role(Enum):
 
 
 class OnFail(Enum):
-    """What a failed operation of this kind leads to. Source: Pacemaker `on-fail`."""
+    """The response to a failed operation (Pacemaker's `on-fail`)."""
 
     RESTART = "restart"
     IGNORE = "ignore"
@@ -34,7 +34,7 @@ class OnFail(Enum):
 
 
 class Requires(Enum):
-    """What must be given before a resource may start."""
+    """The precondition for starting a resource (Pacemaker's `requires`)."""
 
     NOTHING = "nothing"
     QUORUM = "quorum"
@@ -43,7 +43,7 @@ class Requires(Enum):
 
 
 class MultipleActive(Enum):
-    """What happens with a resource that is found on several nodes."""
+    """The response to finding a resource active on several nodes."""
 
     STOP_START = "stop_start"
     STOP_ONLY = "stop_only"
@@ -52,37 +52,37 @@ class MultipleActive(Enum):
 
 
 class Release(Enum):
-    """Who takes a resource away from a node that lost its lease (D5).
+    """The release class: what stops a resource on a node that lost its lease.
 
-    The bound after which it is certainly gone stands in `safety.lease`.
+    `safety.timing.ReleaseBounds` gives the time that each class needs.
     """
 
     KERNEL = "kernel"
-    """The kernel: an address whose lifetime ends."""
+    """The kernel removes the address when its lifetime expires."""
     PROCESS = "process"
-    """The guard: it kills every process of the resource."""
+    """The guard kills every process of the resource."""
     STOP = "stop"
-    """The agent: the node runs its `stop`, and the others wait for its timeout."""
+    """The node runs the agent's `stop`; the others wait for its timeout."""
     FENCE = "fence"
-    """Nobody on the node: wait for fencing or the operator's confirmation."""
+    """Nothing on the node can: wait for fencing or manual confirmation."""
 
 
 class OnDoubt(Enum):
     """What a node does with a resource when it loses its lease."""
 
     STOP = "stop"
-    """At most one copy: release it, and take over only after proof."""
+    """At most one instance: stop it, and fail over only after proof of release."""
     KEEP = "keep"
-    """At least one copy: leave it running. For stateless services."""
+    """At least one instance: leave it running. For stateless services."""
     FREEZE = "freeze"
     """Leave it running; it starts elsewhere only when the node is known to be off."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OperationSpec:
-    """One `operations:` entry. Times in seconds; interval 0 is "not recurring".
+    """One `operations:` entry. Times are in seconds; interval 0 is not recurring.
 
-    Time limit 0 is "not set": that of the operation defaults, else 20 s.
+    Timeout 0 means unset: the operation defaults apply, or else 20 s.
     """
 
     name: str
@@ -105,8 +105,8 @@ class OperationSpec:
 class Meta:
     """Meta attributes of a primitive, group or clone.
 
-    None means "not set here": a group's or clone's value, then the cluster's
-    default, then the built-in one of `policy` (Pacemaker's) applies.
+    None means unset: the value of the group or clone applies, then the resource
+    defaults, then Pacemaker's default.
     """
 
     target_role: Role | None = None
@@ -116,41 +116,41 @@ class Meta:
     stickiness: int | None = None
     migration_threshold: int | None = None
     failure_timeout: float | None = None
-    """Seconds after which a failure is forgotten; 0 never."""
+    """Seconds after which a failure expires; 0: never."""
     critical: bool | None = None
     on_doubt: OnDoubt | None = None
     release: Release | None = None
     events: bool | None = None
-    """React to process exits and lost addresses at once (D7); default yes."""
+    """React immediately to process exits and lost addresses; default yes."""
     requires: Requires | None = None
     multiple_active: MultipleActive | None = None
     allow_migrate: bool | None = None
-    """Move it while it runs, where its agent can; default no."""
+    """Use live migration if the agent supports it; default no."""
     remote_node: NodeName | None = None
-    """The guest node that lives in this resource."""
+    """The guest node that this resource provides."""
     extra: Mapping[str, str] = field(default_factory=dict)
-    """Meta attributes without a field of ours, under Pacemaker's names."""
+    """Meta attributes without a field of their own, by Pacemaker name."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ruled:
-    """Values that count only while `when` holds (INP-100); None: always.
+    """A rule-based set of values that applies while `when` is true (INP-100).
 
-    Of several entries with the same name the first one that holds counts; what is
-    set without a rule comes last.
+    `when` None always applies. If several sets define a name, the first one that
+    applies wins; values without a rule have the lowest precedence.
     """
 
     when: Condition | None = None
     params: Mapping[str, str] = field(default_factory=dict)
     meta: Mapping[str, str] = field(default_factory=dict)
-    """Meta attributes (of the cluster: options) under Pacemaker's names."""
+    """Meta attributes, or cluster options, by Pacemaker name."""
     utilization: Mapping[str, str] = field(default_factory=dict)
     attributes: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Primitive:
-    """One service handled by one agent."""
+    """A single resource managed by one agent."""
 
     name: ResourceName
     agent: AgentName
@@ -158,11 +158,14 @@ class Primitive:
     operations: tuple[OperationSpec, ...] = ()
     meta: Meta = Meta()
     utilization: Mapping[str, str] = field(default_factory=dict)
-    """What it takes of the capacity of a node."""
+    """The node capacity that it uses."""
     rules: tuple[Ruled, ...] = ()
     reloadable: tuple[str, ...] = field(default=(), compare=False)
-    """Parameters that its agent takes over while it runs. Not configured: the agent
-    says so, and the same text may mean more with a newer agent."""
+    """Parameters that can change without a restart.
+
+    Taken from the agent's metadata, so a newer agent may change them for the same
+    configuration.
+    """
     unique: tuple[tuple[str, ...], ...] = field(default=(), compare=False)
     """Parameters whose values, taken together, only one resource should have: an
     address, a directory. The agent says so, too."""
@@ -204,10 +207,10 @@ class Group:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Clone:
-    """Interchangeable copies of a primitive or group, normally one per node.
+    """Several instances of a primitive or group, normally one per node.
 
-    `maximum` None: as many as there are nodes. Defaults of the fields are
-    Pacemaker's; ours (D9: interleave) are applied when YAML is read.
+    `maximum` None means the number of nodes. The field defaults are Pacemaker's;
+    clusterd's own default (interleave) is applied when the YAML is read.
     """
 
     name: ResourceName
@@ -219,25 +222,27 @@ class Clone:
     ordered: bool = False
     notify: bool = False
     minimum: int | None = None
-    """Copies that must run before what is ordered after it may start."""
+    """Instances that must be running before dependent resources may start."""
     globally_unique: bool | None = None
-    """Each copy is something of its own; None: if several fit on one node."""
+    """Instances are distinct; None: true if a node may run several."""
     promotable: bool = False
     promoted_maximum: int | None = None
     promoted_maximum_per_node: int | None = None
     params: Mapping[str, str] = field(default_factory=dict)
-    """Parameters for every copy that does not set its own."""
+    """Parameters for every instance that does not set its own."""
     rules: tuple[Ruled, ...] = ()
     copies: tuple[Primitive, ...] = ()
-    """Its copies, if each has a name, an address or a folder of its own. `child` is
-    then what they have in common, and runs nowhere."""
+    """Named instances, each with its own name, address or directory.
+
+    If there are any, `child` is only their template and does not run.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Bundle:
-    """A container image in several copies, each with a copy of `child` inside.
+    """Replicas of a container, each with an instance of `child` inside.
 
-    Numbers None: not said; Pacemaker's defaults apply (INP-70).
+    Counts that are None take Pacemaker's defaults (INP-70).
     """
 
     name: ResourceName

@@ -1,4 +1,4 @@
-"""What agents answer."""
+"""Agent exit codes, operation results and fail counts."""
 
 from dataclasses import dataclass
 from enum import Enum, IntEnum
@@ -8,7 +8,7 @@ from clusterd.model.resource import Release
 
 
 class ExitCode(IntEnum):
-    """What an agent says by exiting. Source: OCF resource agent API 1.1."""
+    """The exit codes of the OCF resource agent API 1.1."""
 
     SUCCESS = 0
     GENERIC_ERROR = 1
@@ -17,7 +17,7 @@ class ExitCode(IntEnum):
     NO_PERMISSION = 4
     NOT_INSTALLED = 5
     NOT_CONFIGURED = 6
-    NOT_RUNNING = 7  # Cleanly stopped. When in doubt an agent says GENERIC_ERROR.
+    NOT_RUNNING = 7  # Cleanly stopped; if unsure, agents use GENERIC_ERROR.
     PROMOTED = 8
     PROMOTED_FAILED = 9
     DEGRADED = 190
@@ -33,7 +33,7 @@ def exit_code(number: int) -> ExitCode:
 
 
 class Outcome(Enum):
-    """How an execution ended, beside its exit code. Source: OCF.md section 3."""
+    """The execution status of an operation, as distinct from its exit code."""
 
     PENDING = "pending"
     DONE = "done"
@@ -42,16 +42,16 @@ class Outcome(Enum):
     ERROR = "error"
     """It could not be executed, or was killed by a signal."""
     LOST = "lost"
-    """Nobody knows: the node or its runner died in the middle."""
+    """The result is unknown: the node or its runner died during the operation."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OperationResult:
-    """What happened to one operation on one node.
+    """The result of one operation on one node.
 
-    `expected` is the exit code that counts as success. `digest` tells which
-    parameters were in force. Durations in seconds; `finished_wall` is the
-    node's wall clock (seconds since 1970) and only for people and expiry.
+    `expected` is the exit code that counts as success. `digest` identifies the
+    parameters used. Durations are in seconds. `finished_wall` is the node's Unix time,
+    used only for display and expiry.
     """
 
     operation_id: str
@@ -76,7 +76,7 @@ class OperationResult:
 
     @property
     def is_failure(self) -> bool:
-        """Tell whether this is not what was expected (degraded counts as well)."""
+        """Tell whether the result is unexpected; degraded counts as running."""
         if self.outcome in (Outcome.PENDING, Outcome.CANCELLED):
             return False
         if self.outcome is not Outcome.DONE:

@@ -1,7 +1,7 @@
 """Placement scores: integers with a saturating infinity."""
 
 INFINITY = 1_000_000
-""""Always" as a score; its negative means "never". Source: Pacemaker."""
+"""The score that means "must"; its negative means "must not", as in Pacemaker."""
 
 
 def add_scores(left: int, right: int) -> int:

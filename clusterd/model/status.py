@@ -1,4 +1,4 @@
-"""What was observed and what operators asked for: the root of everything known."""
+"""Runtime status: operation history, fail counts, holds, moves and attributes."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -11,22 +11,22 @@ from clusterd.model.result import FailCount, OperationResult
 
 
 class HoldKind(Enum):
-    """What an operator asked for that lasts until it is taken back (D11)."""
+    """The kinds of operator request that last until they are cleared."""
 
     STANDBY = "standby"
     MAINTENANCE = "maintenance"
     BAN = "ban"
     PIN = "pin"
     WAIT = "wait"
-    """A resource starts nowhere but on the node that was shut down with it."""
+    """A shutdown lock: the resource may start only on the node that was shut down."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Hold:
-    """A standing request: who, why, since when and until when (wall seconds).
+    """A lasting operator request, with its author, reason and wall-clock period.
 
-    STANDBY needs a node; MAINTENANCE takes a node, a resource, or neither (the
-    whole cluster); BAN, PIN and WAIT need both.
+    STANDBY needs a node. MAINTENANCE takes a node, a resource, or neither (the whole
+    cluster). BAN, PIN and WAIT need both.
     """
 
     kind: HoldKind
@@ -37,19 +37,19 @@ class Hold:
     since_wall: float = 0.0
     until_wall: float | None = None
     until_reboot: bool = False
-    """It ends when its node begins anew."""
+    """The hold ends when its node reboots."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Move:
-    """A move under way: an action, not a constraint (D11). It ends by itself."""
+    """A move in progress. It ends on arrival and leaves no constraint behind."""
 
     resource: ResourceName
     node: NodeName | None
-    """Where to; None: anywhere but `source`."""
+    """The destination; None: any node except `source`."""
     source: NodeName | None
     is_promotion: bool = False
-    """Only the promoted role moves; the copies stay."""
+    """Only the promoted role moves; the instances stay where they are."""
     author: str = ""
     message: str = ""
     since_wall: float = 0.0
@@ -57,11 +57,10 @@ class Move:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Operation:
-    """An operation a node was told to carry out (an intent in the log).
+    """An agent operation for a node, as planned or as committed to the log.
 
-    `operation_id` is unique for ever. `after_probe` operations are probes.
-    `expected` and the times (seconds) as in OperationSpec. `params` are the
-    resource's parameters as configured when it was planned.
+    `operation_id` is never reused. Times are in seconds, as in `OperationSpec`.
+    `params` are the resource's parameters at the time of planning.
     """
 
     operation_id: str
@@ -78,11 +77,11 @@ class Operation:
     meta: Mapping[str, str] = field(default_factory=dict)
     """CRM_meta_* of the OCF environment, without the prefix."""
     exclusive: bool = False
-    """Needs a valid lease while it is active (on_doubt stop)."""
+    """The resource needs a valid lease while it is active (`on_doubt: stop`)."""
     release: str = ""
     """Value of model.resource.Release when exclusive."""
     watch: bool = False
-    """Watch its process, addresses (D7) after a successful start."""
+    """After a successful start, watch for process exits and lost addresses."""
     digest: str = ""
     transition: str = ""
     verifies: bool = False
@@ -104,30 +103,35 @@ class Operation:
 
     @property
     def clone(self) -> str:
-        """The clone whose copy this was about; empty: none, or nobody noted it."""
+        """The name of the instance's clone; empty if none was recorded."""
         return self.meta.get("clone_name", "")
 
 
 RESTART_ASKED = "restart-asked"
-"""Stands for a digest of parameters that equals none, so that it starts again."""
+"""A placeholder digest that matches no parameters and so forces a restart."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeHistory:
-    """What one node did with one primitive: enough to know its state.
+    """The operation history of one primitive on one node.
 
-    `last`: the last finished start, stop, promote, demote or one-off monitor
-    (probe), successful or not. `last_start`: the last successful start (or the
-    probe that found it running): its digest tells the parameters in force.
-    `failure`: a failed operation that nothing has superseded, so the resource is
-    failed now; a later successful start, stop or probe clears it.
-    `started`: how it was started or found running, as it was ordered: what a
-    resource that is no longer configured must be stopped with.
-    `last_failure`: the latest failure, kept for people and for the hard and
-    fatal exit codes until cleanup or expiry.
-    `monitors`: the recurring operations in force by `monitor_key`, each with its
-    last result (outcome PENDING until the first one).
-    `pending`: one-off operations the node was told to do and has not answered.
+    `last`: the last completed start, stop, promote, demote or probe, successful or not.
+
+    `last_start`: the last successful start, or the probe that found it running. Its
+    digest identifies the parameters in use.
+
+    `started`: the operation behind `last_start`. It supplies the agent and parameters
+    for stopping a resource that is no longer configured.
+
+    `failure`: the current failure. A later successful start, stop or probe clears it.
+
+    `last_failure`: the latest failure, kept until cleanup or expiry for display and for
+    hard and fatal exit codes.
+
+    `monitors`: the last result of each recurring operation, by `monitor_key`. Its
+    outcome is PENDING until the first result.
+
+    `pending`: dispatched one-off operations that have no result yet.
     """
 
     node: NodeName
@@ -139,14 +143,14 @@ class NodeHistory:
     last_failure: OperationResult | None = None
     monitors: Mapping[str, OperationResult] = field(default_factory=dict)
     recurring: Mapping[str, Operation] = field(default_factory=dict)
-    """The recurring operations in force as they were ordered, by `monitor_key`."""
+    """The active recurring operations, by `monitor_key`."""
     pending: tuple[Operation, ...] = ()
     protection: Protection | None = None
-    """Of an exclusive resource that may be active here; None in log format 1."""
+    """Set for an exclusive resource that may be active; None in log format 1."""
 
     @property
     def needs_probe(self) -> bool:
-        """Whether the node has yet to be asked: all but `started` is out of date."""
+        """Whether the state is unknown until a probe; only `started` is still valid."""
         return self.last is None and not self.pending and not self.recurring
 
 
@@ -157,7 +161,7 @@ def monitor_key(operation: str, interval: float) -> str:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Status:
-    """Everything observed. Keys of `history` are made by `history_key`."""
+    """The runtime status of the cluster. `history` is keyed by `history_key`."""
 
     history: Mapping[str, NodeHistory] = field(default_factory=dict)
     fail_counts: tuple[FailCount, ...] = ()
@@ -167,7 +171,7 @@ class Status:
     """Sorted by node, name and kind."""
 
     def of(self, node: NodeName, name: ResourceName) -> NodeHistory | None:
-        """Return what `node` did with primitive `name`, or None if nothing."""
+        """Return the operation history of primitive `name` on `node`, or None."""
         return self.history.get(history_key(node, name))
 
 

@@ -1,4 +1,4 @@
-"""The plan from observed to wanted."""
+"""`Transition`, the planner's output: actions, placements and a summary."""
 
 from dataclasses import dataclass
 from enum import Enum
@@ -9,39 +9,39 @@ from clusterd.model.status import Operation
 
 
 class ActionKind(Enum):
-    """What one step does."""
+    """The kind of an action in a transition."""
 
     PROBE = "probe"
-    """A one-off monitor: is it running there?"""
+    """A one-off monitor that finds out whether the resource is running."""
     START = "start"
     STOP = "stop"
     PROMOTE = "promote"
     DEMOTE = "demote"
     NOTIFY = "notify"
-    """Tell a copy of a clone what is about to happen to the others, or has."""
+    """Notify a clone instance before or after a change to the clone."""
     MIGRATE_TO = "migrate_to"
-    """Send it to another node while it runs."""
+    """The source side of a live migration."""
     MIGRATE_FROM = "migrate_from"
-    """Take it over from the node that sent it."""
+    """The target side of a live migration."""
     RELOAD = "reload"
-    """Let it take new parameters over while it runs."""
+    """Apply changed parameters without a restart."""
     MONITOR = "monitor"
-    """Begin a recurring operation."""
+    """Start a recurring operation."""
     CANCEL = "cancel"
-    """End a recurring operation."""
+    """Cancel a recurring operation."""
     FENCE = "fence"
-    """Make sure a lost node holds nothing: by lease, fence device or operator."""
+    """Ensure that a lost node runs nothing: by lease, fence device or operator."""
     FORGET = "forget"
-    """Clear a fail count that expired."""
+    """Clear an expired fail count."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Action:
-    """One step of a transition.
+    """One action of a transition.
 
-    `after` names the actions (by number) that must have succeeded before.
-    `operation` is what the node is told; None for FENCE and FORGET. Its
-    operation_id and session are filled in by the coordinator.
+    `after` lists the numbers of the actions that must succeed first. `operation` is
+    None for FENCE and FORGET; the coordinator fills in its `operation_id` and
+    `session`.
     """
 
     number: int
@@ -54,7 +54,7 @@ class Action:
 
 
 class Verb(Enum):
-    """What happens to a resource, in one word (summary for people)."""
+    """The verb of a transition summary line."""
 
     START = "start"
     STOP = "stop"
@@ -62,18 +62,18 @@ class Verb(Enum):
     RECOVER = "recover"
     MOVE = "move"
     MIGRATE = "migrate"
-    """Move while it runs."""
+    """Live migration."""
     PROMOTE = "promote"
     DEMOTE = "demote"
     RELOAD = "reload"
-    """Take new parameters over while it runs."""
+    """Apply changed parameters without a restart."""
     FENCE = "fence"
     BLOCKED = "blocked"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Summary:
-    """One line for people: what happens to whom and why."""
+    """One line of the transition summary: a change and its reasons."""
 
     verb: Verb
     subject: str
@@ -84,10 +84,10 @@ class Summary:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Transition:
-    """A function of ClusterState; actions sorted by number, equal for equal input.
+    """The plan for a `ClusterState`. Equal input gives an equal transition.
 
-    `recheck_wall`: when time alone changes the plan (a failure or hold expires);
-    None: never.
+    Actions are sorted by number. `recheck_wall` is when to plan again because a failure
+    or hold expires; None if never.
     """
 
     index: int

@@ -1,28 +1,28 @@
-"""People and programs that ask the cluster from elsewhere, and what they may do."""
+"""Remote API users and their roles."""
 
 from dataclasses import dataclass
 from enum import Enum
 
 
 class Role(Enum):
-    """What a user may ask for. Each role may also do what those before it may."""
+    """A user's permission level. Each role includes those listed before it."""
 
     READ = "read"
     OPERATE = "operate"
     ADMIN = "admin"
 
     def includes(self, other: "Role") -> bool:
-        """Tell whether whoever has this role may do what needs `other`."""
+        """Tell whether this role grants everything that `other` does."""
         order = list(Role)
         return order.index(self) >= order.index(other)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class User:
-    """Somebody who shows a certificate of the cluster's authority.
+    """A remote user, identified by a client certificate from the cluster CA.
 
-    `fingerprint` is the SHA-256 of that certificate in hexadecimal: only this one
-    is accepted, so a user who is made anew, or removed, loses the old one at once.
+    `fingerprint` is the certificate's SHA-256 in hexadecimal. Only that certificate is
+    accepted, so recreating or removing a user revokes the old one immediately.
     """
 
     name: str

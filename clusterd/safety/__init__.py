@@ -1,1 +1,1 @@
-"""Why two nodes never run one resource: leases and the inequality under them."""
+"""Lease arithmetic and timing profiles that keep a resource off two nodes at once."""

@@ -1,15 +1,18 @@
-"""Leases, clock drift, and the inequality everything rests on.
+"""Compute when a lease expires and when its resources may be taken over.
 
-Holder: a renewal counts from when it was sent, once a majority of the voters
-acknowledged it; protected resources run only while `now < base + lease`, and are
-certainly gone `release` later. Taker: a voter stops acknowledging a session when
-it appends its eviction. Any majority the holder can ever collect meets the
-majority that committed the eviction, so the newest acknowledgement among those
-voters bounds the holder's base; from there the taker waits `wait`.
+Lease holder: a renewal counts from the time it was sent, once a majority of the voters
+has acknowledged it. Exclusive resources run only while `now < base + lease`, and are
+guaranteed to be gone `release` seconds later.
 
-Clocks need no common offset, only rates within 1 +/- drift of real time:
-    wait >= (lease + release) * (1 + drift) / (1 - drift)
-Source: CONSENSUS part 2 section 4; Gray and Cheriton, 1989.
+Coordinator: a voter stops acknowledging a session when it appends the eviction. Any
+majority that the holder can collect intersects the majority that committed the
+eviction, so the latest acknowledgement among those voters bounds the holder's base.
+From then on the coordinator waits `takeover_wait`.
+
+Clocks need no common offset, only rates within 1 +/- drift of real time: `takeover_wait
+>= (lease + release) * (1 + drift) / (1 - drift)`.
+
+Source: Gray and Cheriton, "Leases", 1989.
 """
 
 from collections.abc import Iterable, Mapping
@@ -17,16 +20,16 @@ from collections.abc import Iterable, Mapping
 from clusterd.safety.timing import Timing
 
 Voters = tuple[frozenset[int], ...]
-"""The voter sets of which each must agree: one, or two while voters change."""
+"""The voter sets that each need a majority: one, or two during joint consensus."""
 
 
 def takeover_wait(timing: Timing, release: float) -> float:
-    """Return how long the taker waits after the last acknowledgement (seconds)."""
+    """Return the seconds from the last acknowledgement until a safe takeover."""
     return (timing.lease + release) * (1 + timing.drift) / (1 - timing.drift)
 
 
 def majority(size: int) -> int:
-    """Return how many of `size` voters decide."""
+    """Return the size of a majority of `size` voters."""
     return size // 2 + 1
 
 
@@ -40,10 +43,10 @@ def has_majority(voters: Voters, agreeing: Iterable[int]) -> bool:
 
 
 def lease_base(voters: Voters, acked: Mapping[int, float]) -> float | None:
-    """Return the newest instant a majority has acknowledged, or None.
+    """Return the latest send time that a majority has acknowledged, or None.
 
-    `acked`: per voter the sending time of the newest acknowledged renewal, on
-    the holder's clock.
+    `acked` gives, per voter, when the latest acknowledged renewal was sent, on the
+    holder's clock.
     """
     oldest: float | None = None
     for voter_set in voters:
@@ -63,11 +66,11 @@ def _kth_newest(voter_set: frozenset[int], acked: Mapping[int, float]) -> float 
 def released_at(
     voters: Voters, last_acks: Mapping[int, float], timing: Timing, release: float
 ) -> float | None:
-    """Return when an evicted session is over, on the taker's clock, or None.
+    """Return when an evicted session's resources are gone, on the caller's clock.
 
-    `last_acks`: for each voter that has reported to refuse the session, the
-    latest moment (taker's clock) it can have acknowledged it. None: no majority
-    has reported yet.
+    `last_acks` gives, for each voter that has reported refusing the session, the latest
+    time at which it can have acknowledged it. Returns None until a majority has
+    reported.
     """
     if not has_majority(voters, last_acks):
         return None

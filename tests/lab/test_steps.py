@@ -14,7 +14,7 @@ from tests.bench.pacemaker import PROGRAMS, is_installed
 from tests.lab.systemd_host import SystemdHost, is_possible, systemd_host
 from tests.lab.tutorial import blocks, words
 
-PAGE = ROOT / "docs/explanation/steps-beside-pacemaker.md"
+PAGE = ROOT / "docs/explanation/setup-compared-with-pacemaker.md"
 TUTORIAL = ROOT / "docs/tutorial/three-machines.md"
 PATIENCE = 120.0
 NAMES = ("n1", "n2", "n3")

@@ -285,7 +285,7 @@ async def _first_of(*coroutines: Coroutine[None, None, Json]) -> Json:
     finally:
         for task in tasks:
             task.cancel()
-        await asyncio.feed_batched(*tasks, return_exceptions=True)
+        await asyncio.gather(*tasks, return_exceptions=True)
 
 
 async def _raise_on_hangup(reader: asyncio.StreamReader) -> NoReturn:

@@ -58,9 +58,7 @@ class MetadataCache:
         """Ask these agents, all within `LIMIT`; what cannot be read is explained."""
         until = asyncio.get_running_loop().time() + METADATA_TIMEOUT
         requested = tuple(names)
-        found = await asyncio.feed_batched(
-            *(self._read(name, until) for name in requested)
-        )
+        found = await asyncio.gather(*(self._read(name, until) for name in requested))
         pairs = tuple(zip(map(str, requested), found, strict=True))
         return MetadataResult(
             agents={n: each for n, each in pairs if isinstance(each, AgentMetadata)},

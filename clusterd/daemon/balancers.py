@@ -43,9 +43,7 @@ _SERVERS = Codec[tuple[Server, ...]](tuple[Server, ...])
 async def query_balancers(engine: Engine, query: Wanted) -> tuple[Balancer, ...]:
     """Return what the balancers of all nodes say, by node."""
     nodes = [m.name for m in engine.state().members if m.state is MemberState.ONLINE]
-    found = await asyncio.feed_batched(
-        *(_query_node(engine, each, query) for each in nodes)
-    )
+    found = await asyncio.gather(*(_query_node(engine, each, query) for each in nodes))
     return tuple(each for balancers in found for each in balancers)
 
 
@@ -79,7 +77,7 @@ async def _query_local(engine: Engine, query: Wanted) -> tuple[Balancer, ...]:
     node = engine.identity.name
     running = _running_balancers(engine, node, query.resources)
     return tuple(
-        await asyncio.feed_batched(*(_call_agent(engine, e, query) for e in running))
+        await asyncio.gather(*(_call_agent(engine, e, query) for e in running))
     )
 
 

@@ -167,7 +167,7 @@ class CertificateManager:
         request = PREFIX + encode(exchange, Exchange)
         own = engine.identity.name
         others = [m.name for m in engine.state().members if m.name != own]
-        results = await asyncio.feed_batched(
+        results = await asyncio.gather(
             *(_request_stage(engine, e, request) for e in others)
         )
         done = [

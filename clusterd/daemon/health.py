@@ -44,7 +44,7 @@ async def collect_vitals(
         node = NodeName(socket.gethostname().partition(".")[0])
         return (VitalsResponse(node=node, vitals=_machine_vitals(node, paths)),)
     names = [m.name for m in engine.state().members if m.name != engine.identity.name]
-    own, *others = await asyncio.feed_batched(
+    own, *others = await asyncio.gather(
         _query_local(engine, paths), *(_query_peer(engine, name) for name in names)
     )
     return (own, *others)
@@ -107,7 +107,7 @@ async def _member_vitals(engine: Engine, paths: Paths) -> Vitals:
     state = engine.state()
     peers = {m.name: m.address for m in state.members if m.name != engine.identity.name}
     known = engine.network.statistics()
-    sizes = await asyncio.feed_batched(*map(_lost_size, peers.values()))
+    sizes = await asyncio.gather(*map(_lost_size, peers.values()))
     missing = {
         str(each.agent)
         for each in state.configuration.primitives()

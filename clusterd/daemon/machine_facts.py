@@ -30,7 +30,7 @@ async def collect_facts(engine: Engine) -> dict[str, Facts]:
         for each in engine.state().members
         if each.state is not MemberState.OFFLINE and each.name != own
     ]
-    found = await asyncio.feed_batched(
+    found = await asyncio.gather(
         serve(engine, PREFIX), *(_query_peer(engine, name) for name in others)
     )
     return {

@@ -51,7 +51,7 @@ async def broadcast(
         except PeerUnreachableError:
             return True
 
-    missed = await asyncio.feed_batched(*map(is_missed, others))
+    missed = await asyncio.gather(*map(is_missed, others))
     return tuple(node for node, is_so in zip(others, missed, strict=True) if is_so)
 
 

@@ -24,7 +24,7 @@ async def collect_usage(engine: Engine) -> tuple[Usage, ...]:
         for each in engine.state().members
         if each.state is MemberState.ONLINE and each.name != engine.identity.name
     ]
-    found = await asyncio.feed_batched(
+    found = await asyncio.gather(
         engine.usage(), *(_query_peer(engine, name) for name in others)
     )
     return tuple(each for usage in found for each in usage)

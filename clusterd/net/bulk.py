@@ -52,7 +52,7 @@ class BulkSender:
         """Give up what is on its way."""
         if self._sending is not None:
             self._sending.cancel()
-            await asyncio.feed_batched(self._sending, return_exceptions=True)
+            await asyncio.gather(self._sending, return_exceptions=True)
 
     async def _send(self, message: Message) -> None:
         try:

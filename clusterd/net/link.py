@@ -131,9 +131,9 @@ class Link:
         """Hang up."""
         for task in self._tasks:
             task.cancel()
-        await asyncio.feed_batched(*self._tasks, return_exceptions=True)
+        await asyncio.gather(*self._tasks, return_exceptions=True)
         await self._bulk.stop()
-        await asyncio.feed_batched(*self._closing, return_exceptions=True)
+        await asyncio.gather(*self._closing, return_exceptions=True)
         if self._request_channel is not None:
             await self._request_channel.close(None)
 

@@ -70,7 +70,7 @@ class Listener:
         sockets, self._sockets, self._acceptors = self._sockets, [], []
         for task in tasks:
             task.cancel()
-        await asyncio.feed_batched(*tasks, return_exceptions=True)
+        await asyncio.gather(*tasks, return_exceptions=True)
         for each in sockets:
             each.close()
 

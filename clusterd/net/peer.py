@@ -47,7 +47,7 @@ class Peer:
 
     async def wait_connected(self) -> None:
         """Return when every stream to it is up."""
-        await asyncio.feed_batched(*(each.wait_connected() for each in self.links))
+        await asyncio.gather(*(each.wait_connected() for each in self.links))
 
     @property
     def active_link(self) -> Link:
@@ -78,4 +78,4 @@ class Peer:
 
     async def stop(self) -> None:
         """Hang up."""
-        await asyncio.feed_batched(*(each.stop() for each in self.links))
+        await asyncio.gather(*(each.stop() for each in self.links))

@@ -143,9 +143,7 @@ class PeerNetwork:
 
     async def reconnect_all(self) -> None:
         """Dial everybody again, with the certificates of now; then drop the old."""
-        await asyncio.feed_batched(
-            *(self._reconnect(each) for each in list(self._peers))
-        )
+        await asyncio.gather(*(self._reconnect(each) for each in list(self._peers)))
 
     async def _reconnect(self, name: NodeName) -> None:
         old = self._peers[name]
@@ -164,10 +162,8 @@ class PeerNetwork:
         self.set_peers({})
         for visit in list(self._inbound.streams()):
             visit.close()  # By themselves streams outlast any grace.
-        await asyncio.feed_batched(
-            *(each.stop(_GRACE) for each in self._servers.values())
-        )
-        await asyncio.feed_batched(*self._background_tasks, return_exceptions=True)
+        await asyncio.gather(*(each.stop(_GRACE) for each in self._servers.values()))
+        await asyncio.gather(*self._background_tasks, return_exceptions=True)
 
     def set_peers(self, peers: Mapping[NodeName, str]) -> None:
         """From now on these are the others, with their `host:port`.

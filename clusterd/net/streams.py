@@ -150,7 +150,7 @@ async def first_of(*coroutines: Coroutine[object, object, None]) -> None:
     finally:
         for task in tasks:
             task.cancel()
-        await asyncio.feed_batched(*tasks, return_exceptions=True)
+        await asyncio.gather(*tasks, return_exceptions=True)
     for task in tasks:
         if task in done:
             task.result()

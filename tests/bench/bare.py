@@ -74,7 +74,7 @@ async def _lead(directory: Path, ports: list[str]) -> None:
         await asyncio.wait(copies, return_when=asyncio.FIRST_COMPLETED)
         writer.write(b"\n")
         writer.close()
-        await asyncio.feed_batched(*copies)
+        await asyncio.gather(*copies)
 
     server = await asyncio.start_unix_server(serve, directory / "bare.sock")
     sys.stdout.write("ready\n")

@@ -244,7 +244,7 @@ async def _our_rate(subject: _Subject) -> float:
             await subject.ours(copy)
 
     began = time.perf_counter()
-    await asyncio.feed_batched(*(one_after_the_other(copy) for copy in range(AT_ONCE)))
+    await asyncio.gather(*(one_after_the_other(copy) for copy in range(AT_ONCE)))
     return ROUNDS // AT_ONCE * AT_ONCE / (time.perf_counter() - began)
 
 

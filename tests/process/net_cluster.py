@@ -127,7 +127,7 @@ async def running(*stations: Endpoint) -> AsyncIterator[None]:
     try:
         yield
     finally:
-        await asyncio.feed_batched(*(each.network.stop() for each in stations))
+        await asyncio.gather(*(each.network.stop() for each in stations))
 
 
 @contextlib.asynccontextmanager
@@ -167,7 +167,7 @@ class CuttableProxy:
         self._server.close()
         for flow in self._flows:
             flow.cancel()
-        await asyncio.feed_batched(*self._flows, return_exceptions=True)
+        await asyncio.gather(*self._flows, return_exceptions=True)
 
     def cut(self) -> None:
         """Swallow everything; what was connected stays so, and dead for ever."""
@@ -188,7 +188,7 @@ class CuttableProxy:
             await self._swallow(reader, writer)
             return
         far_reader, far_writer = await asyncio.open_connection(LOOPBACK, self._target)
-        await asyncio.feed_batched(
+        await asyncio.gather(
             self._pump(reader, far_writer), self._pump(far_reader, writer)
         )
 

@@ -122,7 +122,7 @@ def test_many_requests_are_answered_each_with_its_own_plan() -> None:
     states = [replace(STATE, index=index) for index in range(20)]
 
     async def work(client: PlannerClient) -> list[int]:
-        plans = await asyncio.feed_batched(*(client.plan(each) for each in states))
+        plans = await asyncio.gather(*(client.plan(each) for each in states))
         return [each.index for each in plans]
 
     assert _with_planner(work) == list(range(20))

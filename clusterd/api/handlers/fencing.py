@@ -93,7 +93,7 @@ async def test_devices(context: RequestContext) -> Json:
             if call.device == device:
                 results[call.run] = await context.backend.call_fence_agent(call)
 
-    tests = asyncio.feed_batched(*(ask(each) for each in {e.device for e in calls}))
+    tests = asyncio.gather(*(ask(each) for each in {e.device for e in calls}))
     await context.await_read(tests, "not every device answered")
     document: FencingTestDocument = {
         "target": _target_document(view, state),

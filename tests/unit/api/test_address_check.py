@@ -60,7 +60,7 @@ def test_daemon_reserves_the_links_of_current_members(tmp_path):
     async def update():
         addresses.update({"n1": MEMBERS[0].address, "n2": "localhost:7447"})
         at_once = reserved.read()
-        await asyncio.feed_batched(*asyncio.all_tasks() - {asyncio.current_task()})
+        await asyncio.gather(*asyncio.all_tasks() - {asyncio.current_task()})
         return at_once
 
     assert asyncio.run(update()) == {"192.0.2.1", "2001:db8::1", "192.0.2.99"}

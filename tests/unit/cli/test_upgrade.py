@@ -85,7 +85,7 @@ def test_finalize_requires_all_nodes_and_is_idempotent(
 
 def test_finalize_reads_the_agents_declarations_again(server, tmp_path):
     """Format 1 cannot store them, and the unchanged text would never be applied."""
-    door = server.door
+    door = server.backend
     load_without_metadata = door.load_configuration
 
     async def load_with_declaration(text, file):

@@ -114,7 +114,7 @@ def test_concurrent_scrapes_share_a_computation_and_nothing_is_cached() -> None:
     async def scrape() -> tuple[list[bytes], bytes]:
         server = HttpServer(metrics, lambda: None, FakeBackend.with_nodes("n1").state)
         request = b"GET /metrics HTTP/1.1\r\n\r\n"
-        burst = await asyncio.feed_batched(*(server._route(request) for _ in range(50)))
+        burst = await asyncio.gather(*(server._route(request) for _ in range(50)))
         return burst, await server._route(request)
 
     burst, later = asyncio.run(scrape())

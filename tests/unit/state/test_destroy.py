@@ -34,12 +34,12 @@ def _apply(state, command):
 
 def _stop_all(served):
     served.run(served.ask("config-apply", text=STOPPED, file="f"))
-    served.door.settle()
-    return served.door.replicated
+    served.backend.settle()
+    return served.backend.replicated
 
 
 def test_destroy_is_refused_by_the_log_while_resources_run(served):
-    state, reply = _apply(served.door.replicated, DESTROY)
+    state, reply = _apply(served.backend.replicated, DESTROY)
 
     assert reply.why is Refusal.NOT_SAFE
     assert not state.destroyed_by
@@ -70,7 +70,7 @@ def test_secret_and_key_changes_are_audited_without_the_value(served):
     served.run(served.ask("secret-set", name="ipmi"))
     served.run(served.ask("rotate-keys"))
 
-    state = served.door.replicated
+    state = served.backend.replicated
     assert [each.text for each in state.history[-3:]] == [
         "secret set ipmi requested by alice on n1",
         "secret delete ipmi requested by alice on n1",
@@ -80,18 +80,20 @@ def test_secret_and_key_changes_are_audited_without_the_value(served):
 
 
 def test_no_audit_command_is_written_before_format_2(served):
-    before = served.door.replicated = replace(served.door.replicated, format=FORMAT_1)
+    before = served.backend.replicated = replace(
+        served.backend.replicated, format=FORMAT_1
+    )
 
     served.run(served.ask("secret-set", name="ipmi", value="hunter2"))
 
-    assert served.door.secrets == {"ipmi": "hunter2"}
-    assert served.door.replicated == before
+    assert served.backend.secrets == {"ipmi": "hunter2"}
+    assert served.backend.replicated == before
 
 
 @pytest.mark.parametrize("log_format", [FORMAT_1, FORMAT_2])
 @pytest.mark.parametrize("verb", ["secret-set", "rotate-keys", "cluster-destroy"])
 def test_destructive_verbs_need_a_quorum(served, verb, log_format):
-    door = served.door
+    door = served.backend
     door.replicated = replace(_stop_all(served), format=log_format)
     door.lose("n2")
     door.lose("n3")

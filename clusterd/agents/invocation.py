@@ -14,15 +14,6 @@ from clusterd.model.names import NodeName
 from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import Operation
 
-
-def standard_of(agent: AgentName) -> Standard | None:
-    """Return the standard of an agent, or None if there is no such standard."""
-    try:
-        return Standard(agent.standard)
-    except ValueError:
-        return None
-
-
 _STAMP = re.compile(r"^[0-9-]{10} [0-9:,]{12} [A-Z]+: (Failed: )?")
 """What the library of fence agents puts before every line."""
 _NOISE = frozenset({"", "Please use '-h' for usage"})
@@ -38,6 +29,14 @@ class AgentInput:
 
     environment: Mapping[str, str]
     stdin: str = field(default="", repr=False)
+
+
+def standard_of(agent: AgentName) -> Standard | None:
+    """Return the standard of an agent, or None if there is no such standard."""
+    try:
+        return Standard(agent.standard)
+    except ValueError:
+        return None
 
 
 def agent_input(operation: Operation, node: NodeName) -> AgentInput:

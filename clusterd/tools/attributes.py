@@ -4,7 +4,7 @@ from clusterd.tools.call import VERSION, Call, parse_duration
 from clusterd.tools.exit_codes import MISSING, NEVER_SEEN, USAGE, ToolError
 from clusterd.tools.options import Options
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Avoids importing `typing`, which takes 5 ms.
 if TYPE_CHECKING:
     from clusterd.tools.api_client import Json
 

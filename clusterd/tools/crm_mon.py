@@ -1,16 +1,18 @@
 """crm_mon: as the XML that agents search, as a few lines, or as a page of HTML."""
 
 import posix
+import time
 
-from clusterd.tools.call import VERSION, Call
+from clusterd.tools.call import VERSION, Call, parse_duration
 from clusterd.tools.crm_node import Member, Partition, partition
-from clusterd.tools.exit_codes import ERROR, ToolError
+from clusterd.tools.exit_codes import ERROR, USAGE, ToolError
 from clusterd.tools.options import Options
 from clusterd.tools.resource_status import Instance, instances, rows, texts
 from clusterd.tools.xml import Element, boolean, escaped
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Avoids importing `typing`, which takes 5 ms.
 if TYPE_CHECKING:
+    from clusterd.state.documents import HistoryDocument
     from clusterd.tools.api_client import Json
 
 _MONITOR = Options(
@@ -34,9 +36,6 @@ def crm_mon(call: Call) -> None:
     if "version" in options:
         call.write_line(VERSION)
     elif "daemon" in options:
-        # Apart: what stays needs much that would make every short look slower.
-        from clusterd.tools.standing import _run_daemon  # noqa: PLC0415
-
         _run_daemon(call, options)
     elif options.get("file", "-") != "-":
         write_status_file(call, options)
@@ -222,3 +221,92 @@ def _print_text(call: Call, status: "dict[str, Json]", cluster: Partition) -> No
             call.write_line(
                 f"  * {instance.name}\t({instance.agent}):\t {instance.role} {where}".rstrip()
             )
+
+
+def _run_daemon(call: Call, options: "dict[str, str]") -> None:
+    """Go on in the background until somebody ends that process. Raises Failed."""
+    import os  # noqa: PLC0415
+    import threading  # noqa: PLC0415
+    from pathlib import Path  # noqa: PLC0415
+
+    if not options.keys() & {"file", "program"}:
+        message = (
+            "--daemonize requires at least one of --output-to and --external-agent"
+        )
+        raise ToolError(USAGE, message)
+    period = parse_duration(options.get("interval", "5s"))
+    if "file" in options:
+        write_status_file(call, options)  # Fail early, before detaching.
+    index = int(str(call.api.request("status")["index"]))
+    if process := os.fork():
+        if "pid" in options:
+            Path(options["pid"]).write_text(f"{process}\n", encoding="ascii")
+        return
+    _detach()
+    if "program" in options:
+        threading.Thread(
+            target=_follow_events, args=(call, options, index), daemon=True
+        ).start()
+    while True:
+        time.sleep(period)
+        if "file" in options:
+            _refresh(call, options)
+
+
+def _detach() -> None:
+    """Hold nothing of the agent that started us: it would be waited for."""
+    import os  # noqa: PLC0415
+
+    os.setsid()
+    null = os.open(os.devnull, os.O_RDWR)
+    for stream in range(3):
+        os.dup2(null, stream)
+
+
+def _refresh(call: Call, options: "dict[str, str]") -> None:
+    try:
+        write_status_file(call, options)
+    except ToolError:  # The daemon may be starting again: the old page is the best.
+        call.lines.clear()
+
+
+def _follow_events(call: Call, options: "dict[str, str]", index: int) -> None:
+    """Call the program for what happens after `index`, for ever."""
+    from typing import cast  # noqa: PLC0415
+
+    from clusterd.api.client import ApiError, LocalClient  # noqa: PLC0415
+
+    client = LocalClient(call.api.path, f"agent {call.agent}")
+    while True:
+        try:
+            arguments: dict[str, Json] = {"follow": True, "since_index": index}
+            with client.stream("events", arguments, endless=True) as stream:
+                for each in stream:
+                    event = cast("HistoryDocument", each)
+                    _notify(event, options)
+                    index = event["index"]
+        except ApiError:
+            time.sleep(1.0)
+
+
+def _notify(event: "HistoryDocument", options: "dict[str, str]") -> None:
+    import subprocess  # noqa: PLC0415
+
+    from clusterd.tools import alerts  # noqa: PLC0415
+
+    environment = alerts.alert_environment(event, "CRM_notify_")
+    kinds = ("resource", "fencing") if "fencing" in options else ("resource",)
+    if environment.get("CRM_notify_kind") not in kinds:
+        return
+    fixed = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
+    fixed |= {"CRM_notify_recipient": options.get("recipient", "")}
+    fixed |= {"CRM_notify_target_rc": "0", "CRM_notify_status": "0"}
+    try:
+        subprocess.run(  # noqa: S603  # What the administrator wants.
+            [options["program"]],
+            env=fixed | environment,
+            timeout=alerts.DELIVERY_TIMEOUT,
+            check=False,
+        )
+    except (OSError, subprocess.SubprocessError):
+        return  # Nobody reads what we say here; the next event may do better.

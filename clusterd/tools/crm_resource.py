@@ -5,43 +5,7 @@ from clusterd.tools.exit_codes import MISSING, OK, UNIMPLEMENTED, USAGE, ToolErr
 from clusterd.tools.options import Options
 from clusterd.tools.resource_status import Instance, instances, rows
 
-
-def _get_setting(call: Call, name: str, options: "dict[str, str]") -> None:
-    """Say the value that counts, also if it is inherited."""
-    table = call.api.request("settings", resource=name)[_setting_kind(options)]
-    value = table.get(options["get"]) if isinstance(table, dict) else None
-    if value is None:  # No failure in the field either.
-        raise ToolError(OK, f"Attribute '{options['get']}' not found for '{name}'")
-    call.write_line(str(value))
-
-
-def _change_setting(call: Call, name: str, options: "dict[str, str]") -> None:
-    """Set or delete what a resource needs of its node; nothing else is an agent's."""
-    if _setting_kind(options) != "utilization":
-        message = "the configuration is not changed by agents: clusterctl config apply"
-        raise ToolError(UNIMPLEMENTED, message)
-    what = options.get("set") or options["delete"]
-    value = options.get("value", "") if "set" in options else None
-    call.api.request(
-        "attribute-set",
-        kind="need",
-        name=f"{name}/{what}",
-        value=value,
-        agent=call.agent,
-    )
-    place = f"'{name}' option: id={name}-utilization-{what} name={what}"
-    call.write_line(
-        f"Deleted {place}" if value is None else f"Set {place} value={value}"
-    )
-
-
-def _setting_kind(options: "dict[str, str]") -> str:
-    if "capacity" in options:
-        return "utilization"
-    return "meta" if "meta" in options else "params"
-
-
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Avoids importing `typing`, which takes 5 ms.
 if TYPE_CHECKING:
     from clusterd.tools.api_client import Json
 
@@ -136,11 +100,6 @@ def _ban(call: Call, name: str, node: "str | None", options: "dict[str, str]") -
         )
 
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
-if TYPE_CHECKING:
-    from clusterd.tools.api_client import Json
-
-
 def _list_operations(call: Call, name: str, node: str) -> None:
     """Say a line for each operation in force; empty: of every resource, or node."""
     histories = _histories(call.api.request("state"))
@@ -187,3 +146,38 @@ def _number(result: "dict[str, Json]", name: str) -> float:
     """Return a number; what is 0 is not written down."""
     value = result.get(name, 0)
     return value if isinstance(value, int | float) else 0.0
+
+
+def _get_setting(call: Call, name: str, options: "dict[str, str]") -> None:
+    """Say the value that counts, also if it is inherited."""
+    table = call.api.request("settings", resource=name)[_setting_kind(options)]
+    value = table.get(options["get"]) if isinstance(table, dict) else None
+    if value is None:  # No failure in the field either.
+        raise ToolError(OK, f"Attribute '{options['get']}' not found for '{name}'")
+    call.write_line(str(value))
+
+
+def _change_setting(call: Call, name: str, options: "dict[str, str]") -> None:
+    """Set or delete what a resource needs of its node; nothing else is an agent's."""
+    if _setting_kind(options) != "utilization":
+        message = "the configuration is not changed by agents: clusterctl config apply"
+        raise ToolError(UNIMPLEMENTED, message)
+    what = options.get("set") or options["delete"]
+    value = options.get("value", "") if "set" in options else None
+    call.api.request(
+        "attribute-set",
+        kind="need",
+        name=f"{name}/{what}",
+        value=value,
+        agent=call.agent,
+    )
+    place = f"'{name}' option: id={name}-utilization-{what} name={what}"
+    call.write_line(
+        f"Deleted {place}" if value is None else f"Set {place} value={value}"
+    )
+
+
+def _setting_kind(options: "dict[str, str]") -> str:
+    if "capacity" in options:
+        return "utilization"
+    return "meta" if "meta" in options else "params"

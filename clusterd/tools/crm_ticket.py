@@ -13,7 +13,7 @@ from clusterd.tools.options import Options
 from clusterd.tools.resource_status import rows
 from clusterd.tools.xml import Element, boolean
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Avoids importing `typing`, which takes 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Iterator
 

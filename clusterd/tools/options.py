@@ -2,7 +2,7 @@
 
 from clusterd.tools.exit_codes import USAGE, ToolError
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Avoids importing `typing`, which takes 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Sequence
 

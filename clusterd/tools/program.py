@@ -6,7 +6,7 @@ import sys
 from clusterd.tools.call import Call
 from clusterd.tools.exit_codes import USAGE, ToolError
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Avoids importing `typing`, which takes 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
@@ -16,15 +16,15 @@ TOOLS = {
     "crm_master": "attributes",
     "attrd_updater": "attributes",
     "crm_failcount": "attributes",
-    "crm_node": "nodes",
-    "crm_mon": "monitor",
-    "crm_resource": "resources",
-    "crm_simulate": "simulation",
+    "crm_node": "crm_node",
+    "crm_mon": "crm_mon",
+    "crm_resource": "crm_resource",
+    "crm_simulate": "crm_simulate",
     "crm_standby": "attributes",
-    "crm_ticket": "tickets",
-    "cibadmin": "cib",
-    "stonith_admin": "fencing",
-    "pacemakerd": "nodes",
+    "crm_ticket": "crm_ticket",
+    "cibadmin": "cibadmin",
+    "stonith_admin": "stonith_admin",
+    "pacemakerd": "crm_node",
     "clusterd_alerts": "alerts",
 }
 """The tools, and in which module each is: only that one is imported."""

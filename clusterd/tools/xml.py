@@ -1,6 +1,6 @@
 """Elements of XML, one to a line: agents read them with grep."""
 
-TYPE_CHECKING = False  # `typing` costs 5 ms; type checkers know this name by heart.
+TYPE_CHECKING = False  # Avoids importing `typing`, which takes 5 ms.
 if TYPE_CHECKING:
     from collections.abc import Iterator
 

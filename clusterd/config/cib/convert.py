@@ -23,6 +23,12 @@ from clusterd.config.writer import write
 from clusterd.model.cib import Cib
 from clusterd.model.configuration import Configuration
 
+_UNSUPPORTED_SECTIONS = {
+    "acls": "access rules; who may do what is said elsewhere here",
+    "alerts": "alerts; metrics and events replace them",
+}
+"""Sections that configure something else than where resources run."""
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ImportResult:
@@ -32,6 +38,35 @@ class ImportResult:
     report: tuple[ImportNote, ...] = ()
     errors: tuple[Diagnostic, ...] = ()
     """What our reader does not accept of it; none for what Pacemaker accepts."""
+
+
+def import_cib(text: bytes, *, file: str = "cib.xml") -> ImportResult:
+    """Return the configuration in a CIB, and what became of each part of it.
+
+    Raises CibError if it is none.
+    """
+    found = read(text, file=file)
+    root = parse(text, file).root
+    imported = to_configuration(found.cib)
+    configuration = imported.configuration
+    report = ImportReport(list(imported.report))
+    for warning in found.warnings:
+        report.left_behind(warning.span.line, warning.message)
+    for section in _unsupported_sections(root):
+        report.left_behind(line_of(section), _UNSUPPORTED_SECTIONS[section.tag])
+    levels = convert_fencing_levels(
+        root,
+        {each.name for each in configuration.primitives()},
+        {each.name for each in configuration.nodes},
+        report,
+    )
+    configuration = replace(configuration, fencing_levels=tuple(levels))
+    notes = sorted(report.notes, key=lambda each: each.line)
+    return ImportResult(
+        configuration=configuration,
+        report=(*_summary(configuration), *notes),
+        errors=imported.errors,
+    )
 
 
 def to_configuration(cib: Cib) -> ImportResult:
@@ -77,42 +112,6 @@ def _load_errors(configuration: Configuration) -> tuple[Diagnostic, ...]:
     """Return why our reader would refuse a configuration, if it would."""
     loaded = load(write(configuration), file="imported", metadata=None)
     return loaded.diagnostics if loaded.configuration is None else ()
-
-
-_UNSUPPORTED_SECTIONS = {
-    "acls": "access rules; who may do what is said elsewhere here",
-    "alerts": "alerts; metrics and events replace them",
-}
-"""Sections that configure something else than where resources run."""
-
-
-def import_cib(text: bytes, *, file: str = "cib.xml") -> ImportResult:
-    """Return the configuration in a CIB, and what became of each part of it.
-
-    Raises CibError if it is none.
-    """
-    found = read(text, file=file)
-    root = parse(text, file).root
-    imported = to_configuration(found.cib)
-    configuration = imported.configuration
-    report = ImportReport(list(imported.report))
-    for warning in found.warnings:
-        report.left_behind(warning.span.line, warning.message)
-    for section in _unsupported_sections(root):
-        report.left_behind(line_of(section), _UNSUPPORTED_SECTIONS[section.tag])
-    levels = convert_fencing_levels(
-        root,
-        {each.name for each in configuration.primitives()},
-        {each.name for each in configuration.nodes},
-        report,
-    )
-    configuration = replace(configuration, fencing_levels=tuple(levels))
-    notes = sorted(report.notes, key=lambda each: each.line)
-    return ImportResult(
-        configuration=configuration,
-        report=(*_summary(configuration), *notes),
-        errors=imported.errors,
-    )
 
 
 def _unsupported_sections(root: Element) -> Iterator[Element]:

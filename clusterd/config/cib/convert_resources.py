@@ -40,49 +40,6 @@ from clusterd.model.resource import (
 )
 from clusterd.model.score import INFINITY
 
-
-def convert_meta(values: AttributeValues) -> Meta:
-    """Return the meta attributes; what is not well-formed is kept as written."""
-    return Meta(
-        target_role=values.role("target-role"),
-        is_managed=values.flag("is-managed"),
-        maintenance=values.flag("maintenance"),
-        priority=values.score("priority"),
-        stickiness=values.score("resource-stickiness"),
-        migration_threshold=_threshold(values),
-        failure_timeout=values.seconds("failure-timeout"),
-        critical=values.flag("critical"),
-        on_doubt=values.word(OnDoubt, "on-doubt"),
-        release=values.word(Release, "release"),
-        events=values.flag("events"),
-        requires=values.word(Requires, "requires"),
-        multiple_active=values.word(MultipleActive, "multiple-active"),
-        allow_migrate=values.flag("allow-migrate"),
-        remote_node=_remote_node(values),
-        extra=values.remaining(),
-    )
-
-
-def _threshold(values: AttributeValues) -> int | None:
-    """Take the threshold; 0 and more than the most are what they are."""
-    found = AttributeValues(values.remaining()).score("migration-threshold")
-    if found is None or not 0 <= found <= INFINITY:
-        return None
-    return values.score("migration-threshold")
-
-
-def _remote_node(values: AttributeValues) -> NodeName | None:
-    name = AttributeValues(values.remaining()).text("remote-node")
-    if name is None:
-        return None
-    try:
-        read_name(name)
-    except InvalidValueError:
-        return None
-    values.text("remote-node")
-    return NodeName(name)
-
-
 _STANDARDS = {"stonith": "fence"}
 """Classes that have another name here."""
 
@@ -350,3 +307,45 @@ def _primitives(child: CibPrimitive | CibGroup | None) -> tuple[CibPrimitive, ..
             return (child,)
         case None:
             return ()
+
+
+def convert_meta(values: AttributeValues) -> Meta:
+    """Return the meta attributes; what is not well-formed is kept as written."""
+    return Meta(
+        target_role=values.role("target-role"),
+        is_managed=values.flag("is-managed"),
+        maintenance=values.flag("maintenance"),
+        priority=values.score("priority"),
+        stickiness=values.score("resource-stickiness"),
+        migration_threshold=_threshold(values),
+        failure_timeout=values.seconds("failure-timeout"),
+        critical=values.flag("critical"),
+        on_doubt=values.word(OnDoubt, "on-doubt"),
+        release=values.word(Release, "release"),
+        events=values.flag("events"),
+        requires=values.word(Requires, "requires"),
+        multiple_active=values.word(MultipleActive, "multiple-active"),
+        allow_migrate=values.flag("allow-migrate"),
+        remote_node=_remote_node(values),
+        extra=values.remaining(),
+    )
+
+
+def _threshold(values: AttributeValues) -> int | None:
+    """Take the threshold; 0 and more than the most are what they are."""
+    found = AttributeValues(values.remaining()).score("migration-threshold")
+    if found is None or not 0 <= found <= INFINITY:
+        return None
+    return values.score("migration-threshold")
+
+
+def _remote_node(values: AttributeValues) -> NodeName | None:
+    name = AttributeValues(values.remaining()).text("remote-node")
+    if name is None:
+        return None
+    try:
+        read_name(name)
+    except InvalidValueError:
+        return None
+    values.text("remote-node")
+    return NodeName(name)

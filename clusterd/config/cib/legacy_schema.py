@@ -63,6 +63,9 @@ _OP_META = frozenset(
 """Meta-attributes of operations that were allowed among the parameters."""
 
 
+_IN_RULE = frozenset({"node", "score", "role"})
+
+
 def upgrade_schema(cib: Cib) -> Cib:
     """Return a CIB of schema 1 or 2 as schema 3 would write it."""
     return replace(
@@ -167,9 +170,6 @@ def _without_requires(block: Block) -> Block:
 def _without(block: Block, names: frozenset[str]) -> Block:
     left = tuple(each for each in block.pairs if each[0] not in names)
     return replace(block, pairs=left)
-
-
-_IN_RULE = frozenset({"node", "score", "role"})
 
 
 def apply_lifetime(

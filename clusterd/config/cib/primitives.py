@@ -15,39 +15,6 @@ _PLAIN_ROLES = frozenset({"", "started", "unpromoted", "slave"})
 """Roles that count as one when operations replace those of a template (INP-51)."""
 
 
-def read_operations(document: Document, resource: Element) -> tuple[Op, ...]:
-    """Return the operations of one resource in document order."""
-    return tuple(
-        _op(document, each)
-        for operations in document.children(resource, "operations")
-        for each in document.children(operations, "op")
-    )
-
-
-def _merge_operations(template: tuple[Op, ...], own: tuple[Op, ...]) -> tuple[Op, ...]:
-    """Return the own operations, then those of the template not replaced (INP-51)."""
-    replaced = {_operation_key(each) for each in own}
-    return own + tuple(
-        each for each in template if _operation_key(each) not in replaced
-    )
-
-
-def _op(document: Document, op: Element) -> Op:
-    return Op(
-        id=op.get("id", ""),
-        attributes=attributes_of(op, OBSOLETE_OP_META),
-        meta=read_blocks(document, op, "meta_attributes", OBSOLETE_OP_META),
-        params=read_blocks(document, op, "instance_attributes"),
-        line=line_of(op),
-    )
-
-
-def _operation_key(op: Op) -> tuple[str, str]:
-    role = op.attributes.get("role", "")
-    plain = role.lower() in _PLAIN_ROLES
-    return op.attributes.get("name", ""), "" if plain else role
-
-
 OBSOLETE_RESOURCE_META = frozenset({"restart-type"})
 """Old meta-attributes of resources that have no meaning any more (INP-3)."""
 
@@ -157,3 +124,36 @@ def _merge_template(template: _Parts, own: _Parts) -> _Parts:
         utilization=template.utilization + own.utilization,
         operations=_merge_operations(template.operations, own.operations),
     )
+
+
+def read_operations(document: Document, resource: Element) -> tuple[Op, ...]:
+    """Return the operations of one resource in document order."""
+    return tuple(
+        _op(document, each)
+        for operations in document.children(resource, "operations")
+        for each in document.children(operations, "op")
+    )
+
+
+def _merge_operations(template: tuple[Op, ...], own: tuple[Op, ...]) -> tuple[Op, ...]:
+    """Return the own operations, then those of the template not replaced (INP-51)."""
+    replaced = {_operation_key(each) for each in own}
+    return own + tuple(
+        each for each in template if _operation_key(each) not in replaced
+    )
+
+
+def _op(document: Document, op: Element) -> Op:
+    return Op(
+        id=op.get("id", ""),
+        attributes=attributes_of(op, OBSOLETE_OP_META),
+        meta=read_blocks(document, op, "meta_attributes", OBSOLETE_OP_META),
+        params=read_blocks(document, op, "instance_attributes"),
+        line=line_of(op),
+    )
+
+
+def _operation_key(op: Op) -> tuple[str, str]:
+    role = op.attributes.get("role", "")
+    plain = role.lower() in _PLAIN_ROLES
+    return op.attributes.get("name", ""), "" if plain else role

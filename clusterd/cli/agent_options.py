@@ -27,8 +27,8 @@ def local_options(
             global_options = click.get_current_context().find_root().obj or Globals()
             if output is None and global_options.output in allowed:
                 output = global_options.output
-            is_coloured = wants_colour(refused=no_color or global_options.no_color)
-            session = Session(output=output or allowed[0], is_coloured=is_coloured)
+            is_colored = wants_colour(refused=no_color or global_options.no_color)
+            session = Session(output=output or allowed[0], is_colored=is_colored)
             return function(session, **rest)
 
         for option in (

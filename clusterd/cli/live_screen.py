@@ -16,7 +16,7 @@ _BEGIN = "\x1b[?1049h\x1b[?25l\x1b[?7l\x1b[2J"
 _END = "\x1b[?7h\x1b[?25h\x1b[?1049l"
 
 
-def watch(render: Callable[[], Picture], seconds: float, *, is_coloured: bool) -> None:
+def watch(render: Callable[[], Picture], seconds: float, *, is_colored: bool) -> None:
     """Display the result of `render` every `seconds`, until KeyboardInterrupt."""
     shown: list[str] = []
     size = shutil.get_terminal_size()
@@ -24,7 +24,7 @@ def watch(render: Callable[[], Picture], seconds: float, *, is_coloured: bool) -
     try:
         while True:
             output = render()
-            text = inked(output) if is_coloured else text_of(output)
+            text = inked(output) if is_colored else text_of(output)
             if size != shutil.get_terminal_size():
                 size, shown = shutil.get_terminal_size(), []
                 _send("\x1b[2J")

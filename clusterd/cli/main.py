@@ -18,8 +18,8 @@ from clusterd.api.protocol import (
     error_document,
 )
 from clusterd.cli.catalog import ALL, DAILY, NOUNS
+from clusterd.cli.errors import fault_text
 from clusterd.cli.options import FORMATS, Duration, Globals
-from clusterd.cli.render.fault import fault_text
 from clusterd.cli.session import ReaderGone, Session, say
 from clusterd.cli.verb import Noun, imported
 

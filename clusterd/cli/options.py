@@ -80,7 +80,7 @@ def session_options(
                 context="" if path else root.context or default_context(),
                 timeout=timeout or root.timeout,
                 output=output or allowed[0],
-                is_coloured=wants_colour(refused=no_color or root.no_color),
+                is_colored=wants_colour(refused=no_color or root.no_color),
             )
             return function(session, **rest)
 

@@ -48,7 +48,7 @@ class Session:
     """The remote cluster to use, or "" for the daemon at `socket_path`."""
     timeout: float | None = None
     output: str = "table"
-    is_coloured: bool = False
+    is_colored: bool = False
 
     @property
     def is_data(self) -> bool:
@@ -94,7 +94,7 @@ class Session:
 
     def draw(self, lines: Picture) -> None:
         """Print styled lines on stdout."""
-        text = inked(lines) if self.is_coloured else text_of(lines)
+        text = inked(lines) if self.is_colored else text_of(lines)
         self.write(text)
 
     def tabulate(self, header: Sequence[str], rows: Iterable[Sequence[Cell]]) -> None:

@@ -80,14 +80,14 @@ def _shown(session: Session, stream: Stream) -> Iterator[HistoryDocument]:
             progress = None if session.is_data else progress_line(entry)
             if progress is not None:
                 lines = (progress,)
-                say(inked(lines) if session.is_coloured else text_of(lines))
+                say(inked(lines) if session.is_colored else text_of(lines))
             yield entry
 
 
 @contextlib.contextmanager
 def _spinner(session: Session) -> Iterator[None]:
     """Show a spinner on stderr in an interactive session."""
-    if not (session.is_terminal and session.is_coloured):
+    if not (session.is_terminal and session.is_colored):
         yield
         return
     from rich.console import Console  # noqa: PLC0415  # Takes 80 ms to import.

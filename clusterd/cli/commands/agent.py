@@ -1,22 +1,27 @@
 """`clusterctl agent list`, `show` and `new`, and the `agent` command group."""
 
 import fnmatch
+import re
+from pathlib import Path
 from typing import TypedDict
 
 import click
 
-from clusterd.api.protocol import Exit
+from clusterd.api.client import ApiError
+from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.agent_options import local_options
 from clusterd.cli.agents_here import agent_called, described, folders_of, metadata_of
 from clusterd.cli.commands.agent_checks import lint, validate
-from clusterd.cli.commands.agent_new import new
 from clusterd.cli.commands.agent_run import run, trace
-from clusterd.cli.options import FORMATS, complete_agents
+from clusterd.cli.options import FORMATS, UsageFault, complete_agents
 from clusterd.cli.picture import EMPTY, Cell, Picture, line, table
 from clusterd.cli.session import Session
+from clusterd.cli.skeletons import skeleton
 from clusterd.cli.verb import Noun
 from clusterd.host.agent_metadata import list_all_agents
 from clusterd.model.agent import AgentMetadata, AgentName
+
+_NAME = re.compile(r"[A-Za-z][A-Za-z0-9_]*")
 
 
 class AgentParameterDocument(TypedDict):
@@ -63,7 +68,7 @@ def agent() -> None:
     """
 
 
-for command in (validate, run, trace, lint, new):
+for command in (validate, run, trace, lint):
     agent.add_command(command)
 
 
@@ -182,3 +187,34 @@ def _picture(agent: AgentDocument, width: int | None) -> Picture:
         EMPTY,
         *table(("OPERATION", "TIMEOUT", "INTERVAL", "ROLE"), operations, width),
     )
+
+
+@agent.command()
+@click.argument("path")
+@click.option(
+    "--language", type=click.Choice(("python", "shell")), default="python",
+    help="python uses the `clusterd.ocf` SDK; shell is plain sh without libraries.",
+)  # fmt: skip
+def new(path: str, language: str) -> int:
+    """Create a working agent from a template that keeps a process running.
+
+    The last part of PATH becomes the agent's name. An existing file is never
+    overwritten.
+
+    Examples:
+      clusterctl agent new ./Shop
+      clusterctl agent new /usr/lib/ocf/resource.d/acme/Shop --language shell
+    """
+    file = Path(path)
+    if not _NAME.fullmatch(file.name):
+        raise UsageFault(f"invalid agent name `{file.name}`: use letters, digits and _")
+    try:
+        with file.open("x", encoding="utf-8") as stream:
+            stream.write(skeleton(language, file.name))
+        file.chmod(0o755)
+    except OSError as error:
+        why = f"{path}: {(error.strerror or str(error)).lower()}"
+        raise ApiError(Fault(code="E-AGENT", text=why, exit=Exit.CONFLICT)) from error
+    shown = path if "/" in path else f"./{path}"
+    Session().say(f"next: clusterctl agent lint {shown} --lifecycle")
+    return int(Exit.DONE)

@@ -1,6 +1,8 @@
 """`clusterctl agent run` and `agent trace`: run one agent action by hand."""
 
 import socket
+from collections.abc import Mapping
+from dataclasses import replace
 from typing import NotRequired, TypedDict, Unpack
 
 import click
@@ -15,7 +17,6 @@ from clusterd.cli.agent_options import (
     pairs,
     parameter_options,
 )
-from clusterd.cli.agent_secrets import secret_names, veiled
 from clusterd.cli.agents_here import AgentHere, agent_called, folders_of, metadata_of
 from clusterd.cli.commands.agent_trace import tracing
 from clusterd.cli.options import Duration, complete_agents
@@ -32,6 +33,10 @@ DEFAULT_LIMIT = 20.0
 """Seconds, if neither the user nor the agent's metadata gives a timeout."""
 _ACTIVE = (ExitCode.SUCCESS, ExitCode.DEGRADED)
 _PROMOTED = (ExitCode.PROMOTED, ExitCode.PROMOTED_DEGRADED)
+HIDDEN = "(hidden: --show-secrets)"
+_SUSPICIOUS = ("passw", "secret", "token", "credential")
+_SHORT = 4
+"""Shorter values are not masked in free text: they would match too often."""
 
 
 class AgentRunDocument(TypedDict):
@@ -268,3 +273,37 @@ def _block(title: str, text: str) -> tuple[Line, ...]:
     if not lines:
         return ()
     return (EMPTY, line(f"{title}:"), *(line("  ", each) for each in lines))
+
+
+def secret_names(agent: AgentHere, params: Mapping[str, str]) -> frozenset[str]:
+    """Return the parameters that are marked private or are named like a secret."""
+    try:
+        private = {e.name for e in metadata_of(agent).parameters if e.private}
+    except ApiError:
+        private = set()
+    named = {e for e in params if any(word in e.lower() for word in _SUSPICIOUS)}
+    return frozenset((private | named) & params.keys())
+
+
+def veiled(
+    done: StandaloneResult, params: Mapping[str, str], names: frozenset[str]
+) -> StandaloneResult:
+    """Return the run with the values of the parameters in `names` masked."""
+    values = sorted((params[name] for name in names), key=len, reverse=True)
+    maskable = [each for each in values if len(each) >= _SHORT]
+    return replace(
+        done,
+        stdout=_struck(done.stdout, maskable),
+        stderr=_struck(done.stderr, maskable),
+        result=replace(done.result, reason=_struck(done.result.reason, maskable)),
+        environment={
+            name: HIDDEN if name.removeprefix("OCF_RESKEY_") in names else value
+            for name, value in done.environment.items()
+        },
+    )
+
+
+def _struck(text: str, values: list[str]) -> str:
+    for each in values:
+        text = text.replace(each, HIDDEN)
+    return text

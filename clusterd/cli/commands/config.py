@@ -43,8 +43,7 @@ def config() -> None:
 
 
 _HERE = "clusterd.cli.commands"
-config.borrow(f"{_HERE}.config_apply", "apply")
-config.borrow(f"{_HERE}.config_edit", "edit", "rollback")
+config.borrow(f"{_HERE}.config_edit", "apply", "edit", "rollback")
 config.borrow(f"{_HERE}.config_draft", "draft")
 config.borrow(f"{_HERE}.config_set", "unset", "export", set="set_value")
 

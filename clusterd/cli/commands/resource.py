@@ -14,8 +14,7 @@ from clusterd.cli.options import (
     session_options,
 )
 from clusterd.cli.picture import EMPTY
-from clusterd.cli.render.inventory import leaves, resources_picture
-from clusterd.cli.render.usage import usage_picture
+from clusterd.cli.render.inventory import leaves, resources_picture, usage_picture
 from clusterd.cli.session import Session
 from clusterd.cli.verb import Noun
 from clusterd.state.documents import ResourceDocument, StatusDocument, UsageDocument
@@ -39,8 +38,7 @@ resource.borrow(f"{_HERE}.explain", "explain")
 resource.borrow(f"{_HERE}.ban", "ban", "unban", "pin", "unpin")
 resource.borrow(f"{_HERE}.restart", "restart", "reload")
 resource.borrow(f"{_HERE}.resource_edit", "create", "update", "rename", "delete")
-resource.borrow(f"{_HERE}.resource_edit", "utilization")
-resource.borrow(f"{_HERE}.resource_trace", "trace")
+resource.borrow(f"{_HERE}.resource_edit", "utilization", "trace")
 resource.borrow(f"{_HERE}.resource_role", "start", "stop", "promote", "demote")
 resource.borrow(f"{_HERE}.resource_role", "manage", "unmanage")
 resource.borrow(f"{_HERE}.resource_check", "check", "debug")

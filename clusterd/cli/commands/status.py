@@ -10,10 +10,10 @@ import click
 
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
+from clusterd.cli.errors import fault_text
 from clusterd.cli.options import FORMATS, Duration, complete_names, session_options
 from clusterd.cli.picture import Picture, line
 from clusterd.cli.render.check import UNKNOWN, check_line
-from clusterd.cli.render.fault import fault_text
 from clusterd.cli.render.inventory import GROUPINGS, Grouping
 from clusterd.cli.render.status import Look, status_picture
 from clusterd.cli.session import Session
@@ -121,7 +121,7 @@ def _watch(
             time.sleep(seconds)
     from clusterd.cli.live_screen import watch  # noqa: PLC0415  # Only for -w.
 
-    watch(render, seconds, is_coloured=session.is_coloured)
+    watch(render, seconds, is_colored=session.is_colored)
     return int(Exit.DONE)
 
 

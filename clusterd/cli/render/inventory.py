@@ -1,11 +1,16 @@
 """Render tables of nodes, resources and resource usage."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Literal
 
-from clusterd.cli.durations import span_text
+from clusterd.cli.durations import short_text, span_text
 from clusterd.cli.picture import Cell, Ink, Picture, Span, table
-from clusterd.state.documents import NodeDocument, ResourceDocument, StatusDocument
+from clusterd.state.documents import (
+    NodeDocument,
+    ResourceDocument,
+    StatusDocument,
+    UsageDocument,
+)
 
 Grouping = Literal["resource", "group", "node"]
 GROUPINGS: tuple[Grouping, ...] = ("resource", "group", "node")
@@ -167,3 +172,19 @@ def _detail(resource: ResourceDocument) -> str:
             return f"group {up}/{len(parts)}{address}"
         case "primitive":
             return resource["address"] or ""
+
+
+def usage_picture(usage: Sequence[UsageDocument], width: int) -> Picture:
+    """Render CPU time, memory and process IDs per resource and node."""
+    header = ("RESOURCE", "ON", "CPU", "MEMORY", "PIDS")
+    return table(header, map(_row, usage), width)
+
+
+def _row(usage: UsageDocument) -> tuple[Cell, ...]:
+    return (
+        usage["instance"],
+        usage["node"],
+        short_text(usage["cpu"]),
+        f"{usage['memory'] / 2**20:.0f} MiB",
+        " ".join(map(str, usage["pids"])),
+    )

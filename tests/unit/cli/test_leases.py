@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from clusterd.cli.leases import lease_waits
+from clusterd.cli.scene import lease_waits
 from clusterd.model.fencing import FenceAction, Fencing, FencingState
 from clusterd.model.names import NodeName
 from clusterd.state.replicated import Replicated

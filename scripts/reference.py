@@ -9,14 +9,14 @@ from pathlib import Path
 from clusterd.agents.metadata import parse_metadata
 from clusterd.api.reference import reference_page as api_page
 from clusterd.cli.documents_schema import documents_schema_text
-from clusterd.cli.manual import manual
-from clusterd.cli.reference import reference as cli_page
+from clusterd.cli.man_pages import man_pages
+from clusterd.cli.reference import reference_page as cli_page
 from clusterd.config.json_schema import json_schema_text
 from clusterd.config.reference import reference_page as configuration_page
 from clusterd.model.agent import AgentMetadata, AgentName
 
 ROOT = Path(__file__).resolve().parent.parent
-FOLDER = ROOT / "docs"
+DOCS = ROOT / "docs"
 AGENTS = ROOT / "resource_agents"
 
 
@@ -63,7 +63,7 @@ def pages() -> dict[str, str]:
         "reference/cluster.schema.json": json_schema_text(),
         "reference/configuration.md": configuration_page(),
         "reference/documents.schema.json": documents_schema_text(),
-        **{f"man/{name}": text for name, text in manual().items()},
+        **{f"man/{name}": text for name, text in man_pages().items()},
     }
 
 
@@ -74,7 +74,7 @@ def main() -> int:
         return 64
     differs = False
     for name, text in pages().items():
-        path = FOLDER / name
+        path = DOCS / name
         old = path.read_text() if path.exists() else ""
         if old == text:
             continue

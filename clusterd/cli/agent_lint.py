@@ -10,16 +10,16 @@ from pathlib import Path
 
 from clusterd.agents.lint import Finding, Weight, lint_metadata
 from clusterd.agents.metadata import MetadataError, parse_metadata
-from clusterd.cli.agents_here import AgentHere
+from clusterd.cli.local_agents import LocalAgent
 from clusterd.host.runner_client import RunnerSettings
 from clusterd.host.standalone_run import StandaloneResult, run_standalone
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import Outcome
 from clusterd.model.status import Operation
 
-_LIMIT = 60.0
+_DEFAULT_TIMEOUT = 60.0
 """Seconds allowed for an action whose metadata gives no timeout."""
-_NO_ACTION = "no-such-action"
+_UNKNOWN_ACTION = "no-such-action"
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,16 +32,16 @@ class Step:
     interval: float = 0.0
 
 
-METADATA = Step("meta-data", (0,), "it must succeed without parameters")
+METADATA_STEP = Step("meta-data", (0,), "it must succeed without parameters")
 
-DRY = (
-    Step(_NO_ACTION, (3,), "an unknown action must return 3 (unimplemented)"),
+READ_ONLY_STEPS = (
+    Step(_UNKNOWN_ACTION, (3,), "an unknown action must return 3 (unimplemented)"),
     Step("monitor", (0, 2, 5, 6, 7, 8), "a probe must return 7 for a stopped resource"),
     Step("validate-all", (0, 2, 3, 5, 6), "it must return 0, 2, 5 or 6"),
 )
 """Steps that do not change the resource's state."""
 
-LIFE = (
+LIFECYCLE_STEPS = (
     Step("monitor", (7,), "a probe must return 7 before the first start"),
     Step("stop", (0,), "stopping a stopped resource must succeed"),
     Step("start", (0,), "the start must succeed"),
@@ -61,29 +61,29 @@ LIFE = (
 
 
 def lint_agent(
-    agent: AgentHere, params: Mapping[str, str], *, lifecycle: bool
+    agent: LocalAgent, params: Mapping[str, str], *, lifecycle: bool
 ) -> list[Finding]:
     """Return all findings. With `lifecycle`, also start and stop the resource."""
-    findings = list(_about_file(agent.file))
+    findings = list(_check_file(agent.file))
     if agent.name.standard != "ocf" or any(e.weight is Weight.ERROR for e in findings):
         return findings
     # Use a private state directory so that no real resource is affected.
     with tempfile.TemporaryDirectory(prefix="clusterd-lint-") as directory:
         settings = RunnerSettings(
-            agent_directories=agent.folders, scratch=Path(directory)
+            agent_directories=agent.directories, scratch=Path(directory)
         )
-        metadata = _run(agent, settings, METADATA, {})
-        findings += _about_answer(metadata, METADATA)
+        metadata = _run_step(agent, settings, METADATA_STEP, {})
+        findings += _check_result(metadata, METADATA_STEP)
         findings += lint_metadata(metadata.stdout, agent.name)
-        timeouts = _limits(metadata.stdout, agent)
-        for step in (*DRY, *(LIFE if lifecycle else ())):
-            timeout = timeouts.get(step.action, _LIMIT)
-            run = _run(agent, settings, step, params, timeout)
-            findings += _about_answer(run, step, timeout)
+        timeouts = _advertised_timeouts(metadata.stdout, agent)
+        for step in (*READ_ONLY_STEPS, *(LIFECYCLE_STEPS if lifecycle else ())):
+            timeout = timeouts.get(step.action, _DEFAULT_TIMEOUT)
+            run = _run_step(agent, settings, step, params, timeout)
+            findings += _check_result(run, step, timeout)
     return findings
 
 
-def _limits(metadata: str, agent: AgentHere) -> dict[str, float]:
+def _advertised_timeouts(metadata: str, agent: LocalAgent) -> dict[str, float]:
     """Return the timeout of each action from the agent's metadata."""
     try:
         actions = parse_metadata(metadata, agent.name).operations
@@ -92,7 +92,7 @@ def _limits(metadata: str, agent: AgentHere) -> dict[str, float]:
     return {each.name: each.timeout for each in actions if each.timeout}
 
 
-def _about_file(file: Path) -> Iterator[Finding]:
+def _check_file(file: Path) -> Iterator[Finding]:
     if not os.access(file, os.X_OK):
         yield _error(f"{file} is not executable (chmod 755)")
     if file.stat().st_mode & 0o022:
@@ -110,10 +110,10 @@ def _about_file(file: Path) -> Iterator[Finding]:
             "the file has CR LF line endings; Linux would look for interpreter `...\\r`"
         )
     else:
-        yield from _about_interpreter(first[2:].decode(errors="replace").split())
+        yield from _check_interpreter(first[2:].decode(errors="replace").split())
 
 
-def _about_interpreter(words: list[str]) -> Iterator[Finding]:
+def _check_interpreter(words: list[str]) -> Iterator[Finding]:
     if words and Path(words[0]).name == "env":
         words = words[1:]
     if (
@@ -126,8 +126,8 @@ def _about_interpreter(words: list[str]) -> Iterator[Finding]:
         )
 
 
-def _about_answer(
-    run: StandaloneResult, step: Step, timeout: float = _LIMIT
+def _check_result(
+    run: StandaloneResult, step: Step, timeout: float = _DEFAULT_TIMEOUT
 ) -> Iterator[Finding]:
     result = run.result
     if result.outcome is Outcome.TIMEOUT:
@@ -137,16 +137,16 @@ def _about_answer(
     elif result.code not in step.codes:
         reason = f" ({result.reason})" if result.reason else ""
         text = f"`{step.action}` returned {int(result.code)}{reason}: {step.why}"
-        is_minor = step.action == _NO_ACTION
+        is_minor = step.action == _UNKNOWN_ACTION
         yield _advice(text) if is_minor else _error(text)
 
 
-def _run(
-    agent: AgentHere,
+def _run_step(
+    agent: LocalAgent,
     settings: RunnerSettings,
     step: Step,
     params: Mapping[str, str],
-    timeout: float = _LIMIT,
+    timeout: float = _DEFAULT_TIMEOUT,
 ) -> StandaloneResult:
     operation = Operation(
         operation_id="lint",

@@ -1,18 +1,15 @@
 """Options of the `agent` commands, which work on local files without a daemon."""
 
 import functools
-from collections.abc import Callable, Sequence
-from pathlib import Path
+from collections.abc import Callable
 from typing import TypeVar
 
 import click
 
-from clusterd.cli.options import Duration, Globals, UsageFault
-from clusterd.cli.session import Session, wants_colour
+from clusterd.cli.options import Duration, GlobalOptions
+from clusterd.cli.session import Session, use_color
 
 T = TypeVar("T")
-_VALUE_MAX = 64 << 10
-"""Maximum bytes per value; Linux limits one environment entry to 128 KiB."""
 
 
 def local_options(
@@ -24,10 +21,12 @@ def local_options(
     def decorate(function: Callable[..., T]) -> Callable[..., T]:
         @functools.wraps(function)
         def wrapper(*, output: str | None, no_color: bool, **rest: object) -> T:
-            global_options = click.get_current_context().find_root().obj or Globals()
+            global_options = (
+                click.get_current_context().find_root().obj or GlobalOptions()
+            )
             if output is None and global_options.output in allowed:
                 output = global_options.output
-            is_colored = wants_colour(refused=no_color or global_options.no_color)
+            is_colored = use_color(refused=no_color or global_options.no_color)
             session = Session(output=output or allowed[0], is_colored=is_colored)
             return function(session, **rest)
 
@@ -59,37 +58,7 @@ def parameter_options(function: Callable[..., T]) -> Callable[..., T]:
     return click.argument("param_args", nargs=-1, metavar="[NAME=VALUE]...")(function)
 
 
-limit_option = click.option(
+timeout_option = click.option(
     "--timeout", "timeout", type=Duration(),
     help="Operation timeout.  [default: from the agent's metadata]",
 )  # fmt: skip
-
-
-def pairs(arguments: Sequence[str]) -> dict[str, str]:
-    """Parse `NAME=VALUE` and `NAME=@FILE` arguments. Raises CommandLineError."""
-    values: dict[str, str] = {}
-    for argument in arguments:
-        name, equals, value = argument.partition("=")
-        if not equals or not name:
-            raise UsageFault(f"invalid argument `{name}`: expected NAME=VALUE")
-        if name in values:
-            raise UsageFault(f"`{name}` is given twice")
-        values[name] = _read(name, value[1:]) if value.startswith("@") else value
-        if "\0" in values[name]:
-            raise UsageFault(
-                f"the value of `{name}` contains a NUL byte, which an environment"
-                " variable cannot hold"
-            )
-        if len(values[name].encode(errors="surrogateescape")) > _VALUE_MAX:
-            raise UsageFault(f"the value of `{name}` is longer than {_VALUE_MAX} bytes")
-    return values
-
-
-def _read(name: str, file: str) -> str:
-    """Return the content of a file without its trailing newline."""
-    try:
-        text = Path(file).read_text(encoding="utf-8", errors="surrogateescape")
-    except OSError as error:
-        why = (error.strerror or "").lower()
-        raise UsageFault(f"`{name}`: {file}: {why}") from None
-    return text.removesuffix("\n")

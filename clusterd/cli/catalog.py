@@ -7,94 +7,101 @@ from dataclasses import dataclass
 class Entry:
     """A command's location as `MODULE:NAME`, and its summary for `--help`."""
 
-    place: str
+    location: str
     help: str
 
 
-_HERE = "clusterd.cli.commands"
+_PACKAGE = "clusterd.cli.commands"
 
-DAILY = {
+COMMON_COMMANDS = {
     "status": Entry(
-        f"{_HERE}.status:status", "Show cluster, node and resource status."
+        f"{_PACKAGE}.status:status", "Show cluster, node and resource status."
     ),
     "explain": Entry(
-        f"{_HERE}.explain:explain", "Explain the placement of a resource."
+        f"{_PACKAGE}.explain:explain", "Explain the placement of a resource."
     ),
-    "move": Entry(f"{_HERE}.move:move", "Move a resource to another node."),
+    "move": Entry(f"{_PACKAGE}.move:move", "Move a resource to another node."),
     "standby": Entry(
-        f"{_HERE}.standby:standby", "Put nodes in standby and move resources off."
+        f"{_PACKAGE}.standby:standby", "Put nodes in standby and move resources off."
     ),
-    "online": Entry(f"{_HERE}.standby:online", "End standby or maintenance of nodes."),
+    "online": Entry(
+        f"{_PACKAGE}.standby:online", "End standby or maintenance of nodes."
+    ),
     "maintenance": Entry(
-        f"{_HERE}.maintenance:maintenance", "Turn maintenance mode on or off."
+        f"{_PACKAGE}.maintenance:maintenance", "Turn maintenance mode on or off."
     ),
     "cleanup": Entry(
-        f"{_HERE}.cleanup:cleanup", "Clear failures and probe resources again."
+        f"{_PACKAGE}.cleanup:cleanup", "Clear failures and probe resources again."
     ),
     "simulate": Entry(
-        f"{_HERE}.simulate:simulate", "Show what the cluster would do after an event."
+        f"{_PACKAGE}.simulate:simulate",
+        "Show what the cluster would do after an event.",
     ),
-    "wait": Entry(f"{_HERE}.wait:wait", "Wait for the cluster to settle."),
-    "events": Entry(f"{_HERE}.history:events", "Print or follow cluster events."),
+    "wait": Entry(f"{_PACKAGE}.wait:wait", "Wait for the cluster to settle."),
+    "events": Entry(f"{_PACKAGE}.history:events", "Print or follow cluster events."),
     "history": Entry(
-        f"{_HERE}.history:history", "Show past incidents and their effects."
+        f"{_PACKAGE}.history:history", "Show past incidents and their effects."
     ),
 }
-NOUNS = {
+OTHER_COMMANDS = {
     "config": Entry(
-        f"{_HERE}.config:config",
+        f"{_PACKAGE}.config:config",
         "Apply, edit, compare and roll back the configuration.",
     ),
     "cluster": Entry(
-        f"{_HERE}.cluster:cluster",
+        f"{_PACKAGE}.cluster:cluster",
         "Create, join, check, stop and upgrade the cluster.",
     ),
-    "node": Entry(f"{_HERE}.node:node", "Inspect, fence and remove nodes."),
-    "quorum": Entry(f"{_HERE}.quorum:quorum", "Show quorum and manage votes."),
+    "node": Entry(f"{_PACKAGE}.node:node", "Inspect, fence and remove nodes."),
+    "quorum": Entry(f"{_PACKAGE}.quorum:quorum", "Show quorum and manage votes."),
     "resource": Entry(
-        f"{_HERE}.resource:resource",
+        f"{_PACKAGE}.resource:resource",
         "Create, change, start and stop resources.",
     ),
-    "group": Entry(f"{_HERE}.group:group", "Manage resource groups."),
-    "clone": Entry(f"{_HERE}.clone:clone", "Manage clones."),
-    "bundle": Entry(f"{_HERE}.bundle:bundle", "Manage container bundles."),
-    "tag": Entry(f"{_HERE}.tag:tag", "Manage resource tags."),
+    "group": Entry(f"{_PACKAGE}.group:group", "Manage resource groups."),
+    "clone": Entry(f"{_PACKAGE}.clone:clone", "Manage clones."),
+    "bundle": Entry(f"{_PACKAGE}.bundle:bundle", "Manage container bundles."),
+    "tag": Entry(f"{_PACKAGE}.tag:tag", "Manage resource tags."),
     "constraint": Entry(
-        f"{_HERE}.constraint:constraint",
+        f"{_PACKAGE}.constraint:constraint",
         "Manage location, colocation and order constraints.",
     ),
     "secret": Entry(
-        f"{_HERE}.secret:secret", "Store passwords outside the configuration."
+        f"{_PACKAGE}.secret:secret", "Store passwords outside the configuration."
     ),
-    "ticket": Entry(f"{_HERE}.ticket:ticket", "Grant and revoke multi-site tickets."),
+    "ticket": Entry(
+        f"{_PACKAGE}.ticket:ticket", "Grant and revoke multi-site tickets."
+    ),
     "property": Entry(
-        f"{_HERE}.property:property_", "Show and set cluster properties."
+        f"{_PACKAGE}.property:property_", "Show and set cluster properties."
     ),
-    "lb": Entry(f"{_HERE}.lb:lb", "Inspect HAProxy and drain its servers."),
+    "lb": Entry(f"{_PACKAGE}.lb:lb", "Inspect HAProxy and drain its servers."),
     "fencing": Entry(
-        f"{_HERE}.fencing:fencing", "Inspect, test and configure fencing."
+        f"{_PACKAGE}.fencing:fencing", "Inspect, test and configure fencing."
     ),
     "agent": Entry(
-        f"{_HERE}.agent:agent", "List, run, check and create resource agents."
+        f"{_PACKAGE}.agent:agent", "List, run, check and create resource agents."
     ),
-    "user": Entry(f"{_HERE}.user:user", "Manage users for remote access."),
+    "user": Entry(f"{_PACKAGE}.user:user", "Manage users for remote access."),
     "context": Entry(
-        f"{_HERE}.context:context", "Select a remote cluster to work with."
+        f"{_PACKAGE}.context:context", "Select a remote cluster to work with."
     ),
     "operation": Entry(
-        f"{_HERE}.operation:operation", "Show or cancel running operations."
+        f"{_PACKAGE}.operation:operation", "Show or cancel running operations."
     ),
-    "report": Entry(f"{_HERE}.report:report", "Collect a diagnostic archive."),
-    "log": Entry(f"{_HERE}.insight:log", "Show the log of the local daemon."),
+    "report": Entry(f"{_PACKAGE}.report:report", "Collect a diagnostic archive."),
+    "log": Entry(f"{_PACKAGE}.insight:log", "Show the log of the local daemon."),
     "metrics": Entry(
-        f"{_HERE}.insight:metrics", "Print this node's Prometheus metrics."
+        f"{_PACKAGE}.insight:metrics", "Print this node's Prometheus metrics."
     ),
     "version": Entry(
-        f"{_HERE}.version:version", "Print the client and daemon versions."
+        f"{_PACKAGE}.version:version", "Print the client and daemon versions."
     ),
-    "help": Entry(f"{_HERE}.help:help_", "Explain a command, error code or exit code."),
+    "help": Entry(
+        f"{_PACKAGE}.help:help_", "Explain a command, error code or exit code."
+    ),
     "completion": Entry(
-        f"{_HERE}.completion:completion", "Print a shell completion script."
+        f"{_PACKAGE}.completion:completion", "Print a shell completion script."
     ),
 }
-ALL = {**DAILY, **NOUNS}
+ALL_COMMANDS = {**COMMON_COMMANDS, **OTHER_COMMANDS}

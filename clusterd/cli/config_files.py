@@ -8,8 +8,8 @@ from typing import TypedDict, TypeVar
 import click
 
 from clusterd.api.protocol import REQUEST_BYTES
-from clusterd.cli.agent_options import pairs
-from clusterd.cli.options import UsageFault
+from clusterd.assignments import parse_assignments
+from clusterd.errors import CommandLineError
 
 T = TypeVar("T")
 
@@ -39,32 +39,32 @@ def file_argument(function: Callable[..., T]) -> Callable[..., T]:
     return click.argument("file", required=False)(function)
 
 
-def text_of_file(options: FileOptions) -> tuple[str, str]:
+def read_config_file(options: FileOptions) -> tuple[str, str]:
     """Return the expanded configuration text and its name for diagnostics."""
     # Deferred: these load yaml.
-    from clusterd.cli.rewriting import in_words  # noqa: PLC0415
+    from clusterd.cli.config_changes import translate_edit_errors  # noqa: PLC0415
     from clusterd.config.editing.includes import expand_includes  # noqa: PLC0415
 
-    data, path = data_of_file(options["file"], options["file_option"], REQUEST_BYTES)
+    data, path = read_file(options["file"], options["file_option"], REQUEST_BYTES)
     directory = Path() if path == "<stdin>" else Path(path).parent
 
     def read(name: str) -> str:
-        return data_of_file(str(directory / name), None, REQUEST_BYTES)[0].decode(
+        return read_file(str(directory / name), None, REQUEST_BYTES)[0].decode(
             "utf-8", "surrogateescape"
         )
 
     text = data.decode("utf-8", "surrogateescape")
-    with in_words():
-        expanded = expand_includes(text, read, pairs(options["variables"]))
+    with translate_edit_errors():
+        expanded = expand_includes(text, read, parse_assignments(options["variables"]))
     return expanded, path if expanded == text else f"{path} (expanded)"
 
 
-def data_of_file(
+def read_file(
     file: str | None, file_option: str | None, limit: int
 ) -> tuple[bytes, str]:
     """Return the content of a file of at most `limit` bytes, and its display name."""
     if (file is None) == (file_option is None):
-        raise UsageFault("specify exactly one file (- for stdin)")
+        raise CommandLineError("specify exactly one file (- for stdin)")
     path = file or file_option or "-"
     if path == "-":
         data, path = sys.stdin.buffer.read(limit + 1), "<stdin>"
@@ -72,7 +72,9 @@ def data_of_file(
         try:
             data = Path(path).read_bytes()
         except OSError as error:
-            raise UsageFault(f"{path}: {(error.strerror or '').lower()}") from None
+            raise CommandLineError(
+                f"{path}: {(error.strerror or '').lower()}"
+            ) from None
     if len(data) > limit:
-        raise UsageFault(f"{path}: file is larger than {limit} bytes")
+        raise CommandLineError(f"{path}: file is larger than {limit} bytes")
     return data, path

@@ -3,48 +3,48 @@
 import os
 from pathlib import Path
 
-from clusterd.cli import chosen_context
-from clusterd.cli.chosen_context import CHOSEN, chosen
+from clusterd.cli import current_context
+from clusterd.cli.current_context import CURRENT_FILE, current_name
 
 _SUFFIX = ".access"
 
 
-def folder() -> Path:
+def directory() -> Path:
     """Return the directory that holds this user's access files."""
-    return Path(chosen_context.folder())
+    return Path(current_context.config_directory())
 
 
-def names() -> list[str]:
+def list_names() -> list[str]:
     """Return the names of all contexts."""
-    return sorted(each.stem for each in folder().glob(f"*{_SUFFIX}"))
+    return sorted(each.stem for each in directory().glob(f"*{_SUFFIX}"))
 
 
-def file_of(name: str) -> Path:
+def access_file(name: str) -> Path:
     """Return the path of a context's access file, which need not exist."""
-    return folder() / f"{name}{_SUFFIX}"
+    return directory() / f"{name}{_SUFFIX}"
 
 
-def choose(name: str) -> None:
+def select(name: str) -> None:
     """Make this the current context; "" selects the local daemon."""
-    file = folder() / CHOSEN
+    file = directory() / CURRENT_FILE
     if name:
         file.write_text(f"{name}\n")
     else:
         file.unlink(missing_ok=True)
 
 
-def keep(name: str, text: str) -> None:
+def save(name: str, text: str) -> None:
     """Write an access file that only this user can read."""
-    folder().mkdir(mode=0o700, parents=True, exist_ok=True)
-    file = file_of(name)
+    directory().mkdir(mode=0o700, parents=True, exist_ok=True)
+    file = access_file(name)
     file.unlink(missing_ok=True)
     descriptor = os.open(file, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     with os.fdopen(descriptor, "w") as opened:
         opened.write(text)
 
 
-def forget(name: str) -> None:
+def remove(name: str) -> None:
     """Delete a context, and deselect it if it was the current one."""
-    file_of(name).unlink()
-    if chosen() == name:
-        choose("")
+    access_file(name).unlink()
+    if current_name() == name:
+        select("")

@@ -27,10 +27,10 @@ from typing import (
 
 import clusterd.cli
 from clusterd.api.client import LocalClient
-from clusterd.cli.kinds import API_VERSION, kind_of
+from clusterd.cli.document_kinds import API_VERSION, kind_of
 
 DIALECT = "https://json-schema.org/draft/2020-12/schema"
-_TOLD = re.compile(r"\.(data|items|line)\(\s*([A-Z]\w+),")
+_PRINT_CALL = re.compile(r"\.(data|items|line)\(\s*([A-Z]\w+),")
 """Matches the Session calls that print a document, and captures its type."""
 _JSON = get_type_hints(LocalClient.request)["return"]
 """The resolved form of the recursive type `Json`."""
@@ -50,8 +50,8 @@ def documents_schema_text() -> str:
 
 def documents_schema() -> dict[str, Any]:
     """Return the schema of all documents; `kind` selects the definition."""
-    kinds = dict(sorted(_kinds(), key=itemgetter(0)))
-    builder = _Shapes()
+    kinds = dict(sorted(_printed_kinds(), key=itemgetter(0)))
+    builder = _SchemaBuilder()
     schemas = {kind: builder.schema(hint) for kind, hint in kinds.items()}
     return {
         "$schema": DIALECT,
@@ -75,27 +75,27 @@ def documents_schema() -> dict[str, Any]:
     }
 
 
-def _kinds() -> Iterator[tuple[str, Any]]:
+def _printed_kinds() -> Iterator[tuple[str, Any]]:
     """Yield each kind and its type, found by searching the commands' source."""
     package = clusterd.cli
     for each in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
         module = import_module(each.name)
-        for method, name in _TOLD.findall(inspect.getsource(module)):
+        for method, name in _PRINT_CALL.findall(inspect.getsource(module)):
             shape = getattr(module, name)
             if method == "items":
-                yield f"{kind_of(shape)}List", _Listed(shape)
+                yield f"{kind_of(shape)}List", _ListOf(shape)
             else:
                 yield kind_of(shape), shape
 
 
-class _Listed:
+class _ListOf:
     """A list of documents of one type; see `document_kinds.wrap_list`."""
 
     def __init__(self, shape: type) -> None:
         self.shape = shape
 
 
-class _Shapes:
+class _SchemaBuilder:
     """Converts types to schemas, with one `$defs` entry per TypedDict or dataclass."""
 
     def __init__(self) -> None:
@@ -104,7 +104,7 @@ class _Shapes:
 
     def schema(self, hint: Any) -> dict[str, Any]:
         """Return the schema of a type hint."""
-        if isinstance(hint, _Listed):
+        if isinstance(hint, _ListOf):
             items = {"type": "array", "items": self.schema(hint.shape)}
             return {"required": ["items"], "properties": {"items": items}}
         if hint == _JSON:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
-from clusterd.cli.options import UsageFault
+from clusterd.errors import CommandLineError
 
 _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_-]{0,63}")
 
@@ -24,18 +24,18 @@ class Draft:
     text: str
 
 
-def folder() -> Path:
+def state_directory() -> Path:
     """Return the private directory for drafts and unfinished edits."""
     home = os.environ.get("XDG_STATE_HOME") or Path.home() / ".local/state"
     return Path(home) / "clusterd"
 
 
-def keep(draft: Draft) -> None:
+def save_draft(draft: Draft) -> None:
     """Save a draft, atomically replacing its previous text."""
-    save(_path(draft.name), f"# draft of v{draft.base}\n{draft.text}")
+    write_private(_path(draft.name), f"# draft of v{draft.base}\n{draft.text}")
 
 
-def save(path: Path, text: str) -> None:
+def write_private(path: Path, text: str) -> None:
     """Atomically write a file that only this user can read."""
     path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
     new = path.with_name(f"{path.name}.new")
@@ -45,13 +45,13 @@ def save(path: Path, text: str) -> None:
     new.replace(path)
 
 
-def draft_of(name: str) -> Draft:
+def load_draft(name: str) -> Draft:
     """Load a draft. Raises AnswerFault if it does not exist."""
     try:
         head, _, text = _path(name).read_text(encoding="utf-8").partition("\n")
     except FileNotFoundError:
         message = f'no draft "{name}"'
-        hint = f"available: {', '.join(names())}" if names() else ""
+        hint = f"available: {', '.join(list_names())}" if list_names() else ""
         hint = hint or f"clusterctl config draft new {name}"
         raise ApiError(
             Fault(code="E-UNKNOWN", text=message, hint=hint, exit=Exit.NOT_FOUND)
@@ -59,38 +59,38 @@ def draft_of(name: str) -> Draft:
     return Draft(name, int(head.rpartition("v")[2]), text)
 
 
-def names() -> list[str]:
+def list_names() -> list[str]:
     """Return the names of this user's drafts."""
-    return sorted(each.stem for each in folder().glob("*.draft"))
+    return sorted(each.stem for each in state_directory().glob("*.draft"))
 
 
-def use(name: str | None) -> None:
+def activate(name: str | None) -> None:
     """Make this the active draft; with None, commands edit the cluster again."""
-    marker = folder() / "in-use"
+    marker = state_directory() / "in-use"
     if name is None:
         marker.unlink(missing_ok=True)
     else:
-        save(marker, draft_of(name).name)
+        write_private(marker, load_draft(name).name)
 
 
-def in_use() -> str | None:
+def active_draft() -> str | None:
     """Return the name of the active draft, or None."""
     try:
-        return (folder() / "in-use").read_text(encoding="utf-8") or None
+        return (state_directory() / "in-use").read_text(encoding="utf-8") or None
     except OSError:
         return None
 
 
-def drop(name: str) -> None:
+def delete_draft(name: str) -> None:
     """Delete a draft, and deactivate it if it was active."""
-    _path(draft_of(name).name).unlink()
-    if in_use() == name:
-        use(None)
+    _path(load_draft(name).name).unlink()
+    if active_draft() == name:
+        activate(None)
 
 
 def _path(name: str) -> Path:
     if _NAME.fullmatch(name) is None:
-        raise UsageFault(
+        raise CommandLineError(
             f"invalid draft name `{name}`: use letters, digits, `-` and `_`"
         )
-    return folder() / f"{name}.draft"
+    return state_directory() / f"{name}.draft"

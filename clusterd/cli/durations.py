@@ -47,7 +47,7 @@ def parse_duration(text: str) -> float:
     return seconds
 
 
-def parse_instant(text: str, now_wall: float, calendar: Calendar) -> float:
+def parse_future(text: str, now_wall: float, calendar: Calendar) -> float:
     """Return the timestamp of the next `06:00`, or of `now_wall` plus a duration.
 
     Raises ValueError with a message for the user.
@@ -71,10 +71,10 @@ def parse_past(text: str, now_wall: float, calendar: Calendar) -> float:
     """
     if _TIME.fullmatch(text.strip()) is None:
         return now_wall - parse_duration(text)
-    return parse_instant(text, now_wall, calendar) - DAY
+    return parse_future(text, now_wall, calendar) - DAY
 
 
-def span_text(seconds: float) -> str:
+def format_span(seconds: float) -> str:
     """Format as `41s`, `12min`, `3h 05min` or `3d 04h`: at most two units."""
     whole = max(0, int(seconds))
     if whole < MINUTE:
@@ -86,19 +86,19 @@ def span_text(seconds: float) -> str:
     return f"{whole // 86400}d {whole % 86400 // 3600:02d}h"
 
 
-def short_text(seconds: float) -> str:
+def format_seconds(seconds: float) -> str:
     """Format as `0.2 s` or `12 s`; from one minute on, like `format_span`."""
     if seconds < 10:
         return f"{seconds:.1f} s"
-    return f"{seconds:.0f} s" if seconds < MINUTE else span_text(seconds)
+    return f"{seconds:.0f} s" if seconds < MINUTE else format_span(seconds)
 
 
-def clock_text(wall: float, now_wall: float, calendar: Calendar) -> str:
+def format_clock(wall: float, now_wall: float, calendar: Calendar) -> str:
     """Format as `09:41`, with the date if it is 12 hours or more from now."""
     form = "%H:%M" if abs(now_wall - wall) < DAY / 2 else "%Y-%m-%d %H:%M"
     return time.strftime(form, calendar(wall))
 
 
-def stamp_text(wall: float, calendar: Calendar) -> str:
+def format_timestamp(wall: float, calendar: Calendar) -> str:
     """Format as `2026-03-01 09:41:07`."""
     return time.strftime("%Y-%m-%d %H:%M:%S", calendar(wall))

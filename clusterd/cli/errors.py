@@ -3,7 +3,7 @@
 from clusterd.api.protocol import Fault
 
 
-def fault_text(error: Fault) -> str:
+def format_error(error: Fault) -> str:
     """Format an error for stderr: code, message, exit code and hint."""
     head = f"Error [{error.code}]: {error.text}"
     hint = f"\n  hint: {error.hint}" if error.hint else ""

@@ -6,7 +6,7 @@ from enum import Enum
 from typing import Annotated, TypedDict
 
 from clusterd.api.protocol import Json
-from clusterd.cli.scene import LiveScene, Scene
+from clusterd.cli.scenario import LiveScenario, Scenario
 from clusterd.model.history import HistoryEntry
 from clusterd.model.names import InstanceName, history_name
 from clusterd.policy.events import NodeEvent
@@ -48,34 +48,34 @@ class ExplanationDocument(TypedDict):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Answer:
+class PlacementReport:
     """The explanation of one resource's placement."""
 
     title: str
     at: float
     is_live: bool
     explanation: Explanation
-    asked: tuple[WhyNot, ...]
+    why_not: tuple[WhyNot, ...]
     """The checks on the node given with `--why-not`."""
     what_if: tuple[WhatIf, ...]
     changed: HistoryEntry | None
     """The resource's latest history entry."""
 
 
-def answer(
-    scenario: Scene, name: str, node: str | None, *, with_what_if: bool
-) -> Answer:
+def explain_resource(
+    scenario: Scenario, name: str, node: str | None, *, with_what_if: bool
+) -> PlacementReport:
     """Explain resource `name`, with its checks on `node` if given.
 
     `with_what_if` adds the effect of node failures. Raises NoSuchThing.
     """
-    imagined = scenario.after(()).imagined
+    imagined = scenario.run_scheduler(()).imagined
     decision, words = imagined.decision, imagined.describer
     explanation = explain(decision, name, words)
     checks = () if node is None else why_not(decision, name, node, words)
 
     def imagine(event: NodeEvent) -> HypotheticalDecision:
-        return scenario.after((event,)).imagined
+        return scenario.run_scheduler((event,)).imagined
 
     analysis = WhatIfAnalysis(
         decision=decision, durations=scenario.durations, imagine=imagine
@@ -85,18 +85,18 @@ def answer(
         for top in resources_named(decision.world, name)
         for each in top.leaves()
     }
-    return Answer(
+    return PlacementReport(
         title=scenario.title,
         at=decision.world.now,
-        is_live=isinstance(scenario, LiveScene),
+        is_live=isinstance(scenario, LiveScenario),
         explanation=explanation,
-        asked=checks,
+        why_not=checks,
         what_if=tuple(analysis.analyze(name)) if with_what_if else (),
-        changed=_latest(scenario, names),
+        changed=_latest_entry(scenario, names),
     )
 
 
-def answer_document(report: Answer) -> ExplanationDocument:
+def explanation_document(report: PlacementReport) -> ExplanationDocument:
     """Convert a report to its JSON document."""
     explanation = report.explanation
     return {
@@ -104,46 +104,46 @@ def answer_document(report: Answer) -> ExplanationDocument:
         "at": report.at,
         "resource": explanation.resource,
         "type": explanation.kind,
-        "instances": _plain(explanation.instances),
-        "why_not": [_why_not(each) for each in report.asked],
-        "what_if": _plain(report.what_if),
-        "changed": _plain(report.changed),
+        "instances": _to_json(explanation.instances),
+        "why_not": [_why_not_document(each) for each in report.why_not],
+        "what_if": _to_json(report.what_if),
+        "changed": _to_json(report.changed),
     }
 
 
-def _why_not(found: WhyNot) -> WhyNotDocument:
+def _why_not_document(found: WhyNot) -> WhyNotDocument:
     blocking = found.blocking
     return {
         "instance": found.instance,
         "node": found.node,
         "is_there": found.is_there,
         "shall_be_there": found.shall_be_there,
-        "checks": _plain(found.checks),
+        "checks": _to_json(found.checks),
         "blocking": None if blocking is None else blocking.subject.value,
     }
 
 
-def _plain(value: object) -> Json:
+def _to_json(value: object) -> Json:
     """Convert dataclasses to dicts and enums to their lower-case names."""
     if is_dataclass(value) and not isinstance(value, type):
-        return _plain(asdict(value))
+        return _to_json(asdict(value))
     match value:
         case Enum():
             return value.name.lower()
         case dict():
-            return {str(key): _plain(each) for key, each in value.items()}
+            return {str(key): _to_json(each) for key, each in value.items()}
         case list() | tuple():
-            return [_plain(each) for each in value]
+            return [_to_json(each) for each in value]
         case None | bool() | int() | float() | str():
             return value
         case _:
             raise TypeError(f"cannot convert {value!r} to JSON")
 
 
-def _latest(scenario: Scene, names: set[str]) -> HistoryEntry | None:
+def _latest_entry(scenario: Scenario, names: set[str]) -> HistoryEntry | None:
     """Return the newest history entry about one of these resources."""
     entries: Iterator[HistoryEntry] = iter(())
-    if isinstance(scenario, LiveScene):
+    if isinstance(scenario, LiveScenario):
         entries = reversed(scenario.history)
     matching = (e for e in entries if history_name(InstanceName(e.resource)) in names)
     return next(matching, None)

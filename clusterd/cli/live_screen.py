@@ -10,13 +10,13 @@ import sys
 import time
 from collections.abc import Callable, Sequence
 
-from clusterd.cli.picture import Picture, for_encoding, inked, text_of
+from clusterd.cli.layout import Lines, ansi_text, for_encoding, plain_text
 
 _BEGIN = "\x1b[?1049h\x1b[?25l\x1b[?7l\x1b[2J"
 _END = "\x1b[?7h\x1b[?25h\x1b[?1049l"
 
 
-def watch(render: Callable[[], Picture], seconds: float, *, is_colored: bool) -> None:
+def watch(render: Callable[[], Lines], seconds: float, *, is_colored: bool) -> None:
     """Display the result of `render` every `seconds`, until KeyboardInterrupt."""
     shown: list[str] = []
     size = shutil.get_terminal_size()
@@ -24,19 +24,19 @@ def watch(render: Callable[[], Picture], seconds: float, *, is_colored: bool) ->
     try:
         while True:
             output = render()
-            text = inked(output) if is_colored else text_of(output)
+            text = ansi_text(output) if is_colored else plain_text(output)
             if size != shutil.get_terminal_size():
                 size, shown = shutil.get_terminal_size(), []
                 _send("\x1b[2J")
             lines = text.splitlines()[: size.lines]
-            _send(changes(shown, lines))
+            _send(screen_update(shown, lines))
             shown = lines
             time.sleep(seconds)
     finally:
         _send(_END)
 
 
-def changes(old: Sequence[str], new: Sequence[str]) -> str:
+def screen_update(old: Sequence[str], new: Sequence[str]) -> str:
     """Return the control sequences that turn the old lines into the new ones."""
     parts = [
         f"\x1b[{row};1H{line}\x1b[K"

@@ -17,11 +17,11 @@ from clusterd.api.protocol import (
     FaultDocument,
     error_document,
 )
-from clusterd.cli.catalog import ALL, DAILY, NOUNS
-from clusterd.cli.errors import fault_text
-from clusterd.cli.options import FORMATS, Duration, Globals
-from clusterd.cli.session import ReaderGone, Session, say
-from clusterd.cli.verb import Noun, imported
+from clusterd.cli.catalog import ALL_COMMANDS, COMMON_COMMANDS, OTHER_COMMANDS
+from clusterd.cli.click_types import Group, load_command
+from clusterd.cli.errors import format_error
+from clusterd.cli.options import FORMATS, Duration, GlobalOptions
+from clusterd.cli.session import OutputClosedError, Session, inform
 
 
 class ErrorDocument(TypedDict):
@@ -30,25 +30,28 @@ class ErrorDocument(TypedDict):
     error: FaultDocument
 
 
-class LazyGroup(Noun):
+class LazyGroup(Group):
     """The root command group; it imports a command only to run it."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
         """Return all command names, the common ones first."""
-        return list(ALL)
+        return list(ALL_COMMANDS)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
         """Import and return the command, or None."""
-        entry = ALL.get(cmd_name)
+        entry = ALL_COMMANDS.get(cmd_name)
         if entry is None:
             return None
-        return imported(entry.place)
+        return load_command(entry.location)
 
     def format_commands(
         self, ctx: click.Context, formatter: click.HelpFormatter
     ) -> None:
         """List the commands without importing them."""
-        for title, entries in (("Common commands", DAILY), ("Other commands", NOUNS)):
+        for title, entries in (
+            ("Common commands", COMMON_COMMANDS),
+            ("Other commands", OTHER_COMMANDS),
+        ):
             with formatter.section(title):
                 formatter.write_dl([(n, e.help) for n, e in entries.items()])
 
@@ -83,7 +86,7 @@ def clusterctl(
       clusterctl explain vip               explain where a resource runs
       clusterctl standby node1 --for 2h    drain a node for two hours
     """
-    ctx.obj = Globals(
+    ctx.obj = GlobalOptions(
         socket_path=socket_path,
         context=context,
         timeout=timeout,
@@ -99,38 +102,40 @@ def run(args: Sequence[str]) -> int:
             args=list(args), prog_name="clusterctl", standalone_mode=False
         )
     except ApiError as error:
-        return _tell(error.fault, args)
+        return _report_error(error.fault, args)
     except click.Abort as abort:  # Ctrl-C sets a cause; a declined prompt does not.
         is_interrupt = abort.__cause__ is not None
-        say(
+        inform(
             "interrupted (cluster operations continue)"
             if is_interrupt
             else "nothing was changed"
         )
         return int(Exit.INTERRUPTED)
     except click.exceptions.NoArgsIsHelpError as error:
-        say(error.format_message())
+        inform(error.format_message())
         return int(Exit.USAGE)
     except click.ClickException as error:
-        _tell_usage(error)
+        _report_usage_error(error)
         return int(Exit.USAGE)
     return int(result) if isinstance(result, int) else int(Exit.DONE)
 
 
-def _tell(error: Fault, args: Sequence[str]) -> int:
+def _report_error(error: Fault, args: Sequence[str]) -> int:
     if error.hint == LOCAL_DAEMON_HINT:
-        from clusterd.cli.unreachable import explained  # noqa: PLC0415  # Only on errors.
+        from clusterd.cli.service_state import (  # noqa: PLC0415  # Only on errors.
+            add_service_state,
+        )
 
-        error = explained(error)
-    say(fault_text(error))
-    output = _data_format(args)
+        error = add_service_state(error)
+    inform(format_error(error))
+    output = _requested_format(args)
     if output:
         document = ErrorDocument(error=error_document(error))
-        Session(output=output).data(ErrorDocument, document)
+        Session(output=output).print_document(ErrorDocument, document)
     return int(error.exit)
 
 
-def _data_format(args: Sequence[str]) -> str:
+def _requested_format(args: Sequence[str]) -> str:
     """Return `json` or `yaml` if requested, even on an invalid command line."""
     command_line = " ".join(args).replace("--output", "-o")
     return next(
@@ -138,16 +143,16 @@ def _data_format(args: Sequence[str]) -> str:
     )
 
 
-def _tell_usage(error: click.ClickException) -> None:
+def _report_usage_error(error: click.ClickException) -> None:
     context = getattr(error, "ctx", None)
     hint = getattr(error, "hint", "")
     if context is not None and not hint:
-        say(context.get_usage())
+        inform(context.get_usage())
     path = context.command_path if context is not None else "clusterctl"
     # click prints choices on separate lines, indented with tabs.
     message = re.sub(r"\s*\n\t", " ", error.format_message().rstrip())
-    say(f"Error [E-USAGE]: {message}   (exit {int(Exit.USAGE)})")
-    say(f"  hint: {hint or f'{path} --help'}")
+    inform(f"Error [E-USAGE]: {message}   (exit {int(Exit.USAGE)})")
+    inform(f"  hint: {hint or f'{path} --help'}")
 
 
 def main() -> None:
@@ -158,12 +163,12 @@ def main() -> None:
     try:
         code = run(sys.argv[1:])
         sys.stdout.flush()
-    except (ReaderGone, BrokenPipeError):
+    except (OutputClosedError, BrokenPipeError):
         # Python flushes stdout again at exit; that must not fail.
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         code = int(Exit.DONE)
     except KeyboardInterrupt:
-        say("interrupted (cluster operations continue)")
+        inform("interrupted (cluster operations continue)")
         code = int(Exit.INTERRUPTED)
     sys.exit(code)
 

@@ -10,17 +10,17 @@ import click
 from click.shell_completion import CompletionItem
 
 from clusterd.api.client import ApiError
-from clusterd.api.protocol import SOCKET_PATH, Exit, Json
-from clusterd.cli import chosen_context
+from clusterd.api.protocol import SOCKET_PATH, Json
+from clusterd.cli import current_context
+from clusterd.cli.click_types import OptionalValueOption
 from clusterd.cli.durations import parse_duration
-from clusterd.cli.session import Session, wants_colour
-from clusterd.cli.verb import Optional
+from clusterd.cli.session import Session, use_color
 
 T = TypeVar("T")
 Function: TypeAlias = Callable[..., T]
-COMPLETION_SECONDS = 0.1
+COMPLETION_TIMEOUT = 0.1
 FORMATS = ("table", "wide", "json", "yaml", "tsv", "name")
-WHOLE = ("table", "wide", "json", "yaml")
+DOCUMENT_FORMATS = ("table", "wide", "json", "yaml")
 """The formats of a result that is not a list and has no name."""
 
 
@@ -45,7 +45,7 @@ class Duration(click.ParamType[float]):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Globals:
+class GlobalOptions:
     """The shared options given before the command name; None if not given there."""
 
     socket_path: str | None = None
@@ -71,7 +71,7 @@ def session_options(
             no_color: bool,
             **rest: object,
         ) -> T:
-            root = click.get_current_context().find_root().obj or Globals()
+            root = click.get_current_context().find_root().obj or GlobalOptions()
             if output is None and root.output in allowed:
                 output = root.output
             path = socket_path or root.socket_path
@@ -80,16 +80,18 @@ def session_options(
                 context="" if path else root.context or default_context(),
                 timeout=timeout or root.timeout,
                 output=output or allowed[0],
-                is_colored=wants_colour(refused=no_color or root.no_color),
+                is_colored=use_color(refused=no_color or root.no_color),
             )
             return function(session, **rest)
 
-        return _shared(wrapper, allowed)
+        return _add_session_options(wrapper, allowed)
 
     return decorate
 
 
-def _shared(function: Function[T], formats: tuple[str, ...]) -> Function[T]:
+def _add_session_options(
+    function: Function[T], formats: tuple[str, ...]
+) -> Function[T]:
     choices = click.Choice(formats)
     function = click.option("--no-color", is_flag=True, help="Disable colored output.")(
         function
@@ -115,10 +117,13 @@ def default_context() -> str:
     """Return the context to use by default, or "" for the local daemon."""
     if os.environ.get("CLUSTERD_SOCKET"):
         return ""
-    return os.environ.get(chosen_context.VARIABLE) or chosen_context.chosen()
+    return (
+        os.environ.get(current_context.CONTEXT_VARIABLE)
+        or current_context.current_name()
+    )
 
 
-def changing_options(function: Function[T]) -> Function[T]:
+def change_options(function: Function[T]) -> Function[T]:
     """Add the options of every command that changes the cluster."""
     function = click.option(
         "--no-wait",
@@ -128,7 +133,7 @@ def changing_options(function: Function[T]) -> Function[T]:
     function = click.option(
         "--wait",
         "wait_for",
-        cls=Optional,
+        cls=OptionalValueOption,
         bare="10min",
         type=Duration(),
         help="Wait until the cluster has settled (default on a terminal), for at"
@@ -160,7 +165,7 @@ def message_option(function: Function[T]) -> Function[T]:
     )(function)
 
 
-def until_options(function: Function[T]) -> Function[T]:
+def expiry_options(function: Function[T]) -> Function[T]:
     """Add `--for` and `--until`, which make a change expire."""
     function = click.option(
         "--until", metavar="TIME", help="Expire at this time, such as 06:00."
@@ -177,65 +182,61 @@ def complete_nodes(
     ctx: click.Context, _: click.Parameter, prefix: str
 ) -> list[CompletionItem]:
     """Complete node names."""
-    return _names(ctx, ("nodes",), prefix)
+    return _complete_kinds(ctx, ("nodes",), prefix)
 
 
 def complete_resources(
     ctx: click.Context, _: click.Parameter, prefix: str
 ) -> list[CompletionItem]:
     """Complete resource names."""
-    return _names(ctx, ("resources",), prefix)
+    return _complete_kinds(ctx, ("resources",), prefix)
 
 
 def complete_names(
     ctx: click.Context, _: click.Parameter, prefix: str
 ) -> list[CompletionItem]:
     """Complete node and resource names."""
-    return _names(ctx, ("nodes", "resources"), prefix)
+    return _complete_kinds(ctx, ("nodes", "resources"), prefix)
 
 
 def complete_agents(
     ctx: click.Context, _: click.Parameter, prefix: str
 ) -> list[CompletionItem]:
     """Complete the names of local agents, without the optional `ocf:`."""
-    from clusterd.cli.agents_here import folders_of  # noqa: PLC0415  # Slow import.
+    from clusterd.cli.local_agents import search_path  # noqa: PLC0415  # Slow import.
     from clusterd.host.agent_metadata import list_all_agents  # noqa: PLC0415
 
     del ctx  # List the files: the daemon would run `meta-data` for every agent.
-    short = [str(each).removeprefix("ocf:") for each in list_all_agents(folders_of(()))]
+    short = [
+        str(each).removeprefix("ocf:") for each in list_all_agents(search_path(()))
+    ]
     return [CompletionItem(each) for each in short if each.startswith(prefix)]
 
 
-def _names(
+def _complete_kinds(
     ctx: click.Context, kinds: tuple[str, ...], prefix: str
 ) -> list[CompletionItem]:
-    found = _asked(ctx, "names")
-    names = [name for kind in kinds for name in _texts(found.get(kind))]
+    found = _query_quietly(ctx, "names")
+    names = [name for kind in kinds for name in _strings(found.get(kind))]
     return [CompletionItem(name) for name in names if name.startswith(prefix)]
 
 
-def _asked(ctx: click.Context, method: str) -> dict[str, Json]:
+def _query_quietly(ctx: click.Context, method: str) -> dict[str, Json]:
     """Return the response, or {} on error: completion must not print errors."""
-    client = completing_session(ctx).client(0.0)
+    client = completion_session(ctx).client(0.0)
     try:
-        data = client.request(method, {}, COMPLETION_SECONDS)
+        data = client.request(method, {}, COMPLETION_TIMEOUT)
     except ApiError:
         return {}
     return data if isinstance(data, dict) else {}
 
 
-def completing_session(ctx: click.Context) -> Session:
+def completion_session(ctx: click.Context) -> Session:
     """Return a Session for shell completion, where options are not resolved yet."""
     path = ctx.params.get("socket_path")
     context = "" if path else default_context()
     return Session(socket_path=path or default_socket(), context=context)
 
 
-def _texts(value: object) -> list[str]:
+def _strings(value: object) -> list[str]:
     return [e for e in value if isinstance(e, str)] if isinstance(value, list) else []
-
-
-class UsageFault(click.UsageError):
-    """An invalid command line; exits with 64."""
-
-    exit_code = int(Exit.USAGE)

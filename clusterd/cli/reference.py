@@ -9,30 +9,16 @@ import click
 
 from clusterd.api.error_codes import ERROR_CODES
 from clusterd.api.protocol import Exit
-from clusterd.cli.catalog import ALL
+from clusterd.cli.catalog import ALL_COMMANDS
+from clusterd.cli.click_types import subcommands
+from clusterd.cli.command_hints import EQUIVALENTS
 from clusterd.cli.main import clusterctl
-from clusterd.cli.tongues import WORDS
-from clusterd.cli.verb import verbs_of
+from clusterd.errors import EXIT_MEANINGS
 
-EXIT_MEANINGS = {
-    Exit.DONE: "success; for a check: healthy",
-    Exit.REFUSED: "the request was rejected, or an action failed",
-    Exit.NO: "a check failed: for example, `status --problems` found problems",
-    Exit.UNKNOWN: "status unknown: no current data (`status --check`)",
-    Exit.FORBIDDEN: "permission denied",
-    Exit.NOT_FOUND: "object not found (a similar name is suggested)",
-    Exit.CONFLICT: "conflict: the object was changed concurrently or already exists",
-    Exit.NOT_SAFE: "no quorum, or not safe without `--override`",
-    Exit.UNREACHABLE: "the daemon is unreachable",
-    Exit.DIFFERS: "changes are pending (`--dry-run`, `simulate`, `config diff`)",
-    Exit.USAGE: "invalid command line or configuration file",
-    Exit.TIMEOUT: "timed out while waiting (cluster operations continue)",
-    Exit.INTERRUPTED: "interrupted by the user (cluster operations continue)",
-}
 WIDTH = 88
 
 
-def reference() -> str:
+def reference_page() -> str:
     """Return the whole page as Markdown."""
     parts = [
         "# clusterctl",
@@ -43,7 +29,7 @@ def reference() -> str:
         "If you type one of these commands from another tool, `clusterctl` suggests"
         " its equivalent. Deliberate differences are listed under"
         " [capabilities](capabilities.md).",
-        _table(("command", "equivalent"), _tongues()),
+        _table(("command", "equivalent"), _equivalent_rows()),
         "## JSON and YAML output",
         "All `-o json` and `-o yaml` output has `apiVersion` and `kind`, including"
         " errors (`kind: Error`); lists have `items`. The"
@@ -52,7 +38,7 @@ def reference() -> str:
         " itself (`config export`, `config show -o yaml`), which is printed in the"
         " form that `config apply` accepts.",
         "## Exit codes",
-        _table(("code", "meaning"), _exits()),
+        _table(("code", "meaning"), _exit_code_rows()),
         "`status --check` uses the Nagios codes instead: 0 OK, 1 WARNING, 2 CRITICAL,"
         " 3 UNKNOWN.",
         "## Error codes",
@@ -63,7 +49,7 @@ def reference() -> str:
 
 def _commands() -> Iterator[str]:
     context = click.Context(clusterctl, info_name="clusterctl")
-    for name in ALL:
+    for name in ALL_COMMANDS:
         command = clusterctl.get_command(context, name)
         assert command is not None, f"the catalog names {name}"
         yield from _command(["clusterctl", name], command)
@@ -73,7 +59,7 @@ def _command(path: list[str], command: click.Command) -> Iterator[str]:
     yield f"{'#' * len(path)} {' '.join(path)}"
     yield _block(_help(path, command))
     if isinstance(command, click.Group):
-        for name, inner in verbs_of(command):
+        for name, inner in subcommands(command):
             yield from _command([*path, name], inner)
 
 
@@ -91,12 +77,12 @@ def _block(text: str) -> str:
     return f"```\n{text}\n```"
 
 
-def _tongues() -> Iterator[tuple[str, str]]:
-    for typed, equivalent in WORDS.items():
+def _equivalent_rows() -> Iterator[tuple[str, str]]:
+    for typed, equivalent in EQUIVALENTS.items():
         yield f"`{typed}`", f"`clusterctl {equivalent}`"
 
 
-def _exits() -> Iterator[tuple[str, str]]:
+def _exit_code_rows() -> Iterator[tuple[str, str]]:
     for code in Exit:
         yield str(int(code)), EXIT_MEANINGS[code]
 
@@ -108,4 +94,4 @@ def _table(header: tuple[str, str], rows: Iterator[tuple[str, str]]) -> str:
 
 
 if __name__ == "__main__":
-    click.echo(reference(), nl=False)
+    click.echo(reference_page(), nl=False)

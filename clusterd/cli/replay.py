@@ -7,9 +7,9 @@ from typing import TypedDict
 from clusterd import __version__
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
-from clusterd.cli.durations import Calendar, stamp_text
-from clusterd.cli.picture import Cell, Ink, Picture, Span, line, table
-from clusterd.cli.scene import LiveScene
+from clusterd.cli.durations import Calendar, format_timestamp
+from clusterd.cli.layout import Cell, Lines, Span, Style, line, table
+from clusterd.cli.scenario import LiveScenario
 from clusterd.host.transition_store import (
     TRANSITIONS_DIRECTORY,
     SavedHeader,
@@ -44,15 +44,15 @@ class ReplayDocument(SavedInputDocument):
 class Replay:
     """A saved input as a scenario, and whether replaying it gave the same result."""
 
-    scene: LiveScene
+    scene: LiveScenario
     document: ReplayDocument
 
 
 def replay(name: str, directory: str | None) -> Replay:
     """Run the scheduler on a saved input. Raises AnswerFault."""
-    saved = load_saved(name, directory)
-    scenario = LiveScene(title=f"input of transition {name}", state=saved.state)
-    transition = to_transition(saved.state, scenario.as_it_is())
+    saved = load_saved_input(name, directory)
+    scenario = LiveScenario(title=f"input of transition {name}", state=saved.state)
+    transition = to_transition(saved.state, scenario.decide_unchanged())
     document = ReplayDocument(
         **_document(saved.header),
         replayed_by=__version__,
@@ -61,7 +61,7 @@ def replay(name: str, directory: str | None) -> Replay:
     return Replay(scene=scenario, document=document)
 
 
-def saved_documents(
+def list_saved_inputs(
     directory: str | None,
 ) -> tuple[list[SavedInputDocument], list[str]]:
     """Return the saved inputs, newest first, and errors for unreadable files.
@@ -80,11 +80,11 @@ def saved_documents(
             else:
                 errors.append(str(each))
     except OSError as error:
-        raise _unreadable(error) from None
+        raise _read_error(error) from None
     return documents, errors
 
 
-def saved_picture(saved: list[SavedInputDocument], calendar: Calendar) -> Picture:
+def render_saved_inputs(saved: list[SavedInputDocument], calendar: Calendar) -> Lines:
     """Render the saved inputs as a table."""
     if not saved:
         return (line("No transition inputs are saved on this node."),)
@@ -92,24 +92,24 @@ def saved_picture(saved: list[SavedInputDocument], calendar: Calendar) -> Pictur
     return table(("TRANSITION", "TIME", "VERSION", "SUMMARY"), rows)
 
 
-def replay_line(found: ReplayDocument) -> Span:
+def render_replay_result(found: ReplayDocument) -> Span:
     """Return a message that says whether the replay matched."""
     if found["same"]:
-        return Span("replay matches the original transition exactly", Ink.GOOD)
+        return Span("replay matches the original transition exactly", Style.GOOD)
     text = (
         "replay DIFFERS from the original transition (planned by version"
         f" {found['program']}, replayed by {found['replayed_by']})"
     )
-    return Span(text, Ink.BAD)
+    return Span(text, Style.BAD)
 
 
 def _row(saved: SavedInputDocument, calendar: Calendar) -> tuple[Cell, ...]:
     summary = "; ".join(saved["summary"])
-    stamp = stamp_text(saved["at_wall"], calendar)
+    stamp = format_timestamp(saved["at_wall"], calendar)
     return saved["transition"], stamp, saved["program"], summary
 
 
-def load_saved(name: str, directory: str | None) -> SavedInput:
+def load_saved_input(name: str, directory: str | None) -> SavedInput:
     """Return the saved input of a transition. Raises AnswerFault."""
     path = Path(directory) if directory is not None else TRANSITIONS_DIRECTORY
     try:
@@ -126,7 +126,7 @@ def load_saved(name: str, directory: str | None) -> SavedInput:
     except SavedInputError as fault:
         raise ApiError(Fault(code="E-SAVED-INPUT", text=str(fault))) from None
     except OSError as error:
-        raise _unreadable(error) from None
+        raise _read_error(error) from None
 
 
 def _hint(error: UnknownTransitionError, directory: Path) -> str:
@@ -137,7 +137,7 @@ def _hint(error: UnknownTransitionError, directory: Path) -> str:
     return f"available: {', '.join(error.suggestions)}; {others}"
 
 
-def _unreadable(error: OSError) -> ApiError:
+def _read_error(error: OSError) -> ApiError:
     text = f"{error.filename}: {(error.strerror or str(error)).lower()}"
     return ApiError(Fault(code="E-SAVED-INPUT", text=text))
 

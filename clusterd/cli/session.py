@@ -12,27 +12,27 @@ from typing import TypeVar
 
 from clusterd.api.client import Client, LocalClient, Stream
 from clusterd.api.protocol import SOCKET_PATH, TIMEOUT, Json
-from clusterd.cli.kinds import listed, versioned
-from clusterd.cli.picture import (
+from clusterd.cli.document_kinds import wrap_document, wrap_list
+from clusterd.cli.layout import (
     Cell,
-    Picture,
+    Lines,
+    ansi_text,
     for_encoding,
-    hung,
-    inked,
     line,
+    plain_text,
     table,
-    text_of,
+    wrap_line,
 )
 
 T = TypeVar("T", bound=Mapping[str, object])
-DATA = ("json", "yaml", "tsv", "name")
-_NAMING = ("name", "names", "id", "resource", "node", "version", "target", "other")
+DATA_FORMATS = ("json", "yaml", "tsv", "name")
+_NAME_KEYS = ("name", "names", "id", "resource", "node", "version", "target", "other")
 """`-o name` prints the first of these keys that a document has."""
 CHANGE_TIMEOUT = 5.0
 """Seconds to wait for a commit; long enough for a leader election."""
 
 
-class ReaderGone(Exception):
+class OutputClosedError(Exception):
     """The reader closed stdout, as `| head` does. The command exits with 0.
 
     This replaces BrokenPipeError, which click would turn into exit code 1.
@@ -51,14 +51,14 @@ class Session:
     is_colored: bool = False
 
     @property
-    def is_data(self) -> bool:
+    def is_data_output(self) -> bool:
         """Whether the output format is meant for programs."""
-        return self.output in DATA
+        return self.output in DATA_FORMATS
 
     @property
-    def is_terminal(self) -> bool:
+    def is_interactive(self) -> bool:
         """Whether a user is at a terminal and can be prompted."""
-        return sys.stdin.isatty() and sys.stdout.isatty() and not self.is_data
+        return sys.stdin.isatty() and sys.stdout.isatty() and not self.is_data_output
 
     @property
     def width(self) -> int:
@@ -68,17 +68,19 @@ class Session:
     @property
     def table_width(self) -> int | None:
         """The width for tables, or None in a pipe, where rows must not wrap."""
-        return self.width if self.is_terminal else None
+        return self.width if self.is_interactive else None
 
     def client(self, grace: float = 1.0) -> Client:
         """Return a client for the local daemon or the selected context."""
         if self.context:
-            from clusterd.cli.elsewhere import client_of  # noqa: PLC0415  # Loads TLS.
+            from clusterd.cli.remote import (  # noqa: PLC0415  # Loads TLS.
+                connect_context,
+            )
 
-            return client_of(self.context, grace)
+            return connect_context(self.context, grace)
         return LocalClient(self.socket_path, author(), grace)
 
-    def ask(self, method: str, args: Mapping[str, Json] | None = None) -> Json:
+    def query(self, method: str, args: Mapping[str, Json] | None = None) -> Json:
         """Send a read-only request. Raises AnswerFault."""
         return self.client().request(method, args, self.timeout or TIMEOUT)
 
@@ -92,14 +94,16 @@ class Session:
         """Open an event stream. Raises AnswerFault."""
         return self.client().stream(method, args, timeout, endless=endless)
 
-    def draw(self, lines: Picture) -> None:
+    def print_lines(self, lines: Lines) -> None:
         """Print styled lines on stdout."""
-        text = inked(lines) if self.is_colored else text_of(lines)
+        text = ansi_text(lines) if self.is_colored else plain_text(lines)
         self.write(text)
 
-    def tabulate(self, header: Sequence[str], rows: Iterable[Sequence[Cell]]) -> None:
+    def print_table(
+        self, header: Sequence[str], rows: Iterable[Sequence[Cell]]
+    ) -> None:
         """Print a table on stdout."""
-        self.draw(table(header, rows, self.table_width))
+        self.print_lines(table(header, rows, self.table_width))
 
     def write(self, text: str) -> None:
         """Print text on stdout, replacing characters that its encoding lacks."""
@@ -109,33 +113,33 @@ class Session:
         try:
             print(encoded.decode(encoding or "utf-8"), flush=True)  # noqa: T201
         except BrokenPipeError:
-            raise ReaderGone from None
+            raise OutputClosedError from None
 
-    def data(self, shape: type[T], document: T) -> None:
+    def print_document(self, shape: type[T], document: T) -> None:
         """Print one document in the selected data format."""
-        if not self._listed([document]):
-            self._structured(versioned(shape, document))
+        if not self._print_flat([document]):
+            self._print_structured(wrap_document(shape, document))
 
-    def line(self, shape: type[T], document: T) -> None:
+    def print_json_line(self, shape: type[T], document: T) -> None:
         """Print a document as one line of JSON."""
-        self.write(json.dumps(versioned(shape, document)))
+        self.write(json.dumps(wrap_document(shape, document)))
 
-    def items(self, shape: type[T], documents: Sequence[T]) -> None:
+    def print_list(self, shape: type[T], documents: Sequence[T]) -> None:
         """Print documents of one type as a list in the selected data format."""
-        if not self._listed(documents):
-            self._structured(listed(shape, documents))
+        if not self._print_flat(documents):
+            self._print_structured(wrap_list(shape, documents))
 
-    def _listed(self, documents: Sequence[Mapping[str, object]]) -> bool:
+    def _print_flat(self, documents: Sequence[Mapping[str, object]]) -> bool:
         """Print the documents and return True if the format is `tsv` or `name`."""
         if self.output == "tsv":
-            self.rows(documents)
+            self.print_tsv(documents)
         elif self.output == "name":
             for each in documents:
-                name = next((each[key] for key in _NAMING if key in each), "")
+                name = next((each[key] for key in _NAME_KEYS if key in each), "")
                 self.write(str(name[0] if isinstance(name, list) else name))
         return self.output in ("tsv", "name")
 
-    def _structured(self, data: Mapping[str, object]) -> None:
+    def _print_structured(self, data: Mapping[str, object]) -> None:
         if self.output == "yaml":
             import yaml  # noqa: PLC0415  # Takes 20 ms to import.
 
@@ -144,24 +148,26 @@ class Session:
         else:
             self.write(json.dumps(data, indent=2))
 
-    def rows(self, documents: Sequence[Mapping[str, object]]) -> None:
+    def print_tsv(self, documents: Sequence[Mapping[str, object]]) -> None:
         """Print documents as tab-separated values with a header line."""
-        from clusterd.cli.tsv import tsv  # noqa: PLC0415  # Only this format.
+        from clusterd.cli.tsv import format_tsv  # noqa: PLC0415  # Only this format.
 
         if documents:
-            self.write(tsv(documents))
+            self.write(format_tsv(documents))
 
-    def say(self, text: str) -> None:
+    def inform(self, text: str) -> None:
         """Print a message on stderr."""
-        say(text)
+        inform(text)
 
 
-def say(text: str) -> None:
+def inform(text: str) -> None:
     """Print a message on stderr, word-wrapped on a terminal."""
     if sys.stderr.isatty():
         width = shutil.get_terminal_size((120, 40)).columns
-        lines = (part for each in text.split("\n") for part in hung(line(each), width))
-        text = text_of(tuple(lines))
+        lines = (
+            part for each in text.split("\n") for part in wrap_line(line(each), width)
+        )
+        text = plain_text(tuple(lines))
     encoding = sys.stderr.encoding
     shown = for_encoding(text, encoding)
     encoded = shown.encode(encoding or "utf-8", "backslashreplace")
@@ -186,7 +192,7 @@ def now_wall() -> float:
     return time.time()  # noqa: TID251  # The user's own clock is meant.
 
 
-def wants_colour(*, refused: bool) -> bool:
+def use_color(*, refused: bool) -> bool:
     """Return whether stdout is a terminal with color enabled. See no-color.org."""
     if refused or os.environ.get("NO_COLOR") or os.environ.get("TERM") == "dumb":
         return False

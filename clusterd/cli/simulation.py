@@ -4,11 +4,15 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple, NotRequired, TypedDict
 
-from clusterd.cli.render.outlook import BreakDocument
 from clusterd.cli.replay import ReplayDocument
-from clusterd.cli.scene import Scene, View
-from clusterd.cli.simulated_events import event_text
-from clusterd.cli.simulated_steps import StepDocument, is_step, steps_of, waiting_text
+from clusterd.cli.scenario import Scenario, ScenarioResult
+from clusterd.cli.simulation_events import format_event
+from clusterd.cli.simulation_steps import (
+    StepDocument,
+    build_steps,
+    format_blocked_step,
+    is_step,
+)
 from clusterd.policy.decide import Decision
 from clusterd.policy.events import Event, OperationEvent
 from clusterd.policy.explain.describer import Describer
@@ -31,6 +35,7 @@ from clusterd.policy.world.action import Action
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
+from clusterd.preview_documents import BreakDocument
 
 
 class NodeStateDocument(TypedDict):
@@ -86,46 +91,46 @@ class SimulationDocument(TypedDict):
 class Simulation(NamedTuple):
     """A scenario, the injected events and the scheduler's decision."""
 
-    scene: Scene
+    scene: Scenario
     events: tuple[Event, ...]
-    view: View
+    result: ScenarioResult
     codes: Mapping[Action, int]
     """The exit codes of the operations that are made to fail."""
 
     @property
     def decision(self) -> Decision:
         """The scheduler's decision."""
-        return self.view.imagined.decision
+        return self.result.imagined.decision
 
 
-def simulate(
-    scenario: Scene, events: Sequence[Event], *, scores: bool = False
+def run_simulation(
+    scenario: Scenario, events: Sequence[Event], *, scores: bool = False
 ) -> Simulation:
     """Run the scheduler after injecting `events`. Raises NoSuchThing."""
     return Simulation(
-        scenario, tuple(events), scenario.after(events, scores=scores), {}
+        scenario, tuple(events), scenario.run_scheduler(events, scores=scores), {}
     )
 
 
-def simulate_failing(
-    scenario: Scene, events: Sequence[Event], failures: Sequence[OperationEvent]
+def run_with_failures(
+    scenario: Scenario, events: Sequence[Event], failures: Sequence[OperationEvent]
 ) -> tuple[Simulation, Simulation]:
     """Simulate a transition in which `failures` occur, and the next transition.
 
     Raises NoSuchThing.
     """
-    first = simulate(scenario, events)
-    decision, words = first.decision, first.view.imagined.describer
+    first = run_simulation(scenario, events)
+    decision, words = first.decision, first.result.imagined.describer
     codes = failing_actions(decision, words, failures)
     execution = simulate_execution(decision, words, codes.keys())
     fired = [each.action for each in execution.fired]
-    later = scenario.after((*events, *result_events(fired, codes)))
+    later = scenario.run_scheduler((*events, *result_events(fired, codes)))
     return first._replace(codes=codes), Simulation(scenario, tuple(failures), later, {})
 
 
 def simulation_document(simulation: Simulation) -> SimulationDocument:
     """Convert a simulation to its JSON document."""
-    decision, words = simulation.decision, simulation.view.imagined.describer
+    decision, words = simulation.decision, simulation.result.imagined.describer
     world = decision.world
     execution = simulate_execution(decision, words, simulation.codes.keys())
     done = [each.action for each in execution.done]
@@ -137,21 +142,23 @@ def simulation_document(simulation: Simulation) -> SimulationDocument:
     return SimulationDocument(
         file=simulation.scene.title,
         at=world.now,
-        events=list(map(event_text, simulation.events)),
+        events=list(map(format_event, simulation.events)),
         quorate=world.quorate,
-        votes=_votes(simulation.view.votes),
+        votes=_votes(simulation.result.votes),
         nodes=nodes,
         resources=[
-            _place(leaf, before, after, words) for leaf in before if _told(leaf)
+            _placement(leaf, before, after, words)
+            for leaf in before
+            if _is_visible(leaf)
         ],
         summary=texts(
             [
-                _renamed(each, world, words)
+                _with_display_names(each, world, words)
                 for each in decision.summary
-                if _is_so(each, simulation, done)
+                if _takes_effect(each, simulation, done)
             ]
         ),
-        steps=steps_of(execution, times, words, simulation.codes),
+        steps=build_steps(execution, times, words, simulation.codes),
         # After a failure, only the next transition ends the interruptions.
         interruptions=[]
         if execution.failed
@@ -159,7 +166,7 @@ def simulation_document(simulation: Simulation) -> SimulationDocument:
             _interruption(each, words) for each in interruptions(times, before, after)
         ],
         stuck=[
-            *(waiting_text(each, words) for each in stuck),
+            *(format_blocked_step(each, words) for each in stuck),
             *words.blocked_actions(),
         ],
         recheck_at=world.recheck,
@@ -167,15 +174,17 @@ def simulation_document(simulation: Simulation) -> SimulationDocument:
     )
 
 
-def _is_so(summary: Line, simulation: Simulation, done: Sequence[Action]) -> bool:
+def _takes_effect(
+    summary: Line, simulation: Simulation, done: Sequence[Action]
+) -> bool:
     """Return whether a summary line applies; a live cluster needs quorum to act."""
-    if simulation.decision.world.quorate or simulation.view.votes is None:
+    if simulation.decision.world.quorate or simulation.result.votes is None:
         return True
     named = {each.resource.id for each in done if each.resource is not None}
     return isinstance(summary, NodeLine) or summary.resource in named
 
 
-def _renamed(summary: Line, world: World, words: Describer) -> Line:
+def _with_display_names(summary: Line, world: World, words: Describer) -> Line:
     """Return a summary line with the user-facing resource name or fence action."""
     if isinstance(summary, NodeLine):
         return replace(summary, mode=summary.mode and words.fence_mode(summary.mode))
@@ -202,7 +211,7 @@ def _interruption(found: Interruption, words: Describer) -> BreakDocument:
     )
 
 
-def _told(leaf: Resource) -> bool:
+def _is_visible(leaf: Resource) -> bool:
     """Return False for a resource that is removed and no longer active."""
     return not leaf.removed or bool(leaf.active)
 
@@ -252,7 +261,7 @@ def _node_state(node: Node) -> str:
     return next((word for is_set, word in flags if is_set), "online")
 
 
-def _place(
+def _placement(
     leaf: Resource, before: Locations, after: Locations, words: Describer
 ) -> PlaceDocument:
     return PlaceDocument(

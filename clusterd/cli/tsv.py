@@ -3,31 +3,34 @@
 from collections.abc import Mapping, Sequence
 
 
-def tsv(documents: Sequence[Mapping[str, object]]) -> str:
+def format_tsv(documents: Sequence[Mapping[str, object]]) -> str:
     """Return a header line and one line per document.
 
     Lists of scalars are joined with commas. Keys with nested values are omitted; `-o
     json` has them.
     """
     keys = dict.fromkeys(key for each in documents for key in each)
-    plain = [key for key in keys if all(_is_plain(e.get(key)) for e in documents)]
-    rows = [plain, *([_text(each.get(key)) for key in plain] for each in documents)]
+    plain = [key for key in keys if all(_is_flat(e.get(key)) for e in documents)]
+    rows = [
+        plain,
+        *([_format_cell(each.get(key)) for key in plain] for each in documents),
+    ]
     return "\n".join("\t".join(row) for row in rows)
 
 
-def _is_plain(value: object) -> bool:
+def _is_flat(value: object) -> bool:
     if isinstance(value, list):
         return not any(isinstance(each, dict | list) for each in value)
     return not isinstance(value, dict)
 
 
-def _text(value: object) -> str:
+def _format_cell(value: object) -> str:
     match value:
         case None:
             return ""
         case bool():
             return str(value).lower()
         case list():
-            return ",".join(map(_text, value))
+            return ",".join(map(_format_cell, value))
         case _:
             return " ".join(str(value).split())

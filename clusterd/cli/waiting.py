@@ -8,17 +8,17 @@ from typing import cast
 from clusterd.api.client import ApiError, Stream
 from clusterd.api.protocol import Exit, Json
 from clusterd.api.responses import Reached
-from clusterd.cli.durations import short_text
-from clusterd.cli.picture import inked, text_of
+from clusterd.cli.durations import format_seconds
+from clusterd.cli.layout import ansi_text, plain_text
 from clusterd.cli.render.history import progress_line
-from clusterd.cli.session import Session, say
+from clusterd.cli.session import Session, inform
 from clusterd.state.documents import HistoryDocument
 
-WAIT_SECONDS = 600.0
+WAIT_TIMEOUT = 600.0
 """Default seconds to wait; a database may take minutes to stop."""
 
 
-class Waited:
+class WaitResult:
     """The final response of a wait, the events during it, and its duration."""
 
     def __init__(
@@ -32,9 +32,9 @@ class Waited:
         """Return the operations that failed during the wait."""
         return [each for each in self.events if each["kind"] == "failed"]
 
-    def verdict(self) -> str:
+    def summary(self) -> str:
         """Return the outcome, with a command to run if an operation failed."""
-        took, failed = short_text(self.seconds), self.failures()
+        took, failed = format_seconds(self.seconds), self.failures()
         if not failed:
             return f"Done in {took}."
         name = failed[-1]["resource"].partition(":")[0]
@@ -46,16 +46,18 @@ def should_wait(session: Session, wait_for: float | None, *, no_wait: bool) -> b
     """Return whether a command should wait: on a terminal, or with `--wait`."""
     if no_wait:
         return False
-    return wait_for is not None or session.is_terminal
+    return wait_for is not None or session.is_interactive
 
 
-def wait_settled(session: Session, since_index: int, seconds: float | None) -> Waited:
+def wait_settled(
+    session: Session, since_index: int, seconds: float | None
+) -> WaitResult:
     """Wait until no operation is pending. Raises AnswerFault (E-TIMEOUT)."""
     goal: dict[str, Json] = {"stable": True, "since_index": since_index}
-    return wait_goal(session, goal, seconds or WAIT_SECONDS)
+    return wait_goal(session, goal, seconds or WAIT_TIMEOUT)
 
 
-def wait_goal(session: Session, goal: dict[str, Json], seconds: float) -> Waited:
+def wait_goal(session: Session, goal: dict[str, Json], seconds: float) -> WaitResult:
     """Wait for a goal of the `wait` API method. Raises AnswerFault, click.Abort."""
     started = time.monotonic()
     events: list[HistoryDocument] = []
@@ -63,31 +65,31 @@ def wait_goal(session: Session, goal: dict[str, Json], seconds: float) -> Waited
         remaining = max(0.0, started + seconds - time.monotonic())
         try:
             with session.stream("wait", goal, remaining, endless=False) as stream:
-                events.extend(_shown(session, stream))
+                events.extend(_show_progress(session, stream))
                 response = cast("Reached", stream.result)
         except ApiError as error:
             # If the daemon was reloaded or restarted, retry with the new one.
             if not (error.fault.is_unknown and remaining):
                 raise
         else:
-            return Waited(response, events, time.monotonic() - started)
+            return WaitResult(response, events, time.monotonic() - started)
 
 
-def _shown(session: Session, stream: Stream) -> Iterator[HistoryDocument]:
+def _show_progress(session: Session, stream: Stream) -> Iterator[HistoryDocument]:
     with _spinner(session):
         for event in stream:
             entry = cast("HistoryDocument", event)
-            progress = None if session.is_data else progress_line(entry)
+            progress = None if session.is_data_output else progress_line(entry)
             if progress is not None:
                 lines = (progress,)
-                say(inked(lines) if session.is_colored else text_of(lines))
+                inform(ansi_text(lines) if session.is_colored else plain_text(lines))
             yield entry
 
 
 @contextlib.contextmanager
 def _spinner(session: Session) -> Iterator[None]:
     """Show a spinner on stderr in an interactive session."""
-    if not (session.is_terminal and session.is_colored):
+    if not (session.is_interactive and session.is_colored):
         yield
         return
     from rich.console import Console  # noqa: PLC0415  # Takes 80 ms to import.
@@ -96,7 +98,7 @@ def _spinner(session: Session) -> Iterator[None]:
         yield
 
 
-def interrupted() -> int:
+def report_interrupt() -> int:
     """Tell the user that Ctrl-C undid nothing, and return the exit code."""
-    say("interrupted; cluster operations continue. To wait again: clusterctl wait")
+    inform("interrupted; cluster operations continue. To wait again: clusterctl wait")
     return int(Exit.INTERRUPTED)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from clusterd.cli.skeletons import skeleton
+from clusterd.cli.agent_templates import agent_template
 from clusterd.ocf.testing.subject import Subject
 from tests.agents.runner import AGENTS
 
@@ -62,7 +62,7 @@ def written(folder: Path, text: str, name: str = "Shop") -> Path:
 )
 def test_what_we_write_for_beginners_passes(language: str, tmp_path: Path) -> None:
     """All of it."""
-    code, told = judged(written(tmp_path, skeleton(language, "Shop")))
+    code, told = judged(written(tmp_path, agent_template(language, "Shop")))
 
     assert code == 0, told
 
@@ -137,8 +137,8 @@ def test_each_fault_has_a_test_that_finds_it(
     old: str, new: str, test: str, tmp_path: Path
 ) -> None:
     """A kit that passes everything would be worth nothing."""
-    broken = skeleton("shell", "Shop").replace(old, new)
-    assert broken != skeleton("shell", "Shop")
+    broken = agent_template("shell", "Shop").replace(old, new)
+    assert broken != agent_template("shell", "Shop")
 
     code, told = judged(written(tmp_path, broken), "-k", test)
 
@@ -158,7 +158,7 @@ def test_an_agent_that_prints_megabytes_does_not_stop(tmp_path: Path) -> None:
 
 def test_an_agent_that_hangs_gets_the_time_it_advises(tmp_path: Path) -> None:
     """And is then killed as a cluster does it, whatever it traps."""
-    text = skeleton("shell", "Shop")
+    text = agent_template("shell", "Shop")
     hanging = text.replace("runs && return 0", "trap '' TERM; sleep 60", 1)
     limit = 'name="start" timeout="'
     before, found, after = hanging.partition(limit)

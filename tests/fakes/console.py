@@ -12,7 +12,7 @@ from clusterd.cli.main import run
 
 
 @dataclass(frozen=True, slots=True)
-class Said:
+class CommandResult:
     """The exit code and output of one command."""
 
     code: int
@@ -20,17 +20,17 @@ class Said:
     stderr: str
 
 
-def console(socket: str, home: Path, *lines: str) -> list[Said]:
+def console(socket: str, home: Path, *lines: str) -> list[CommandResult]:
     """Run command lines, given without the leading `clusterctl`, in order."""
     with _environment(CLUSTERD_SOCKET=socket, XDG_STATE_HOME=str(home), USER="alice"):
-        return [_said(shlex.split(each)) for each in lines]
+        return [_run_command(shlex.split(each)) for each in lines]
 
 
-def _said(words: list[str]) -> Said:
+def _run_command(words: list[str]) -> CommandResult:
     out, err = io.StringIO(), io.StringIO()
     with redirect_stdout(out), redirect_stderr(err):
         code = run(words)
-    return Said(code, out.getvalue(), err.getvalue())
+    return CommandResult(code, out.getvalue(), err.getvalue())
 
 
 @contextmanager

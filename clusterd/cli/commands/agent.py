@@ -10,18 +10,24 @@ import click
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.agent_options import local_options
-from clusterd.cli.agents_here import agent_called, described, folders_of, metadata_of
+from clusterd.cli.agent_templates import agent_template
+from clusterd.cli.click_types import Group
 from clusterd.cli.commands.agent_checks import lint, validate
 from clusterd.cli.commands.agent_run import run, trace
-from clusterd.cli.options import FORMATS, UsageFault, complete_agents
-from clusterd.cli.picture import EMPTY, Cell, Picture, line, table
+from clusterd.cli.layout import BLANK_LINE, Cell, Lines, line, table
+from clusterd.cli.local_agents import (
+    read_all_metadata,
+    read_metadata,
+    resolve_agent,
+    search_path,
+)
+from clusterd.cli.options import FORMATS, complete_agents
 from clusterd.cli.session import Session
-from clusterd.cli.skeletons import skeleton
-from clusterd.cli.verb import Noun
+from clusterd.errors import CommandLineError
 from clusterd.host.agent_metadata import list_all_agents
 from clusterd.model.agent import AgentMetadata, AgentName
 
-_NAME = re.compile(r"[A-Za-z][A-Za-z0-9_]*")
+_AGENT_NAME = re.compile(r"[A-Za-z][A-Za-z0-9_]*")
 
 
 class AgentParameterDocument(TypedDict):
@@ -57,7 +63,7 @@ class AgentDocument(TypedDict):
     release: str
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def agent() -> None:
     """List, run, check and create resource agents. Needs no cluster.
 
@@ -85,20 +91,20 @@ def list_agents(session: Session, pattern: str, directories: tuple[str, ...]) ->
       clusterctl agent list 'ocf:clusterd:*'
       clusterctl agent list '*sql*'
     """
-    path = folders_of(directories)
-    names = [each for each in list_all_agents(path) if _fits(each, pattern)]
+    path = search_path(directories)
+    names = [each for each in list_all_agents(path) if _matches(each, pattern)]
     if session.output == "name":
         for each in names:
             session.write(str(each))
         return int(Exit.DONE)
-    found = described(names, path)
-    if session.is_data:
-        session.items(AgentDocument, [_document(each) for each in found])
+    found = read_all_metadata(names, path)
+    if session.is_data_output:
+        session.print_list(AgentDocument, [_document(each) for each in found])
     elif not found:
-        session.say(f"no agent matches {pattern}")
+        session.inform(f"no agent matches {pattern}")
     else:
         rows = [(str(each.name), each.version, each.summary) for each in found]
-        session.tabulate(("AGENT", "VERSION", "DESCRIPTION"), rows)
+        session.print_table(("AGENT", "VERSION", "DESCRIPTION"), rows)
     return int(Exit.DONE)
 
 
@@ -113,16 +119,16 @@ def show(session: Session, name: str, directories: tuple[str, ...]) -> int:
       clusterctl agent show systemd:nginx
       clusterctl agent show ./MyAgent
     """
-    with agent_called(name, folders_of(directories)) as agent:
-        found = _document(metadata_of(agent))
-    if session.is_data:
-        session.data(AgentDocument, found)
+    with resolve_agent(name, search_path(directories)) as agent:
+        found = _document(read_metadata(agent))
+    if session.is_data_output:
+        session.print_document(AgentDocument, found)
     else:
-        session.draw(_picture(found, session.table_width))
+        session.print_lines(_render_agent(found, session.table_width))
     return int(Exit.DONE)
 
 
-def _fits(name: AgentName, pattern: str) -> bool:
+def _matches(name: AgentName, pattern: str) -> bool:
     whole = str(name) if ":" in pattern else name.type
     return fnmatch.fnmatchcase(whole, pattern)
 
@@ -158,7 +164,7 @@ def _document(metadata: AgentMetadata) -> AgentDocument:
     }
 
 
-def _picture(agent: AgentDocument, width: int | None) -> Picture:
+def _render_agent(agent: AgentDocument, width: int | None) -> Lines:
     parameters: list[tuple[Cell, ...]] = [
         (
             each["name"],
@@ -182,9 +188,9 @@ def _picture(agent: AgentDocument, width: int | None) -> Picture:
         line(f"{agent['name']} {agent['version']}".rstrip()),
         line(agent["summary"]),
         *([line(f"Release class: {release}")] if release else []),
-        EMPTY,
+        BLANK_LINE,
         *table(("PARAMETER", "KIND", "DEFAULT", "DESCRIPTION"), parameters, width),
-        EMPTY,
+        BLANK_LINE,
         *table(("OPERATION", "TIMEOUT", "INTERVAL", "ROLE"), operations, width),
     )
 
@@ -206,15 +212,17 @@ def new(path: str, language: str) -> int:
       clusterctl agent new /usr/lib/ocf/resource.d/acme/Shop --language shell
     """
     file = Path(path)
-    if not _NAME.fullmatch(file.name):
-        raise UsageFault(f"invalid agent name `{file.name}`: use letters, digits and _")
+    if not _AGENT_NAME.fullmatch(file.name):
+        raise CommandLineError(
+            f"invalid agent name `{file.name}`: use letters, digits and _"
+        )
     try:
         with file.open("x", encoding="utf-8") as stream:
-            stream.write(skeleton(language, file.name))
+            stream.write(agent_template(language, file.name))
         file.chmod(0o755)
     except OSError as error:
         why = f"{path}: {(error.strerror or str(error)).lower()}"
         raise ApiError(Fault(code="E-AGENT", text=why, exit=Exit.CONFLICT)) from error
     shown = path if "/" in path else f"./{path}"
-    Session().say(f"next: clusterctl agent lint {shown} --lifecycle")
+    Session().inform(f"next: clusterctl agent lint {shown} --lifecycle")
     return int(Exit.DONE)

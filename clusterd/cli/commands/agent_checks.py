@@ -10,20 +10,26 @@ from clusterd.agents.ocf import CHECK_LEVEL
 from clusterd.agents.validation import validate_parameters
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
+from clusterd.assignments import parse_assignments
 from clusterd.cli.agent_lint import lint_agent
-from clusterd.cli.agent_options import local_options, pairs, parameter_options
-from clusterd.cli.agents_here import AgentHere, agent_called, folders_of, metadata_of
+from clusterd.cli.agent_options import local_options, parameter_options
+from clusterd.cli.click_types import Command
+from clusterd.cli.layout import BLANK_LINE, Line, Lines, Span, Style, line
+from clusterd.cli.local_agents import (
+    LocalAgent,
+    read_metadata,
+    resolve_agent,
+    search_path,
+)
 from clusterd.cli.options import complete_agents
-from clusterd.cli.picture import EMPTY, Ink, Line, Picture, Span, line
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Verb
 from clusterd.host.runner_client import RunnerSettings
 from clusterd.host.standalone_run import StandaloneResult, run_standalone
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import Operation
 
-_LIMIT = 60.0
+_VALIDATE_TIMEOUT = 60.0
 
 
 class AgentValidationDocument(TypedDict):
@@ -48,7 +54,7 @@ class AgentLintDocument(TypedDict):
     findings: list[FindingDocument]
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("name", metavar="AGENT", shell_complete=complete_agents)
 @parameter_options
 @click.option(
@@ -70,23 +76,25 @@ def validate(
       clusterctl agent validate ocf:clusterd:VIP ip=10.0.0.9
       clusterctl agent validate ocf:heartbeat:IPaddr2 ip=10.0.0.9 --level 10
     """
-    params = pairs((*param_args, *param_options))
-    with agent_called(name, folders_of(directories)) as agent:
-        metadata = metadata_of(agent)
+    params = parse_assignments((*param_args, *param_options))
+    with resolve_agent(name, search_path(directories)) as agent:
+        metadata = read_metadata(agent)
         problems = validate_parameters(metadata, params)
         if problems:
             message = "; ".join(each.text for each in problems)
-            raise ApiError(_fault(agent, message))
+            raise ApiError(_validation_error(agent, message))
         if metadata.supports("validate-all"):
-            _ask(agent, params, level)
-    if session.is_data:
-        session.data(AgentValidationDocument, {"agent": str(agent.name), "ok": True})
+            _run_validate_all(agent, params, level)
+    if session.is_data_output:
+        session.print_document(
+            AgentValidationDocument, {"agent": str(agent.name), "ok": True}
+        )
     else:
         session.write(f"{agent.name}: valid")
     return int(Exit.DONE)
 
 
-def _ask(agent: AgentHere, params: dict[str, str], level: int) -> None:
+def _run_validate_all(agent: LocalAgent, params: dict[str, str], level: int) -> None:
     """Run `validate-all`; raises AnswerFault with the agent's reason if it fails."""
     operation = Operation(
         operation_id="validate",
@@ -94,25 +102,27 @@ def _ask(agent: AgentHere, params: dict[str, str], level: int) -> None:
         session=0,
         instance=InstanceName(agent.name.type),
         operation="validate-all",
-        timeout=_LIMIT,
+        timeout=_VALIDATE_TIMEOUT,
         agent=str(agent.name),
         params={**params, CHECK_LEVEL: str(level)},
     )
-    run = run_standalone(operation, RunnerSettings(agent_directories=agent.folders))
+    run = run_standalone(operation, RunnerSettings(agent_directories=agent.directories))
     result = run.result
     is_unimplemented = result.code is ExitCode.UNIMPLEMENTED
     if result.outcome is Outcome.DONE and (not result.code or is_unimplemented):
         return
-    reason = result.reason or _last_words(run) or result.code.name.lower()
-    raise ApiError(_fault(agent, f"validate-all returned {int(result.code)}: {reason}"))
+    reason = result.reason or _last_output_line(run) or result.code.name.lower()
+    raise ApiError(
+        _validation_error(agent, f"validate-all returned {int(result.code)}: {reason}")
+    )
 
 
-def _last_words(run: StandaloneResult) -> str:
+def _last_output_line(run: StandaloneResult) -> str:
     lines = (run.stderr or run.stdout).strip().splitlines()
     return lines[-1] if lines else ""
 
 
-def _fault(agent: AgentHere, text: str) -> Fault:
+def _validation_error(agent: LocalAgent, text: str) -> Fault:
     return Fault(
         code="E-AGENT",
         text=f"{agent.name.type}: {text}.",
@@ -121,7 +131,7 @@ def _fault(agent: AgentHere, text: str) -> Fault:
     )
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("name", metavar="AGENT", shell_complete=complete_agents)
 @parameter_options
 @click.option(
@@ -147,21 +157,21 @@ def lint(
       clusterctl agent lint ./MyAgent port=8080
       clusterctl agent lint ./MyAgent port=8080 --lifecycle
     """
-    params = pairs((*param_args, *param_options))
-    with agent_called(name, folders_of(directories)) as agent:
+    params = parse_assignments((*param_args, *param_options))
+    with resolve_agent(name, search_path(directories)) as agent:
         found = lint_agent(agent, params, lifecycle=lifecycle)
     errors = sum(each.weight is Weight.ERROR for each in found)
-    if session.is_data:
-        findings = list(map(_data, found))
-        session.data(
+    if session.is_data_output:
+        findings = list(map(_finding_document, found))
+        session.print_document(
             AgentLintDocument, {"agent": str(agent.name), "findings": findings}
         )
     else:
-        session.draw(_picture(agent, found, errors))
+        session.print_lines(_render_findings(agent, found, errors))
     return int(Exit.NO if errors else Exit.DONE)
 
 
-def _data(finding: Finding) -> FindingDocument:
+def _finding_document(finding: Finding) -> FindingDocument:
     return {
         "weight": finding.weight.value,
         "line": finding.line,
@@ -169,10 +179,10 @@ def _data(finding: Finding) -> FindingDocument:
     }
 
 
-def _picture(agent: AgentHere, found: list[Finding], errors: int) -> Picture:
+def _render_findings(agent: LocalAgent, found: list[Finding], errors: int) -> Lines:
     advice = len(found) - errors
     head = f"{agent.name}: {_count(errors, 'error')}, {_count(advice, 'hint')}"
-    lines = [line(head), *([EMPTY] if found else []), *map(_finding_line, found)]
+    lines = [line(head), *([BLANK_LINE] if found else []), *map(_finding_line, found)]
     return tuple(lines)
 
 
@@ -181,6 +191,6 @@ def _count(number: int, what: str) -> str:
 
 
 def _finding_line(finding: Finding) -> Line:
-    style = Ink.BAD if finding.weight is Weight.ERROR else Ink.WARN
+    style = Style.BAD if finding.weight is Weight.ERROR else Style.WARN
     place = f" line {finding.line} of the metadata:" if finding.line else ""
     return line("  ", Span(finding.weight.value, style), f"{place} {finding.text}")

@@ -11,31 +11,32 @@ from clusterd.agents.fence import TARGET
 from clusterd.agents.ocf import CHECK_LEVEL
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit
-from clusterd.cli.agent_options import (
-    limit_option,
-    local_options,
-    pairs,
-    parameter_options,
+from clusterd.assignments import parse_assignments
+from clusterd.cli.agent_options import local_options, parameter_options, timeout_option
+from clusterd.cli.agent_tracing import trace_agent
+from clusterd.cli.click_types import Command
+from clusterd.cli.layout import BLANK_LINE, Line, Lines, Span, Style, line
+from clusterd.cli.local_agents import (
+    LocalAgent,
+    read_metadata,
+    resolve_agent,
+    search_path,
 )
-from clusterd.cli.agents_here import AgentHere, agent_called, folders_of, metadata_of
-from clusterd.cli.commands.agent_trace import tracing
 from clusterd.cli.options import Duration, complete_agents
-from clusterd.cli.picture import EMPTY, Ink, Line, Picture, Span, line
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Verb
 from clusterd.host.runner_client import RunnerSettings
 from clusterd.host.standalone_run import StandaloneResult, run_standalone
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import Operation
 
-DEFAULT_LIMIT = 20.0
+DEFAULT_TIMEOUT = 20.0
 """Seconds, if neither the user nor the agent's metadata gives a timeout."""
 _ACTIVE = (ExitCode.SUCCESS, ExitCode.DEGRADED)
 _PROMOTED = (ExitCode.PROMOTED, ExitCode.PROMOTED_DEGRADED)
 HIDDEN = "(hidden: --show-secrets)"
-_SUSPICIOUS = ("passw", "secret", "token", "credential")
-_SHORT = 4
+_SECRET_NAME_PARTS = ("passw", "secret", "token", "credential")
+_MIN_MASKED_LENGTH = 4
 """Shorter values are not masked in free text: they would match too often."""
 
 
@@ -81,7 +82,7 @@ def run_options(function: "click.decorators.FC") -> "click.decorators.FC":
     for option in (
         click.option("--meta", multiple=True, metavar="NAME=VALUE",
                      help="Meta attribute, such as clone_max=2."),
-        limit_option,
+        timeout_option,
         click.option("--node", metavar="NAME", help="Node name.  [default: this host]"),
         click.option("--instance", metavar="NAME",
                      help="Resource name.  [default: the agent's type]"),
@@ -98,7 +99,7 @@ def run_options(function: "click.decorators.FC") -> "click.decorators.FC":
     return function
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("name", metavar="AGENT", shell_complete=complete_agents)
 @click.argument("action")
 @parameter_options
@@ -117,13 +118,13 @@ def run(session: Session, **options: Unpack[RunOptions]) -> int:
       clusterctl agent run mysql monitor test_passwd=@secret --timeout 2min
       clusterctl agent run fence:fence_ipmilan status ip=10.0.0.9 --target node2
     """
-    with agent_called(options["name"], folders_of(options["directories"])) as agent:
-        agent_run = _carried_out(agent, options)
-        _tell(session, agent, options, agent_run)
-    return exit_of(agent_run)
+    with resolve_agent(options["name"], search_path(options["directories"])) as agent:
+        agent_run = _run_action(agent, options)
+        _print_result(session, agent, options, agent_run)
+    return _exit_code(agent_run)
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("name", metavar="AGENT", shell_complete=complete_agents)
 @click.argument("action")
 @parameter_options
@@ -140,16 +141,16 @@ def trace(session: Session, **options: Unpack[RunOptions]) -> int:
       clusterctl agent trace ./MyAgent start port=8080 2>trace
     """
     with (
-        agent_called(options["name"], folders_of(options["directories"])) as agent,
-        tracing(agent) as traced,
+        resolve_agent(options["name"], search_path(options["directories"])) as agent,
+        trace_agent(agent) as traced,
     ):
-        agent_run = _carried_out(traced.agent, options)
-        session.say(traced.text())
-        _tell(session, agent, options, agent_run)
-    return exit_of(agent_run)
+        agent_run = _run_action(traced.agent, options)
+        session.inform(traced.read_trace())
+        _print_result(session, agent, options, agent_run)
+    return _exit_code(agent_run)
 
 
-def exit_of(agent_run: StandaloneResult) -> int:
+def _exit_code(agent_run: StandaloneResult) -> int:
     """Map the agent's result to the exit code of the command."""
     result = agent_run.result
     if result.outcome is Outcome.TIMEOUT:
@@ -164,17 +165,17 @@ def exit_of(agent_run: StandaloneResult) -> int:
     return int(Exit.DONE if is_good else Exit.REFUSED)
 
 
-def operation_of(agent: AgentHere, options: RunOptions) -> Operation:
+def _build_operation(agent: LocalAgent, options: RunOptions) -> Operation:
     """Build the operation that the coordinator would send for these options."""
-    params = pairs((*options["param_args"], *options["param_options"]))
+    params = parse_assignments((*options["param_args"], *options["param_options"]))
     if options["level"] is not None:
         params[CHECK_LEVEL] = str(options["level"])
-    meta = pairs(options["meta"])
+    meta = parse_assignments(options["meta"])
     if options["target"] is not None:
         meta[TARGET] = options["target"]
     if options["action"] != "monitor" or options["interval"]:
         meta.setdefault("name", options["action"])
-    timeout = options["timeout"] or _advised(agent, options["action"])
+    timeout = options["timeout"] or _advertised_timeout(agent, options["action"])
     return Operation(
         operation_id="by-hand",
         node=NodeName(options["node"] or socket.gethostname()),
@@ -189,42 +190,47 @@ def operation_of(agent: AgentHere, options: RunOptions) -> Operation:
     )
 
 
-def _advised(agent: AgentHere, action: str) -> float:
+def _advertised_timeout(agent: LocalAgent, action: str) -> float:
     """Return the action's timeout from the metadata, or else the default."""
     if action == "meta-data":
-        return DEFAULT_LIMIT
+        return DEFAULT_TIMEOUT
     try:
-        metadata = metadata_of(agent)
+        metadata = read_metadata(agent)
     except ApiError:
-        return DEFAULT_LIMIT
+        return DEFAULT_TIMEOUT
     timeouts = [
         e.timeout for e in metadata.operations if e.name == action and e.timeout
     ]
-    return max(timeouts, default=DEFAULT_LIMIT)
+    return max(timeouts, default=DEFAULT_TIMEOUT)
 
 
-def _carried_out(agent: AgentHere, options: RunOptions) -> StandaloneResult:
-    settings = RunnerSettings(agent_directories=agent.folders)
-    return run_standalone(operation_of(agent, options), settings)
+def _run_action(agent: LocalAgent, options: RunOptions) -> StandaloneResult:
+    settings = RunnerSettings(agent_directories=agent.directories)
+    return run_standalone(_build_operation(agent, options), settings)
 
 
-def _tell(
-    session: Session, agent: AgentHere, options: RunOptions, agent_run: StandaloneResult
+def _print_result(
+    session: Session,
+    agent: LocalAgent,
+    options: RunOptions,
+    agent_run: StandaloneResult,
 ) -> None:
-    params = pairs((*options["param_args"], *options["param_options"]))
+    params = parse_assignments((*options["param_args"], *options["param_options"]))
     if params and not options["show_secrets"]:
-        agent_run = veiled(agent_run, params, secret_names(agent, params))
+        agent_run = _mask_secrets(agent_run, params, _secret_names(agent, params))
     environment = (
         dict(sorted(agent_run.environment.items())) if options["environment"] else {}
     )
-    if session.is_data:
-        session.data(AgentRunDocument, _document(agent, agent_run, environment))
+    if session.is_data_output:
+        session.print_document(
+            AgentRunDocument, _document(agent, agent_run, environment)
+        )
     else:
-        session.draw(_picture(agent, agent_run, environment))
+        session.print_lines(_render_run(agent, agent_run, environment))
 
 
 def _document(
-    agent: AgentHere, agent_run: StandaloneResult, environment: dict[str, str]
+    agent: LocalAgent, agent_run: StandaloneResult, environment: dict[str, str]
 ) -> AgentRunDocument:
     result = agent_run.result
     document: AgentRunDocument = {
@@ -246,11 +252,11 @@ def _document(
     return document
 
 
-def _picture(
-    agent: AgentHere, agent_run: StandaloneResult, environment: dict[str, str]
-) -> Picture:
+def _render_run(
+    agent: LocalAgent, agent_run: StandaloneResult, environment: dict[str, str]
+) -> Lines:
     result = agent_run.result
-    style = Ink.GOOD if exit_of(agent_run) == Exit.DONE else Ink.BAD
+    style = Style.GOOD if _exit_code(agent_run) == Exit.DONE else Style.BAD
     meaning = result.code.name.lower().replace("_", " ")
     outcome = f"{result.outcome.value}, {int(result.code)} ({meaning})"
     head = line(
@@ -272,30 +278,30 @@ def _block(title: str, text: str) -> tuple[Line, ...]:
     lines = text.rstrip("\n").splitlines()
     if not lines:
         return ()
-    return (EMPTY, line(f"{title}:"), *(line("  ", each) for each in lines))
+    return (BLANK_LINE, line(f"{title}:"), *(line("  ", each) for each in lines))
 
 
-def secret_names(agent: AgentHere, params: Mapping[str, str]) -> frozenset[str]:
+def _secret_names(agent: LocalAgent, params: Mapping[str, str]) -> frozenset[str]:
     """Return the parameters that are marked private or are named like a secret."""
     try:
-        private = {e.name for e in metadata_of(agent).parameters if e.private}
+        private = {e.name for e in read_metadata(agent).parameters if e.private}
     except ApiError:
         private = set()
-    named = {e for e in params if any(word in e.lower() for word in _SUSPICIOUS)}
+    named = {e for e in params if any(word in e.lower() for word in _SECRET_NAME_PARTS)}
     return frozenset((private | named) & params.keys())
 
 
-def veiled(
+def _mask_secrets(
     done: StandaloneResult, params: Mapping[str, str], names: frozenset[str]
 ) -> StandaloneResult:
     """Return the run with the values of the parameters in `names` masked."""
     values = sorted((params[name] for name in names), key=len, reverse=True)
-    maskable = [each for each in values if len(each) >= _SHORT]
+    maskable = [each for each in values if len(each) >= _MIN_MASKED_LENGTH]
     return replace(
         done,
-        stdout=_struck(done.stdout, maskable),
-        stderr=_struck(done.stderr, maskable),
-        result=replace(done.result, reason=_struck(done.result.reason, maskable)),
+        stdout=_mask_values(done.stdout, maskable),
+        stderr=_mask_values(done.stderr, maskable),
+        result=replace(done.result, reason=_mask_values(done.result.reason, maskable)),
         environment={
             name: HIDDEN if name.removeprefix("OCF_RESKEY_") in names else value
             for name, value in done.environment.items()
@@ -303,7 +309,7 @@ def veiled(
     )
 
 
-def _struck(text: str, values: list[str]) -> str:
+def _mask_values(text: str, values: list[str]) -> str:
     for each in values:
         text = text.replace(each, HIDDEN)
     return text

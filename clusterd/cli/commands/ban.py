@@ -5,21 +5,21 @@ from typing import Unpack
 import click
 
 from clusterd.api.protocol import Json
-from clusterd.cli.changing import Manner, MannerOptions, carry_out, manner_of
-from clusterd.cli.commands.standby import end_of
+from clusterd.cli.changes import ChangeMode, ChangeOptions, change_mode, run_change
+from clusterd.cli.click_types import Command
 from clusterd.cli.options import (
-    changing_options,
+    change_options,
     complete_nodes,
     complete_resources,
+    expiry_options,
     message_option,
     session_options,
-    until_options,
 )
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Verb
+from clusterd.options import expiry_time
 
 
-class HoldOptions(MannerOptions):
+class HoldOptions(ChangeOptions):
     """The options of `ban` and `pin`."""
 
     message: str
@@ -27,15 +27,15 @@ class HoldOptions(MannerOptions):
     until: str | None
 
 
-def _holding(command_name: str, help_text: str) -> click.Command:
+def _hold_command(command_name: str, help_text: str) -> click.Command:
     """Build the command that sets a ban or a pin."""
 
-    @click.command(cls=Verb, name=command_name, help=help_text)
+    @click.command(cls=Command, name=command_name, help=help_text)
     @click.argument("name", shell_complete=complete_resources)
     @click.argument("node", shell_complete=complete_nodes)
-    @until_options
+    @expiry_options
     @message_option
-    @changing_options
+    @change_options
     @session_options()
     def command(
         session: Session, name: str, node: str, **options: Unpack[HoldOptions]
@@ -44,35 +44,35 @@ def _holding(command_name: str, help_text: str) -> click.Command:
             "resource": name,
             "node": node,
             "message": options["message"],
-            "until_wall": end_of(options["duration"], options["until"]),
+            "until_wall": expiry_time(options["duration"], options["until"]),
         }
         undo = f"clusterctl resource un{command_name} {name} {node}"
-        return carry_out(session, command_name, args, manner_of(options), undo=undo)
+        return run_change(session, command_name, args, change_mode(options), undo=undo)
 
     return command
 
 
-def _releasing(command_name: str, help_text: str) -> click.Command:
+def _release_command(command_name: str, help_text: str) -> click.Command:
     """Build the command that removes a ban or a pin."""
 
-    @click.command(cls=Verb, name=command_name, help=help_text)
+    @click.command(cls=Command, name=command_name, help=help_text)
     @click.argument("name", shell_complete=complete_resources)
     @click.argument("node", required=False, shell_complete=complete_nodes)
-    @changing_options
+    @change_options
     @session_options()
     def command(
         session: Session,
         name: str,
         node: str | None,
-        **mode: Unpack[MannerOptions],
+        **mode: Unpack[ChangeOptions],
     ) -> int:
         args: dict[str, Json] = {"resource": name, "node": node}
-        return carry_out(session, command_name, args, Manner(**mode))
+        return run_change(session, command_name, args, ChangeMode(**mode))
 
     return command
 
 
-ban = _holding(
+ban = _hold_command(
     "ban",
     """Ban resource NAME from NODE until the ban is removed or expires.
 
@@ -83,7 +83,7 @@ ban = _holding(
       clusterctl resource ban db node1 --for 2h
     """,
 )
-unban = _releasing(
+unban = _release_command(
     "unban",
     """Remove the ban of resource NAME from NODE, or from all nodes.
 
@@ -91,7 +91,7 @@ unban = _releasing(
       clusterctl resource unban db node1
     """,
 )
-pin = _holding(
+pin = _hold_command(
     "pin",
     """Keep resource NAME on NODE for as long as it can run there.
 
@@ -101,7 +101,7 @@ pin = _holding(
       clusterctl resource pin db node1 --until 06:00 -m "import runs there"
     """,
 )
-unpin = _releasing(
+unpin = _release_command(
     "unpin",
     """Remove the pin of resource NAME, so that it is placed normally.
 

@@ -5,28 +5,28 @@ from typing import Unpack
 
 import click
 
-from clusterd.cli.agent_options import pairs
+from clusterd.assignments import parse_assignments
+from clusterd.cli.click_types import Group
 from clusterd.cli.commands.resource import show
-from clusterd.cli.listing import list_section
-from clusterd.cli.options import (
-    FORMATS,
-    UsageFault,
-    complete_resources,
-    session_options,
+from clusterd.cli.config_changes import (
+    ConfigEditOptions,
+    config_edit_options,
+    edit_config,
 )
-from clusterd.cli.rewriting import WritingOptions, rewrite, writing_options
+from clusterd.cli.config_listing import list_section
+from clusterd.cli.options import FORMATS, complete_resources, session_options
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Noun
 from clusterd.config.editing.assignments import Edit, Put, field_edits, table
 from clusterd.config.editing.edits import plain_of
 from clusterd.config.editing.objects import exists_unchanged, path_of, remove_object
 from clusterd.config.emitter import Block, Flow, Items, Tree, quoted
 from clusterd.config.schema import SHAPES
+from clusterd.errors import CommandLineError
 
 _FIELDS = click.argument("fields", nargs=-1, metavar="[FIELD=VALUE]...")
 
 
-class CreateOptions(WritingOptions):
+class CreateOptions(ConfigEditOptions):
     """The options of `create`."""
 
     port: tuple[str, ...]
@@ -35,7 +35,7 @@ class CreateOptions(WritingOptions):
     engine_options: str
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def bundle() -> None:
     """Manage bundles, which run replicas of a container image.
 
@@ -77,7 +77,7 @@ def list_bundles(session: Session) -> int:
     "--options", "engine_options", metavar="TEXT", default="",
     help="Extra options for `podman run` or another container engine.",
 )  # fmt: skip
-@writing_options
+@config_edit_options
 @session_options()
 def create(
     session: Session,
@@ -93,36 +93,38 @@ def create(
       clusterctl bundle create lb haproxy:3.0 --storage /etc/haproxy:/etc/haproxy:ro
       clusterctl bundle create lb haproxy:3.0 --options --network=host --dry-run
     """
-    definition = table(SHAPES["bundle"], {"image": image, **pairs(fields)})
+    definition = table(SHAPES["bundle"], {"image": image, **parse_assignments(fields)})
     assert isinstance(definition, Block), "the short form was not requested"
-    definition = Block((*definition.entries, *_further(options)))
+    definition = Block((*definition.entries, *_option_fields(options)))
 
     def edit(text: str) -> Iterator[Edit]:
         if not exists_unchanged(text, ("bundles", name), plain_of(definition)):
             yield Put(("bundles", name), definition)
 
-    return rewrite(session, edit, options)
+    return edit_config(session, edit, options)
 
 
-def _further(options: CreateOptions) -> Iterator[tuple[str, Tree]]:
+def _option_fields(options: CreateOptions) -> Iterator[tuple[str, Tree]]:
     """Yield the bundle fields that are set by dedicated options."""
     container = {"run-command": options["run"], "options": options["engine_options"]}
     fields = [(key, quoted(value)) for key, value in container.items() if value]
     if fields:
         yield "container", Block(tuple(fields))
     if options["port"]:
-        yield "ports", _items(options["port"], ("port", "internal-port"))
+        yield "ports", _parse_colon_specs(options["port"], ("port", "internal-port"))
     if options["storage"]:
         names = ("source-dir", "target-dir", "options")
-        yield "storage", _items(options["storage"], names, required=2)
+        yield "storage", _parse_colon_specs(options["storage"], names, required=2)
 
 
-def _items(specs: tuple[str, ...], names: tuple[str, ...], required: int = 1) -> Items:
+def _parse_colon_specs(
+    specs: tuple[str, ...], names: tuple[str, ...], required: int = 1
+) -> Items:
     items = []
     for each in specs:
         parts = each.split(":", len(names) - 1)
         if len(parts) < required or not all(parts):
-            raise UsageFault(
+            raise CommandLineError(
                 f"invalid value `{each}`: expected {':'.join(names[:required])}"
             )
         items.append(
@@ -140,14 +142,14 @@ def _items(specs: tuple[str, ...], names: tuple[str, ...], required: int = 1) ->
     metavar="FIELD=VALUE",
     help="Meta attribute for all replicas.",
 )
-@writing_options
+@config_edit_options
 @session_options()
 def update(
     session: Session,
     name: str,
     fields: tuple[str, ...],
     meta: tuple[str, ...],
-    **options: Unpack[WritingOptions],
+    **options: Unpack[ConfigEditOptions],
 ) -> int:
     """Change the settings of bundle NAME; an empty value removes a setting.
 
@@ -158,20 +160,22 @@ def update(
 
     def edit(text: str) -> Iterator[Edit]:
         path = path_of(text, name, "bundles")
-        yield from field_edits(SHAPES["bundle"], path, pairs(fields))
-        yield from field_edits(SHAPES["meta"], (*path, "meta"), pairs(meta))
+        yield from field_edits(SHAPES["bundle"], path, parse_assignments(fields))
+        yield from field_edits(SHAPES["meta"], (*path, "meta"), parse_assignments(meta))
 
-    return rewrite(session, edit, options)
+    return edit_config(session, edit, options)
 
 
 @bundle.command()
 @click.argument("name", shell_complete=complete_resources)
-@writing_options
+@config_edit_options
 @session_options()
-def delete(session: Session, name: str, **options: Unpack[WritingOptions]) -> int:
+def delete(session: Session, name: str, **options: Unpack[ConfigEditOptions]) -> int:
     """Delete bundle NAME and the constraints that refer to it.
 
     Examples:
       clusterctl bundle delete web --dry-run
     """
-    return rewrite(session, lambda text: remove_object(text, name, "bundles"), options)
+    return edit_config(
+        session, lambda text: remove_object(text, name, "bundles"), options
+    )

@@ -4,27 +4,27 @@ from typing import Unpack
 
 import click
 
-from clusterd.cli.changing import Manner, MannerOptions, carry_out
+from clusterd.cli.changes import ChangeMode, ChangeOptions, run_change
+from clusterd.cli.click_types import Command
 from clusterd.cli.options import (
-    changing_options,
+    change_options,
     complete_nodes,
     complete_resources,
     session_options,
 )
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Verb
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("resource", required=False, shell_complete=complete_resources)
 @click.option("--node", help="Only on this node.", shell_complete=complete_nodes)
-@changing_options
+@change_options
 @session_options()
 def cleanup(
     session: Session,
     resource: str | None,
     node: str | None,
-    **options: Unpack[MannerOptions],
+    **options: Unpack[ChangeOptions],
 ) -> int:
     """Clear the failures of RESOURCE, or of all resources, and probe again.
 
@@ -35,4 +35,4 @@ def cleanup(
       clusterctl cleanup haproxy --node node2
     """
     args = {"resource": resource, "node": node}
-    return carry_out(session, "cleanup", args, Manner(**options))
+    return run_change(session, "cleanup", args, ChangeMode(**options))

@@ -5,13 +5,17 @@ from typing import Unpack
 
 import click
 
-from clusterd.cli.agent_options import pairs
+from clusterd.assignments import parse_assignments
+from clusterd.cli.click_types import Group
 from clusterd.cli.commands.resource import show
-from clusterd.cli.listing import list_section
+from clusterd.cli.config_changes import (
+    ConfigEditOptions,
+    config_edit_options,
+    edit_config,
+)
+from clusterd.cli.config_listing import list_section
 from clusterd.cli.options import FORMATS, complete_resources, session_options
-from clusterd.cli.rewriting import WritingOptions, rewrite, writing_options
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Noun
 from clusterd.config.editing.assignments import Edit, Put, field_edits, table
 from clusterd.config.editing.edits import plain_of
 from clusterd.config.editing.objects import exists_unchanged, path_of, remove_object
@@ -20,7 +24,7 @@ from clusterd.config.schema import SHAPES
 _FIELDS = click.argument("fields", nargs=-1, metavar="[FIELD=VALUE]...")
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def clone() -> None:
     """Manage clones, which run a resource or group on several nodes.
 
@@ -50,14 +54,14 @@ def list_clones(session: Session) -> int:
 @click.argument("resource", shell_complete=complete_resources)
 @_FIELDS
 @click.option("--name", help="Name of the clone.  [default: RESOURCE-clone]")
-@writing_options
+@config_edit_options
 @session_options()
 def create(
     session: Session,
     resource: str,
     fields: tuple[str, ...],
     name: str | None,
-    **options: Unpack[WritingOptions],
+    **options: Unpack[ConfigEditOptions],
 ) -> int:
     """Create a clone of RESOURCE.
 
@@ -65,7 +69,9 @@ def create(
       clusterctl clone create haproxy
       clusterctl clone create api max=2 --name two-apis
     """
-    definition = table(SHAPES["clone"], {"resource": resource, **pairs(fields)})
+    definition = table(
+        SHAPES["clone"], {"resource": resource, **parse_assignments(fields)}
+    )
     path = ("clones", name or f"{resource}-clone")
 
     def edit(text: str) -> Iterator[Edit]:
@@ -73,7 +79,7 @@ def create(
         if not exists_unchanged(text, path, plain_of(definition)):
             yield Put(path, definition)
 
-    return rewrite(session, edit, options)
+    return edit_config(session, edit, options)
 
 
 @clone.command()
@@ -85,14 +91,14 @@ def create(
     metavar="FIELD=VALUE",
     help="Meta attribute for all instances.",
 )
-@writing_options
+@config_edit_options
 @session_options()
 def update(
     session: Session,
     name: str,
     fields: tuple[str, ...],
     meta: tuple[str, ...],
-    **options: Unpack[WritingOptions],
+    **options: Unpack[ConfigEditOptions],
 ) -> int:
     """Change the settings of clone NAME; an empty value removes a setting.
 
@@ -103,17 +109,17 @@ def update(
 
     def edit(text: str) -> Iterator[Edit]:
         path = path_of(text, name, "clones")
-        yield from field_edits(SHAPES["clone"], path, pairs(fields))
-        yield from field_edits(SHAPES["meta"], (*path, "meta"), pairs(meta))
+        yield from field_edits(SHAPES["clone"], path, parse_assignments(fields))
+        yield from field_edits(SHAPES["meta"], (*path, "meta"), parse_assignments(meta))
 
-    return rewrite(session, edit, options)
+    return edit_config(session, edit, options)
 
 
 @clone.command()
 @click.argument("name", shell_complete=complete_resources)
-@writing_options
+@config_edit_options
 @session_options()
-def delete(session: Session, name: str, **options: Unpack[WritingOptions]) -> int:
+def delete(session: Session, name: str, **options: Unpack[ConfigEditOptions]) -> int:
     """Delete clone NAME, keeping its resource as a single instance.
 
     To delete the resource as well, use `clusterctl resource delete`.
@@ -121,4 +127,6 @@ def delete(session: Session, name: str, **options: Unpack[WritingOptions]) -> in
     Examples:
       clusterctl clone delete haproxy-clone --dry-run
     """
-    return rewrite(session, lambda text: remove_object(text, name, "clones"), options)
+    return edit_config(
+        session, lambda text: remove_object(text, name, "clones"), options
+    )

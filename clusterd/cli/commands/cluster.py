@@ -8,13 +8,14 @@ from typing import TypedDict, cast
 import click
 
 from clusterd.api.protocol import Exit, Json
-from clusterd.cli.commands.cluster_views import health, info
-from clusterd.cli.durations import clock_text, span_text
-from clusterd.cli.options import Duration, UsageFault, session_options
+from clusterd.cli.click_types import Group
+from clusterd.cli.commands.cluster_health import health, info
+from clusterd.cli.durations import format_clock, format_span
+from clusterd.cli.options import Duration, session_options
 from clusterd.cli.session import Session, now_wall
-from clusterd.cli.verb import Noun
+from clusterd.errors import CommandLineError
 
-JOIN_SECONDS = 30.0
+MEMBERSHIP_TIMEOUT = 30.0
 """Seconds to generate keys, fetch certificates and catch up with the log."""
 
 
@@ -43,7 +44,7 @@ class TokenDocument(TypedDict):
     expires_wall: float
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def cluster() -> None:
     """Create, join, check, stop and upgrade the cluster.
 
@@ -57,8 +58,8 @@ def cluster() -> None:
 
 cluster.add_command(health)
 cluster.add_command(info)
-cluster.borrow(
-    "clusterd.cli.commands.cluster_running",
+cluster.add_lazy_commands(
+    "clusterd.cli.commands.cluster_lifecycle",
     "start",
     "stop",
     "hand-over",
@@ -66,8 +67,8 @@ cluster.borrow(
     "destroy",
     "rename",
 )
-cluster.borrow("clusterd.cli.commands.cluster_key", "key")
-cluster.borrow("clusterd.cli.commands.cluster_upgrade", "upgrade")
+cluster.add_lazy_commands("clusterd.cli.commands.cluster_key", "key")
+cluster.add_lazy_commands("clusterd.cli.commands.cluster_upgrade", "upgrade")
 
 
 @cluster.command()
@@ -101,7 +102,7 @@ def init(
       clusterctl cluster init --address 10.0.0.1 --address 10.1.0.1
     """
     addresses = ",".join(address)
-    if session.is_terminal and cluster_name is None:
+    if session.is_interactive and cluster_name is None:
         cluster_name = click.prompt("Name of the cluster", default="cluster", err=True)
         addresses = addresses or click.prompt(
             "Address at which other nodes reach this one (empty: automatic)",
@@ -113,15 +114,15 @@ def init(
         "address": addresses,
         "timing": timing,
     }
-    response = _slow(session, "cluster-init", args)
+    response = _request_membership_change(session, "cluster-init", args)
     membership = cast("MembershipDocument", response)
-    if session.is_data:
-        session.data(MembershipDocument, membership)
+    if session.is_data_output:
+        session.print_document(MembershipDocument, membership)
         return int(Exit.DONE)
     session.write(f"cluster {membership['cluster']} created on {membership['node']}")
     if membership["fingerprint"]:
         session.write(f"CA fingerprint {membership['fingerprint']}")
-    session.say("To add another node: clusterctl cluster token")
+    session.inform("To add another node: clusterctl cluster token")
     return int(Exit.DONE)
 
 
@@ -154,15 +155,15 @@ def join(
       ssh node1 clusterctl cluster token | clusterctl cluster join -
     """
     args: dict[str, Json] = {
-        "token": _secret(token),
+        "token": _read_token(token),
         "name": name,
         "address": ",".join(address),
         "witness": witness,
     }
-    response = _slow(session, "cluster-join", args)
+    response = _request_membership_change(session, "cluster-join", args)
     joined = cast("MembershipDocument", response)
-    if session.is_data:
-        session.data(MembershipDocument, joined)
+    if session.is_data_output:
+        session.print_document(MembershipDocument, joined)
         return int(Exit.DONE)
     members = ", ".join(joined["members"])
     session.write(f"{joined['node']} joined cluster {joined['cluster']}: {members}")
@@ -189,8 +190,8 @@ def leave(session: Session, override: tuple[str, ...], *, yes: bool) -> int:
       clusterctl cluster leave --yes
     """
     if not yes:
-        if not session.is_terminal:
-            raise UsageFault(
+        if not session.is_interactive:
+            raise CommandLineError(
                 "this node would leave the cluster permanently; pass --yes to confirm"
             )
         click.confirm(
@@ -198,15 +199,17 @@ def leave(session: Session, override: tuple[str, ...], *, yes: bool) -> int:
             abort=True,
             err=True,
         )
-    response = _slow(session, "cluster-leave", {"override": list(override)})
+    response = _request_membership_change(
+        session, "cluster-leave", {"override": list(override)}
+    )
     left = cast("LeaveDocument", response)
-    if session.is_data:
-        session.data(LeaveDocument, left)
+    if session.is_data_output:
+        session.print_document(LeaveDocument, left)
     else:
         session.write(f"{left['node']} left cluster {left['cluster']}")
         if left["alone"]:
             hint = f"clusterctl node remove {left['node']}"
-            session.say(
+            session.inform(
                 f"no other member was notified; if any remain, run there: {hint}"
             )
     return int(Exit.DONE)
@@ -236,26 +239,28 @@ def token(session: Session, valid_for: float, count: int) -> int:
         cast("TokenDocument", session.change("cluster-token", args))
         for _ in range(count)
     ]
-    if session.is_data and count == 1:
-        session.data(TokenDocument, tokens[0])
+    if session.is_data_output and count == 1:
+        session.print_document(TokenDocument, tokens[0])
         return int(Exit.DONE)
-    if session.is_data:
-        session.items(TokenDocument, tokens)
+    if session.is_data_output:
+        session.print_list(TokenDocument, tokens)
         return int(Exit.DONE)
     for each in tokens:
         session.write(each["token"])
     end, now = tokens[0]["expires_wall"], now_wall()
-    at = clock_text(end, now, time.localtime)
-    session.say(f"valid for one join, until {at} ({span_text(end - now)})")
+    at = format_clock(end, now, time.localtime)
+    session.inform(f"valid for one join, until {at} ({format_span(end - now)})")
     return int(Exit.DONE)
 
 
-def _slow(session: Session, method: str, args: dict[str, Json]) -> Json:
-    limit = session.timeout or JOIN_SECONDS
+def _request_membership_change(
+    session: Session, method: str, args: dict[str, Json]
+) -> Json:
+    limit = session.timeout or MEMBERSHIP_TIMEOUT
     return session.client().request(method, args, limit)
 
 
-def _secret(text: str) -> str:
+def _read_token(text: str) -> str:
     """Read the token from stdin or a file if requested, which keeps it out of `ps`."""
     if text == "-":
         return sys.stdin.readline().strip()
@@ -264,4 +269,6 @@ def _secret(text: str) -> str:
     try:
         return Path(text[1:]).read_text().strip()
     except OSError as error:
-        raise UsageFault(f"{text[1:]}: {(error.strerror or '').lower()}") from None
+        raise CommandLineError(
+            f"{text[1:]}: {(error.strerror or '').lower()}"
+        ) from None

@@ -5,11 +5,12 @@ from typing import TypedDict, cast
 import click
 
 from clusterd.api.protocol import Exit
-from clusterd.cli.options import UsageFault, session_options
+from clusterd.cli.click_types import Group
+from clusterd.cli.options import session_options
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Noun
+from clusterd.errors import CommandLineError
 
-ROTATE_SECONDS = 20.0
+ROTATE_TIMEOUT = 20.0
 
 
 class AuthorityDocument(TypedDict):
@@ -19,7 +20,7 @@ class AuthorityDocument(TypedDict):
     users: list[str]
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def key() -> None:
     """Rotate the cluster CA.
 
@@ -45,22 +46,22 @@ def rotate(session: Session, *, yes: bool) -> int:
       clusterctl cluster key rotate --yes
     """
     if not yes:
-        if not session.is_terminal:
-            raise UsageFault(
+        if not session.is_interactive:
+            raise CommandLineError(
                 "remote users would need new access files; pass --yes to confirm"
             )
         question = "Remote users will need new access files. Proceed?"
         click.confirm(question, abort=True, err=True)
-    limit = session.timeout or ROTATE_SECONDS
+    limit = session.timeout or ROTATE_TIMEOUT
     response = cast(
         "AuthorityDocument", session.client().request("rotate-keys", {}, limit)
     )
-    if session.is_data:
-        session.data(AuthorityDocument, response)
+    if session.is_data_output:
+        session.print_document(AuthorityDocument, response)
     else:
         session.write(f"new CA, fingerprint {response['fingerprint']}")
         for each in response["users"]:
-            session.say(
+            session.inform(
                 f"{each} needs a new access file: clusterctl user create {each}"
             )
     return int(Exit.DONE)

@@ -5,10 +5,10 @@ from typing import TypedDict, cast
 import click
 
 from clusterd.api.protocol import Exit
-from clusterd.cli.options import WHOLE, session_options
-from clusterd.cli.picture import EMPTY, line, table
+from clusterd.cli.click_types import DefaultGroup
+from clusterd.cli.layout import BLANK_LINE, line, table
+from clusterd.cli.options import DOCUMENT_FORMATS, session_options
 from clusterd.cli.session import Session
-from clusterd.cli.verb import DefaultNoun
 
 
 class VersionOfNodeDocument(TypedDict):
@@ -38,7 +38,7 @@ class FinalizedDocument(TypedDict):
     version: str
 
 
-@click.group(cls=DefaultNoun)
+@click.group(cls=DefaultGroup)
 def upgrade() -> None:
     """Check and finalize a rolling upgrade.
 
@@ -52,20 +52,22 @@ def upgrade() -> None:
 
 
 @upgrade.command()
-@session_options(*WHOLE)
+@session_options(*DOCUMENT_FORMATS)
 def status(session: Session) -> int:
     """Show each node's version; exit 10 if the upgrade is incomplete.
 
     Examples:
       clusterctl cluster upgrade status
     """
-    state = cast("UpgradeDocument", session.ask("upgrade"))
-    if session.is_data:
-        session.data(UpgradeDocument, state)
+    state = cast("UpgradeDocument", session.query("upgrade"))
+    if session.is_data_output:
+        session.print_document(UpgradeDocument, state)
     else:
         rows = [(each["name"], each["version"] or "?") for each in state["nodes"]]
         advice = _advice(state)
-        session.draw((line(advice), EMPTY, *table(("NODE", "VERSION"), rows)))
+        session.print_lines(
+            (line(advice), BLANK_LINE, *table(("NODE", "VERSION"), rows))
+        )
     is_done = state["finalized"] and not state["behind"]
     return int(Exit.DONE if is_done else Exit.DIFFERS)
 
@@ -89,8 +91,8 @@ def finalize(session: Session) -> int:
       clusterctl cluster upgrade finalize
     """
     result = cast("FinalizedDocument", session.change("upgrade-finalize", {}))
-    if session.is_data:
-        session.data(FinalizedDocument, result)
+    if session.is_data_output:
+        session.print_document(FinalizedDocument, result)
     else:
         already = "" if result["changed"] else " already"
         session.write(f"the upgrade to {result['version']} is{already} finalized")

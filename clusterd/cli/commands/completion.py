@@ -3,15 +3,15 @@
 import click
 from click.shell_completion import get_completion_class
 
+from clusterd.cli.click_types import Command
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Verb
 
 _SHELLS = ("bash", "fish", "zsh")
-_WHOLE_WORDS = "COMP_WORDBREAKS=${COMP_WORDBREAKS//:}\n"
+_BASH_PRELUDE = "COMP_WORDBREAKS=${COMP_WORDBREAKS//:}\n"
 """Stops bash from splitting names such as `clusterd:VIP` at the colon."""
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("shell", type=click.Choice(_SHELLS))
 @click.pass_context
 def completion(ctx: click.Context, shell: str) -> int:
@@ -28,6 +28,6 @@ def completion(ctx: click.Context, shell: str) -> int:
     # script.source() would start bash just to warn about old versions.
     text = script.source_template % script.source_vars()
     if shell == "bash":
-        text = _WHOLE_WORDS + text
+        text = _BASH_PRELUDE + text
     Session().write(text.rstrip("\n"))
     return 0

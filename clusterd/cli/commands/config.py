@@ -13,25 +13,26 @@ from clusterd.api.responses import (
     ConfigVersionDocument,
     ValidationAnswer,
 )
+from clusterd.cli.click_types import Group
 from clusterd.cli.config_files import (
     FileOptions,
-    data_of_file,
     file_argument,
     file_options,
-    text_of_file,
+    read_config_file,
+    read_file,
 )
-from clusterd.cli.options import FORMATS, UsageFault, session_options
+from clusterd.cli.options import FORMATS, session_options
 from clusterd.cli.render.config import (
-    ComparisonDocument,
-    comparison_picture,
-    diagnostics_text,
-    versions_picture,
+    format_diagnostics,
+    render_comparison,
+    render_versions,
 )
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Noun
+from clusterd.errors import CommandLineError
+from clusterd.preview_documents import ComparisonDocument
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def config() -> None:
     """Apply, edit, compare and roll back the configuration.
 
@@ -42,10 +43,10 @@ def config() -> None:
     """
 
 
-_HERE = "clusterd.cli.commands"
-config.borrow(f"{_HERE}.config_edit", "apply", "edit", "rollback")
-config.borrow(f"{_HERE}.config_draft", "draft")
-config.borrow(f"{_HERE}.config_set", "unset", "export", set="set_value")
+_PACKAGE = "clusterd.cli.commands"
+config.add_lazy_commands(f"{_PACKAGE}.config_edit", "apply", "edit", "rollback")
+config.add_lazy_commands(f"{_PACKAGE}.config_draft", "draft")
+config.add_lazy_commands(f"{_PACKAGE}.config_set", "unset", "export", set="set_value")
 
 
 class RemarkDocument(TypedDict):
@@ -75,14 +76,14 @@ def show(session: Session, version: int | None) -> int:
       clusterctl config show > site.yaml
       clusterctl config show --version 12
     """
-    response = session.ask("config-show", {"version": version})
+    response = session.query("config-show", {"version": version})
     shown = cast("ConfigurationAnswer", response)
     if session.output == "json":
-        session.data(ConfigurationAnswer, shown)
+        session.print_document(ConfigurationAnswer, shown)
     elif shown["text"]:
         session.write(shown["text"].rstrip("\n"))
     else:
-        session.say("there is no configuration yet: clusterctl config apply FILE")
+        session.inform("there is no configuration yet: clusterctl config apply FILE")
     return int(Exit.DONE)
 
 
@@ -99,21 +100,23 @@ def validate(session: Session, *, offline: bool, **options: Unpack[FileOptions])
       clusterctl config validate site.yaml
       clusterctl config validate site.yaml --offline -o json
     """
-    text, name = text_of_file(options)
+    text, name = read_config_file(options)
     response = None if offline else _validate_online(session, text, name)
     if response is None:
-        from clusterd.cli.offline import validate_text  # noqa: PLC0415  # Loads yaml.
+        from clusterd.cli.config_validation import (  # noqa: PLC0415  # Loads yaml.
+            validate_text,
+        )
 
         response = validate_text(text, name)
-        session.say(
+        session.inform(
             "agents and their parameters were not checked (no daemon was contacted)"
         )
-    if session.is_data:
-        session.data(ValidationAnswer, response)
+    if session.is_data_output:
+        session.print_document(ValidationAnswer, response)
     else:
-        diagnostics = diagnostics_text(response["diagnostics"])
+        diagnostics = format_diagnostics(response["diagnostics"])
         if diagnostics:
-            session.say(diagnostics)
+            session.inform(diagnostics)
         if response["ok"]:
             session.write(f"{name}: valid")
     return int(Exit.DONE if response["ok"] else Exit.USAGE)
@@ -122,7 +125,7 @@ def validate(session: Session, *, offline: bool, **options: Unpack[FileOptions])
 def _validate_online(session: Session, text: str, name: str) -> ValidationAnswer | None:
     """Return the daemon's result, or None if it is unreachable or denies access."""
     try:
-        response = session.ask("config-validate", {"text": text, "file": name})
+        response = session.query("config-validate", {"text": text, "file": name})
     except ApiError as error:
         if error.fault.exit in (Exit.UNREACHABLE, Exit.FORBIDDEN):
             return None
@@ -143,19 +146,19 @@ def diff(session: Session, version: int | None, **options: Unpack[FileOptions]) 
     """
     args: dict[str, Json] = {"version": version}
     if version is None:
-        args["text"], args["file"] = text_of_file(options)
+        args["text"], args["file"] = read_config_file(options)
     response = cast("ComparisonDocument", session.change("config-diff", args))
-    if session.is_data:
-        session.data(ComparisonDocument, response)
+    if session.is_data_output:
+        session.print_document(ComparisonDocument, response)
     else:
-        diagnostics = diagnostics_text(response["diagnostics"])
+        diagnostics = format_diagnostics(response["diagnostics"])
         if diagnostics:
-            session.say(diagnostics)
+            session.inform(diagnostics)
         if secret := response.get("not_compared"):
-            session.say(f"not compared for role `read`: {', '.join(secret)}")
+            session.inform(f"not compared for role `read`: {', '.join(secret)}")
         if response["ok"]:
-            session.draw(
-                comparison_picture(
+            session.print_lines(
+                render_comparison(
                     response, session.table_width, is_plan=version is None
                 )
             )
@@ -172,14 +175,18 @@ def log(session: Session) -> int:
     Examples:
       clusterctl config log
     """
-    response = cast("dict[str, list[ConfigVersionDocument]]", session.ask("config-log"))
+    response = cast(
+        "dict[str, list[ConfigVersionDocument]]", session.query("config-log")
+    )
     versions = response["versions"]
-    if session.is_data:
-        session.items(ConfigVersionDocument, versions)
+    if session.is_data_output:
+        session.print_list(ConfigVersionDocument, versions)
     elif versions:
-        session.draw(versions_picture(versions, time.localtime, session.table_width))
+        session.print_lines(
+            render_versions(versions, time.localtime, session.table_width)
+        )
     else:
-        session.say("there is no configuration yet: clusterctl config apply FILE")
+        session.inform("there is no configuration yet: clusterctl config apply FILE")
     return int(Exit.DONE)
 
 
@@ -211,33 +218,37 @@ def import_(
       clusterctl config import cib.xml --out site.yaml --report
     """
     # Deferred: these load lxml and yaml.
-    from clusterd.cli.importing import import_text  # noqa: PLC0415
+    from clusterd.cli.config_import import import_text  # noqa: PLC0415
     from clusterd.config.cib.document import SIZE_MAX  # noqa: PLC0415
 
-    data, name = data_of_file(file, file_option, SIZE_MAX)
+    data, name = read_file(file, file_option, SIZE_MAX)
     result = import_text(data, name)
     if result.text is None:
-        session.say(result.trouble)
+        session.inform(result.errors)
         return int(Exit.USAGE)
-    if session.is_data:
+    if session.is_data_output:
         remarks = [
             RemarkDocument(fate=each.disposition.value, line=each.line, text=each.text)
             for each in result.report
         ]
-        session.data(ImportDocument, {"configuration": result.text, "report": remarks})
+        session.print_document(
+            ImportDocument, {"configuration": result.text, "report": remarks}
+        )
     elif out is None:
         session.write(result.text.rstrip("\n"))
     if out is not None:
         _write(out, result.text)
-    for line in result.told(everything=report):
-        session.say(line)
-    if result.trouble:
-        session.say(result.trouble)
-    return int(Exit.USAGE if result.trouble else Exit.DONE)
+    for line in result.report_lines(everything=report):
+        session.inform(line)
+    if result.errors:
+        session.inform(result.errors)
+    return int(Exit.USAGE if result.errors else Exit.DONE)
 
 
 def _write(path: str, text: str) -> None:
     try:
         Path(path).write_text(text, encoding="utf-8")
     except OSError as error:
-        raise UsageFault(f"{path}: {(error.strerror or str(error)).lower()}") from None
+        raise CommandLineError(
+            f"{path}: {(error.strerror or str(error)).lower()}"
+        ) from None

@@ -8,13 +8,19 @@ from click.shell_completion import CompletionItem
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli import drafts
-from clusterd.cli.drafts import Draft, draft_of, in_use
-from clusterd.cli.options import FORMATS, UsageFault, session_options
-from clusterd.cli.rebasing import text_of
-from clusterd.cli.render.config import ComparisonDocument
-from clusterd.cli.rewriting import WritingOptions, compare, submit, writing_options
+from clusterd.cli.click_types import Group
+from clusterd.cli.config_changes import (
+    ConfigEditOptions,
+    config_edit_options,
+    diff_config,
+    submit_config,
+)
+from clusterd.cli.config_rebase import fetch_config
+from clusterd.cli.drafts import Draft, active_draft, load_draft
+from clusterd.cli.options import FORMATS, session_options
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Noun
+from clusterd.errors import CommandLineError
+from clusterd.preview_documents import ComparisonDocument
 
 
 class DraftDocument(TypedDict):
@@ -24,7 +30,7 @@ class DraftDocument(TypedDict):
     base: int
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def draft() -> None:
     """Stage configuration changes in a draft and apply them together.
 
@@ -42,20 +48,22 @@ def draft() -> None:
 def _complete(
     _: click.Context, __: click.Parameter, prefix: str
 ) -> list[CompletionItem]:
-    return [CompletionItem(each) for each in drafts.names() if each.startswith(prefix)]
+    return [
+        CompletionItem(each) for each in drafts.list_names() if each.startswith(prefix)
+    ]
 
 
 _NAME = click.argument("name", required=False, shell_complete=_complete)
 
 
-def _meant(name: str | None) -> Draft:
+def _select_draft(name: str | None) -> Draft:
     """Return the named draft, or else the active one. Raises AnswerFault."""
-    chosen = name or in_use()
+    chosen = name or active_draft()
     if chosen is None:
-        raise UsageFault(
+        raise CommandLineError(
             "no draft is in use; specify its name, or run: clusterctl config draft new"
         )
-    return draft_of(chosen)
+    return load_draft(chosen)
 
 
 @draft.command()
@@ -67,15 +75,15 @@ def new(session: Session, name: str) -> int:
     Examples:
       clusterctl config draft new spring
     """
-    if name in drafts.names():
+    if name in drafts.list_names():
         hint = f"clusterctl config draft use {name}, or drop {name}"
         text = f"draft {name} already exists"
         error = Fault(code="E-EXISTS", text=text, hint=hint, exit=Exit.CONFLICT)
         raise ApiError(error)
-    current = text_of(session)
-    drafts.keep(Draft(name, current["version"], current["text"]))
-    drafts.use(name)
-    session.say(f"Commands now change draft {name}, not the cluster.")
+    current = fetch_config(session)
+    drafts.save_draft(Draft(name, current["version"], current["text"]))
+    drafts.activate(name)
+    session.inform(f"Commands now change draft {name}, not the cluster.")
     return int(Exit.DONE)
 
 
@@ -89,9 +97,9 @@ def use(session: Session, name: str | None) -> int:
       clusterctl config draft use spring
       clusterctl config draft use
     """
-    drafts.use(name)
+    drafts.activate(name)
     target = f"draft {name}, not the cluster" if name else "the cluster"
-    session.say(f"Commands now change {target}.")
+    session.inform(f"Commands now change {target}.")
     return int(Exit.DONE)
 
 
@@ -103,15 +111,15 @@ def list_drafts(session: Session) -> int:
     Examples:
       clusterctl config draft list
     """
-    found = [draft_of(each) for each in drafts.names()]
-    if session.is_data:
+    found = [load_draft(each) for each in drafts.list_names()]
+    if session.is_data_output:
         documents = [DraftDocument(name=e.name, base=e.base) for e in found]
-        session.items(DraftDocument, documents)
+        session.print_list(DraftDocument, documents)
         return int(Exit.DONE)
     if not found:
-        session.say("there are no drafts")
+        session.inform("there are no drafts")
     for each in found:
-        mark = "  (in use)" if each.name == in_use() else ""
+        mark = "  (in use)" if each.name == active_draft() else ""
         session.write(f"{each.name}  from v{each.base}{mark}")
     return int(Exit.DONE)
 
@@ -125,10 +133,10 @@ def diff(session: Session, name: str | None) -> int:
     Examples:
       clusterctl config draft diff
     """
-    selected = _meant(name)
-    response = compare(session, selected.text, f"draft {selected.name}")
-    if session.is_data:
-        session.data(ComparisonDocument, response)
+    selected = _select_draft(name)
+    response = diff_config(session, selected.text, f"draft {selected.name}")
+    if session.is_data_output:
+        session.print_document(ComparisonDocument, response)
     if not response["ok"]:
         return int(Exit.USAGE)
     return int(Exit.DIFFERS if response["changes"] else Exit.DONE)
@@ -136,10 +144,10 @@ def diff(session: Session, name: str | None) -> int:
 
 @draft.command()
 @_NAME
-@writing_options
+@config_edit_options
 @session_options()
 def commit(
-    session: Session, name: str | None, **options: Unpack[WritingOptions]
+    session: Session, name: str | None, **options: Unpack[ConfigEditOptions]
 ) -> int:
     """Apply the draft, merging concurrent changes, and then delete it.
 
@@ -147,10 +155,10 @@ def commit(
       clusterctl config draft commit --dry-run
       clusterctl config draft commit -m "CHG123"
     """
-    selected = _meant(name)
-    code = submit(session, selected.text, selected.base, options)
+    selected = _select_draft(name)
+    code = submit_config(session, selected.text, selected.base, options)
     if code in (Exit.DONE, Exit.INTERRUPTED) and not options["dry_run"]:
-        drafts.drop(selected.name)
+        drafts.delete_draft(selected.name)
     return code
 
 
@@ -163,7 +171,7 @@ def drop(session: Session, name: str | None) -> int:
     Examples:
       clusterctl config draft drop spring
     """
-    selected = _meant(name)
-    drafts.drop(selected.name)
-    session.say(f"Draft {selected.name} deleted. Commands now change the cluster.")
+    selected = _select_draft(name)
+    drafts.delete_draft(selected.name)
+    session.inform(f"Draft {selected.name} deleted. Commands now change the cluster.")
     return int(Exit.DONE)

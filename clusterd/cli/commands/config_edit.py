@@ -7,24 +7,25 @@ import click
 
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Json
-from clusterd.cli.applying import apply_text
-from clusterd.cli.changing import manner_of
-from clusterd.cli.config_files import FileOptions, file_options, text_of_file
-from clusterd.cli.drafts import draft_of, folder, in_use, save
-from clusterd.cli.errors import fault_text
-from clusterd.cli.options import UsageFault, session_options
-from clusterd.cli.rebasing import text_of
-from clusterd.cli.rewriting import (
-    WritingOptions,
-    revise,
-    rewrite,
-    submit,
-    writing_options,
+from clusterd.cli.changes import change_mode
+from clusterd.cli.click_types import Command
+from clusterd.cli.config_apply import apply_text
+from clusterd.cli.config_changes import (
+    ConfigEditOptions,
+    config_edit_options,
+    edit_config,
+    submit_config,
+    update_draft,
 )
+from clusterd.cli.config_files import FileOptions, file_options, read_config_file
+from clusterd.cli.config_rebase import fetch_config
+from clusterd.cli.drafts import active_draft, load_draft, state_directory, write_private
+from clusterd.cli.errors import format_error
+from clusterd.cli.options import session_options
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Verb
+from clusterd.errors import CommandLineError
 
-_FIRST = """\
+_INITIAL_TEXT = """\
 # Every field is in docs/reference/configuration.md
 cluster:
   name: cluster
@@ -36,13 +37,13 @@ resources:
 """
 
 
-class ApplyOptions(FileOptions, WritingOptions):
+class ApplyOptions(FileOptions, ConfigEditOptions):
     """The options of `apply`."""
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @file_options
-@writing_options
+@config_edit_options
 @session_options()
 def apply(session: Session, **options: Unpack[ApplyOptions]) -> int:
     """Replace the configuration with FILE.
@@ -55,20 +56,20 @@ def apply(session: Session, **options: Unpack[ApplyOptions]) -> int:
       clusterctl config apply site.yaml --if-version 14 -m "CHG123"
       clusterctl config apply site.yaml --var vip=203.0.113.10
     """
-    text, name = text_of_file(options)
+    text, name = read_config_file(options)
     args: dict[str, Json] = {
         "text": text,
         "file": name,
         "if_version": options["if_version"],
         "message": options["message"],
     }
-    return apply_text(session, args, manner_of(options), is_whole_file=True)
+    return apply_text(session, args, change_mode(options), is_whole_file=True)
 
 
-@click.command(cls=Verb)
-@writing_options
+@click.command(cls=Command)
+@config_edit_options
 @session_options()
-def edit(session: Session, **options: Unpack[WritingOptions]) -> int:
+def edit(session: Session, **options: Unpack[ConfigEditOptions]) -> int:
     """Edit the configuration in your editor, review the plan and apply it.
 
     If the text has errors, you can edit it again. A text that is not applied is saved
@@ -78,76 +79,84 @@ def edit(session: Session, **options: Unpack[WritingOptions]) -> int:
       clusterctl config edit
       EDITOR=nano clusterctl config edit -m "second address"
     """
-    if not session.is_terminal:
-        raise UsageFault("an editor needs a terminal; use: clusterctl config apply")
-    name = in_use()
+    if not session.is_interactive:
+        raise CommandLineError(
+            "an editor needs a terminal; use: clusterctl config apply"
+        )
+    name = active_draft()
     if name is not None:
-        draft = draft_of(name)
+        draft = load_draft(name)
         base, old = draft.base, draft.text
     else:
-        current = text_of(session, options["if_version"])
+        current = fetch_config(session, options["if_version"])
         base, old = current["version"], current["text"]
-    path = folder() / f"edit-v{base}.yaml"
-    save(path, old or _FIRST)
-    while (text := _edited(path, base)) not in (old, _FIRST):
-        code = _tried(session, name, text, base, options)
+    path = state_directory() / f"edit-v{base}.yaml"
+    write_private(path, old or _INITIAL_TEXT)
+    while (text := _run_editor(path, base)) not in (old, _INITIAL_TEXT):
+        code = _try_apply(session, name, text, base, options)
         if code is not None and not options["dry_run"]:
             path.unlink()
             return code
         if code is not None or not click.confirm(
             "Edit it again?", default=True, err=True
         ):
-            _tell_kept(session, path, base)
+            _report_saved_text(session, path, base)
             return int(Exit.REFUSED if code is None else code)
     path.unlink()
-    session.say("nothing was changed")
+    session.inform("nothing was changed")
     return int(Exit.DONE)
 
 
-def _tried(
-    session: Session, draft: str | None, text: str, base: int, options: WritingOptions
+def _try_apply(
+    session: Session,
+    draft: str | None,
+    text: str,
+    base: int,
+    options: ConfigEditOptions,
 ) -> int | None:
     """Apply the text and return the exit code, or None if it needs more editing."""
     try:
         if draft is not None:
-            code = revise(session, draft_of(draft), text, options)
+            code = update_draft(session, load_draft(draft), text, options)
         else:
-            code = submit(session, text, base, options)
+            code = submit_config(session, text, base, options)
     except ApiError as error:
-        session.say(fault_text(error.fault))
+        session.inform(format_error(error.fault))
         return None
     except click.Abort:
-        session.say("not applied")
+        session.inform("not applied")
         return None
     return None if code == Exit.USAGE else code
 
 
-def _edited(path: Path, base: int) -> str:
+def _run_editor(path: Path, base: int) -> str:
     """Let the user edit the file and return its text."""
     try:
         click.edit(filename=str(path))
     except click.ClickException as error:
         message = f"{error.format_message()}; your text is in {path} (based on v{base})"
-        raise UsageFault(message) from None
+        raise CommandLineError(message) from None
     return path.read_text(encoding="utf-8", errors="surrogateescape")
 
 
-def _tell_kept(session: Session, path: Path, base: int) -> None:
-    session.say(f"Nothing was changed. Your text is in {path}; to apply it:")
-    session.say(f"  clusterctl config apply {path} --if-version {base}")
+def _report_saved_text(session: Session, path: Path, base: int) -> None:
+    session.inform(f"Nothing was changed. Your text is in {path}; to apply it:")
+    session.inform(f"  clusterctl config apply {path} --if-version {base}")
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("version", type=int)
-@writing_options
+@config_edit_options
 @session_options()
-def rollback(session: Session, version: int, **options: Unpack[WritingOptions]) -> int:
+def rollback(
+    session: Session, version: int, **options: Unpack[ConfigEditOptions]
+) -> int:
     """Restore configuration VERSION, as a new version.
 
     Examples:
       clusterctl config log                     list the versions
       clusterctl config rollback 12 --dry-run   preview the change
     """
-    old = text_of(session, version)["text"]
+    old = fetch_config(session, version)["text"]
     options["message"] = options["message"] or f"rollback to v{version}"
-    return rewrite(session, lambda _: old, options)
+    return edit_config(session, lambda _: old, options)

@@ -7,30 +7,38 @@ from typing import Unpack
 import click
 
 from clusterd.api.protocol import Exit
-from clusterd.cli.listing import data_of, text_in_use
-from clusterd.cli.options import UsageFault, session_options
-from clusterd.cli.recreating import canonical_text, commands
-from clusterd.cli.rewriting import WritingOptions, in_words, rewrite, writing_options
+from clusterd.cli.click_types import Command
+from clusterd.cli.config_changes import (
+    ConfigEditOptions,
+    config_edit_options,
+    edit_config,
+    translate_edit_errors,
+)
+from clusterd.cli.config_export import canonical_text, export_commands
+from clusterd.cli.config_listing import node_to_json, working_text
+from clusterd.cli.options import session_options
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Verb
 from clusterd.config.editing.assignments import Drop, Edit, Put, value_of
 from clusterd.config.editing.document import Path, YamlDocument
 from clusterd.config.editing.objects import UnknownObjectError
+from clusterd.errors import CommandLineError
 
 
 def _path(text: str) -> Path:
     parts = text.split("/")
     if not all(parts):
-        raise UsageFault(f"invalid path `{text}`; example: resources/vip/params/ip")
+        raise CommandLineError(
+            f"invalid path `{text}`; example: resources/vip/params/ip"
+        )
     return tuple(parts)
 
 
-@click.command("set", cls=Verb)
+@click.command("set", cls=Command)
 @click.argument("assignments", nargs=-1, required=True, metavar="PATH=VALUE...")
-@writing_options
+@config_edit_options
 @session_options()
 def set_value(
-    session: Session, assignments: tuple[str, ...], **options: Unpack[WritingOptions]
+    session: Session, assignments: tuple[str, ...], **options: Unpack[ConfigEditOptions]
 ) -> int:
     """Set any configuration value by its path; VALUE is one line of YAML.
 
@@ -43,18 +51,20 @@ def set_value(
         for each in assignments:
             key, equals, value = each.partition("=")
             if not equals:
-                raise UsageFault(f"invalid argument `{each}`: expected PATH=VALUE")
+                raise CommandLineError(
+                    f"invalid argument `{each}`: expected PATH=VALUE"
+                )
             yield Put(_path(key), value_of(value))
 
-    return rewrite(session, edit, options)
+    return edit_config(session, edit, options)
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("paths", nargs=-1, required=True, metavar="PATH...")
-@writing_options
+@config_edit_options
 @session_options()
 def unset(
-    session: Session, paths: tuple[str, ...], **options: Unpack[WritingOptions]
+    session: Session, paths: tuple[str, ...], **options: Unpack[ConfigEditOptions]
 ) -> int:
     """Remove any configuration value by its path.
 
@@ -69,10 +79,10 @@ def unset(
                 raise UnknownObjectError("value", each, ())
             yield Drop(path)
 
-    return rewrite(session, edit, options)
+    return edit_config(session, edit, options)
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @session_options("yaml", "json", "commands")
 def export(session: Session) -> int:
     """Print the configuration as canonical YAML, as JSON or as commands.
@@ -83,16 +93,16 @@ def export(session: Session) -> int:
       clusterctl config export -o json
       clusterctl config export -o commands > recreate.sh
     """
-    text = text_in_use(session)
-    with in_words():
+    text = working_text(session)
+    with translate_edit_errors():
         if session.output == "commands":
-            output = "\n".join(commands(text))
+            output = "\n".join(export_commands(text))
         else:
             canonical = canonical_text(text)
             output = canonical.rstrip("\n")
             if session.output == "json":
                 sheet = YamlDocument.of(canonical)
                 # No apiVersion or kind, so that `config apply` accepts it.
-                output = json.dumps(data_of(sheet, sheet.root), indent=2)
+                output = json.dumps(node_to_json(sheet, sheet.root), indent=2)
     session.write(output)
     return int(Exit.DONE)

@@ -10,27 +10,26 @@ from click.shell_completion import CompletionItem
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Json
 from clusterd.api.responses import ConfigVersionDocument
-from clusterd.cli.agent_options import pairs
-from clusterd.cli.listing import text_in_use
+from clusterd.assignments import parse_assignments
+from clusterd.cli.click_types import Group
+from clusterd.cli.config_changes import (
+    ConfigEditOptions,
+    config_edit_options,
+    declare_nodes,
+    edit_config,
+    translate_edit_errors,
+)
+from clusterd.cli.config_listing import working_text
+from clusterd.cli.config_rebase import fetch_config
 from clusterd.cli.options import (
+    DOCUMENT_FORMATS,
     FORMATS,
-    WHOLE,
-    UsageFault,
     complete_nodes,
     complete_resources,
-    completing_session,
+    completion_session,
     session_options,
 )
-from clusterd.cli.rebasing import text_of
-from clusterd.cli.rewriting import (
-    WritingOptions,
-    in_words,
-    listing_nodes,
-    rewrite,
-    writing_options,
-)
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Noun
 from clusterd.config.editing.assignments import Add, Drop, Edit, apply_edits
 from clusterd.config.editing.assignments import table as table_of
 from clusterd.config.editing.constraints import ConstraintEntry
@@ -40,6 +39,7 @@ from clusterd.config.editing.document import EditError, YamlDocument
 from clusterd.config.editing.edits import plain_of
 from clusterd.config.emitter import Block, Items, Tree
 from clusterd.config.schema import SHAPES
+from clusterd.errors import CommandLineError
 
 
 class ConstraintDocument(TypedDict):
@@ -61,7 +61,7 @@ class ConstraintReasonDocument(ConstraintDocument):
     without: list[str] | None
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def constraint() -> None:
     """Manage location, colocation and order constraints.
 
@@ -76,7 +76,7 @@ def _complete(
     ctx: click.Context, _: click.Parameter, prefix: str
 ) -> list[CompletionItem]:
     try:
-        found = listed(text_of(completing_session(ctx))["text"])
+        found = listed(fetch_config(completion_session(ctx))["text"])
     except (ApiError, EditError):
         return []
     names = [name for each in found for name in each.names]
@@ -84,7 +84,7 @@ def _complete(
 
 
 _KINDS = ("order", "colocation", "location", "ticket")
-_MORE = click.argument("extra", nargs=-1, metavar="[SCORE] [FIELD=VALUE]...")
+_EXTRA_FIELDS = click.argument("extra", nargs=-1, metavar="[SCORE] [FIELD=VALUE]...")
 
 
 def _fields(extra: tuple[str, ...], bare: str) -> dict[str, str]:
@@ -92,19 +92,19 @@ def _fields(extra: tuple[str, ...], bare: str) -> dict[str, str]:
     words = [
         each if "=" in each[1:] else f"{bare}={each.lstrip('=')}" for each in extra
     ]
-    return pairs(words)
+    return parse_assignments(words)
 
 
-def _behind(keyword: str, words: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
+def _split_other(keyword: str, words: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
     """Return the second resource and the remaining words; `keyword` is optional."""
     rest = words[1:] if words[0] == keyword else words
     if not rest:
-        raise UsageFault(f"missing resource name after `{keyword}`")
+        raise CommandLineError(f"missing resource name after `{keyword}`")
     return rest[0], rest[1:]
 
 
 def _add(
-    session: Session, kind: str, fields: dict[str, str], options: WritingOptions
+    session: Session, kind: str, fields: dict[str, str], options: ConfigEditOptions
 ) -> int:
     return _add_tree(
         session, kind, table_of(SHAPES[kind], fields, is_short=True), options
@@ -112,20 +112,20 @@ def _add(
 
 
 def _add_tree(
-    session: Session, kind: str, definition: Tree, options: WritingOptions
+    session: Session, kind: str, definition: Tree, options: ConfigEditOptions
 ) -> int:
     """Add a constraint unless an identical one exists."""
 
     def edit(text: str) -> Iterator[Edit]:
         sheet = YamlDocument.of(text)
         if kind == "location":
-            yield from listing_nodes(session, text)
+            yield from declare_nodes(session, text)
         section = sheet.find(("constraints", kind))
         known = section.plain() if section is not None else []
         if not (isinstance(known, list) and plain_of(definition) in known):
             yield Add(("constraints", kind), definition)
 
-    return rewrite(session, edit, options)
+    return edit_config(session, edit, options)
 
 
 @constraint.command("list")
@@ -143,20 +143,20 @@ def list_constraints(session: Session, resource: str | None) -> int:
     """
     found = [
         each
-        for each in listed(text_in_use(session))
+        for each in listed(working_text(session))
         if resource is None or each.is_about(resource)
     ]
-    if session.is_data:
-        session.items(ConstraintDocument, [_data(each) for each in found])
+    if session.is_data_output:
+        session.print_list(ConstraintDocument, [_document(each) for each in found])
     elif found:
         rows = [(each.names[0], each.kind, each.text) for each in found]
-        session.tabulate(("CONSTRAINT", "KIND", "DESCRIPTION"), rows)
+        session.print_table(("CONSTRAINT", "KIND", "DESCRIPTION"), rows)
     else:
-        session.say("no constraints are configured")
+        session.inform("no constraints are configured")
     return int(Exit.DONE)
 
 
-def _data(found: ConstraintEntry) -> ConstraintDocument:
+def _document(found: ConstraintEntry) -> ConstraintDocument:
     fields = cast("Json", found.data)
     return {"names": list(found.names), "type": found.kind, "fields": fields}
 
@@ -165,8 +165,8 @@ def _data(found: ConstraintEntry) -> ConstraintDocument:
 @click.argument("resource", shell_complete=complete_resources)
 @click.argument("word", type=click.Choice(["prefers", "avoids", "requires", "where"]))
 @click.argument("place", metavar="NODE[=SCORE]", shell_complete=complete_nodes)
-@_MORE
-@writing_options
+@_EXTRA_FIELDS
+@config_edit_options
 @session_options()
 def location(
     session: Session,
@@ -174,7 +174,7 @@ def location(
     word: str,
     place: str,
     extra: tuple[str, ...],
-    **options: Unpack[WritingOptions],
+    **options: Unpack[ConfigEditOptions],
 ) -> int:
     """Add a location constraint: RESOURCE prefers, avoids or requires NODE.
 
@@ -211,13 +211,13 @@ def _condition(attribute: str, value: str) -> str:
     "words", nargs=-1, required=True, shell_complete=complete_resources,
     metavar="[with] OTHER [SCORE] [FIELD=VALUE]...",
 )  # fmt: skip
-@writing_options
+@config_edit_options
 @session_options()
 def colocate(
     session: Session,
     resource: str,
     words: tuple[str, ...],
-    **options: Unpack[WritingOptions],
+    **options: Unpack[ConfigEditOptions],
 ) -> int:
     """Run RESOURCE only on the node where OTHER runs.
 
@@ -227,7 +227,7 @@ def colocate(
       clusterctl constraint colocate vip with haproxy-clone
       clusterctl constraint colocate api with cache 50
     """
-    other, extra = _behind("with", words)
+    other, extra = _split_other("with", words)
     fields = {"resource": resource, "with": other, **_fields(extra, "score")}
     return _add(session, "colocation", fields, options)
 
@@ -235,15 +235,15 @@ def colocate(
 @constraint.command()
 @click.argument("resource", shell_complete=complete_resources)
 @click.argument("other", shell_complete=complete_resources)
-@_MORE
-@writing_options
+@_EXTRA_FIELDS
+@config_edit_options
 @session_options()
 def separate(
     session: Session,
     resource: str,
     other: str,
     extra: tuple[str, ...],
-    **options: Unpack[WritingOptions],
+    **options: Unpack[ConfigEditOptions],
 ) -> int:
     """Keep RESOURCE off the node where OTHER runs.
 
@@ -261,13 +261,13 @@ def separate(
     "words", nargs=-1, required=True, shell_complete=complete_resources,
     metavar="[then] THEN [KIND] [FIELD=VALUE]...",
 )  # fmt: skip
-@writing_options
+@config_edit_options
 @session_options()
 def order(
     session: Session,
     first: str,
     words: tuple[str, ...],
-    **options: Unpack[WritingOptions],
+    **options: Unpack[ConfigEditOptions],
 ) -> int:
     """Start FIRST before THEN, and stop them in reverse order.
 
@@ -276,7 +276,7 @@ def order(
       clusterctl constraint order cache then api optional
       clusterctl constraint order db-clone then api first-action=promote
     """
-    then, extra = _behind("then", words)
+    then, extra = _split_other("then", words)
     fields = {"first": first, "then": then, **_fields(extra, "kind")}
     return _add(session, "order", fields, options)
 
@@ -287,13 +287,13 @@ def order(
     "words", nargs=-1, required=True, shell_complete=complete_resources,
     metavar="[FIELD=VALUE]... RESOURCE... [FIELD=VALUE]... [/ RESOURCE...]...",
 )  # fmt: skip
-@writing_options
+@config_edit_options
 @session_options()
-def set_of_many(
+def add_set_constraint(
     session: Session,
     kind: str,
     words: tuple[str, ...],
-    **options: Unpack[WritingOptions],
+    **options: Unpack[ConfigEditOptions],
 ) -> int:
     """Add a constraint on sets of resources; `/` separates the sets.
 
@@ -307,8 +307,8 @@ def set_of_many(
     """
     at = next((n for n, each in enumerate(words) if "=" not in each), len(words))
     if at == len(words):
-        raise UsageFault("specify at least one resource")
-    fields = table_of(SHAPES[kind], pairs(words[:at]))
+        raise CommandLineError("specify at least one resource")
+    fields = table_of(SHAPES[kind], parse_assignments(words[:at]))
     assert isinstance(fields, Block), "the short form was not requested"
     sets = Items(tuple(_sets(words[at:])))
     return _add_tree(session, kind, Block((*fields.entries, ("sets", sets))), options)
@@ -321,16 +321,16 @@ def _sets(words: tuple[str, ...]) -> Iterator[Tree]:
         one, rest = rest[:end], rest[end + 1 :]
         members = [each for each in one if "=" not in each]
         if not members:
-            raise UsageFault("a set has no resources; example: db cache / api")
-        given = pairs([each for each in one if "=" in each])
+            raise CommandLineError("a set has no resources; example: db cache / api")
+        given = parse_assignments([each for each in one if "=" in each])
         yield table_of(SHAPES["set"], {"members": ",".join(members), **given})
 
 
 @constraint.command()
 @click.argument("name", shell_complete=_complete)
-@writing_options
+@config_edit_options
 @session_options()
-def delete(session: Session, name: str, **options: Unpack[WritingOptions]) -> int:
+def delete(session: Session, name: str, **options: Unpack[ConfigEditOptions]) -> int:
     """Delete constraint NAME, as shown by `list` and `explain`.
 
     Examples:
@@ -340,32 +340,34 @@ def delete(session: Session, name: str, **options: Unpack[WritingOptions]) -> in
     def edit(text: str) -> Iterator[Edit]:
         yield Drop(constraint_of(text, name).path)
 
-    return rewrite(session, edit, options)
+    return edit_config(session, edit, options)
 
 
 @constraint.command()
 @click.argument("name", shell_complete=_complete)
-@session_options(*WHOLE)
+@session_options(*DOCUMENT_FORMATS)
 def why(session: Session, name: str) -> int:
     """Show who added constraint NAME, when, and what effect it has.
 
     Examples:
       clusterctl constraint why location-vip-node1
     """
-    with in_words():
-        newest = text_of(session)["text"]
+    with translate_edit_errors():
+        newest = fetch_config(session)["text"]
         found = constraint_of(newest, name)
         args: dict[str, Json] = {
             "text": apply_edits(newest, [Drop(found.path)]),
             "file": "configuration",
         }
-    since = _since(session, found)
+    since = _find_origin(session, found)
     response = session.change("config-diff", args)
     plan = response.get("summary") if isinstance(response, dict) else None
     without = [str(each) for each in plan] if isinstance(plan, list) else None
-    if session.is_data:
-        data = {**_data(found), "since": since, "without": without}
-        session.data(ConstraintReasonDocument, cast("ConstraintReasonDocument", data))
+    if session.is_data_output:
+        data = {**_document(found), "since": since, "without": without}
+        session.print_document(
+            ConstraintReasonDocument, cast("ConstraintReasonDocument", data)
+        )
         return int(Exit.DONE)
     session.write(f"{found.names[0]}: {found.text}")
     session.write(f"  added in {since}")
@@ -379,13 +381,13 @@ def why(session: Session, name: str) -> int:
     return int(Exit.DONE)
 
 
-def _since(session: Session, target: ConstraintEntry) -> str:
+def _find_origin(session: Session, target: ConstraintEntry) -> str:
     """Describe the version that added a constraint, with its author and message."""
-    response = session.ask("config-log")
+    response = session.query("config-log")
     log = response.get("versions") if isinstance(response, dict) else []
     origin = ""
     for each in cast("list[ConfigVersionDocument]", log):
-        section = YamlDocument.of(text_of(session, each["version"])["text"]).find(
+        section = YamlDocument.of(fetch_config(session, each["version"])["text"]).find(
             target.path[:2]
         )
         known = section.plain() if section is not None else None

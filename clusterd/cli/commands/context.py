@@ -10,11 +10,12 @@ from click.shell_completion import CompletionItem
 from clusterd.api.access_file import AccessFileError, parse_access_file
 from clusterd.api.protocol import Exit
 from clusterd.cli import contexts
-from clusterd.cli.chosen_context import chosen
-from clusterd.cli.options import FORMATS, UsageFault, session_options
-from clusterd.cli.picture import line
+from clusterd.cli.click_types import Group
+from clusterd.cli.current_context import current_name
+from clusterd.cli.layout import line
+from clusterd.cli.options import FORMATS, session_options
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Noun
+from clusterd.errors import CommandLineError
 
 
 class ContextDocument(TypedDict):
@@ -31,10 +32,10 @@ def complete_contexts(
     _: click.Context, __: click.Parameter, prefix: str
 ) -> list[CompletionItem]:
     """Complete context names."""
-    return [CompletionItem(n) for n in contexts.names() if n.startswith(prefix)]
+    return [CompletionItem(n) for n in contexts.list_names() if n.startswith(prefix)]
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def context() -> None:
     """Select a remote cluster to work with.
 
@@ -63,16 +64,16 @@ def add(session: Session, file: str, name: str | None) -> int:
         access = parse_access_file(text)
     except AccessFileError as error:
         hint = "create one on a node: clusterctl user create NAME"
-        raise UsageFault(
+        raise CommandLineError(
             f"{file} is not a valid access file: {error}; {hint}"
         ) from None
     name = name or access.cluster
     if not name.replace("-", "").replace("_", "").replace(".", "").isalnum():
-        raise UsageFault(f'invalid context name "{name}"')
-    contexts.keep(name, text)
-    contexts.choose(name)
+        raise CommandLineError(f'invalid context name "{name}"')
+    contexts.save(name, text)
+    contexts.select(name)
     session.write(f"context {name}: {access.cluster} as {access.user}")
-    session.say("To switch back to the local daemon: clusterctl context use --none")
+    session.inform("To switch back to the local daemon: clusterctl context use --none")
     return int(Exit.DONE)
 
 
@@ -88,10 +89,10 @@ def use(session: Session, name: str | None, *, is_none: bool) -> int:
       clusterctl context use --none
     """
     if is_none == bool(name):
-        raise UsageFault("specify either NAME or --none")
+        raise CommandLineError("specify either NAME or --none")
     if name:
-        _known(name)
-    contexts.choose(name or "")
+        _require_context(name)
+    contexts.select(name or "")
     session.write(f"using {name or 'the local daemon'}")
     return int(Exit.DONE)
 
@@ -104,18 +105,18 @@ def list_contexts(session: Session) -> int:
     Examples:
       clusterctl context list
     """
-    used = chosen()
-    found = [_document(name, used) for name in contexts.names()]
-    if session.is_data:
-        session.items(ContextDocument, found)
+    used = current_name()
+    found = [_document(name, used) for name in contexts.list_names()]
+    if session.is_data_output:
+        session.print_list(ContextDocument, found)
     elif found:
         rows = [
             ["*" * each["chosen"], each["name"], each["cluster"], each["user"]]
             for each in found
         ]
-        session.tabulate(["", "NAME", "CLUSTER", "USER"], rows)
+        session.print_table(["", "NAME", "CLUSTER", "USER"], rows)
     else:
-        session.draw((line("no contexts; using the local daemon"),))
+        session.print_lines((line("no contexts; using the local daemon"),))
     return int(Exit.DONE)
 
 
@@ -128,17 +129,17 @@ def remove(session: Session, name: str) -> int:
     Examples:
       clusterctl context remove prod
     """
-    _known(name)
-    contexts.forget(name)
+    _require_context(name)
+    contexts.remove(name)
     session.write(f"context {name} removed")
     return int(Exit.DONE)
 
 
 def _document(name: str, chosen: str) -> ContextDocument:
     try:
-        access = parse_access_file(contexts.file_of(name).read_text())
+        access = parse_access_file(contexts.access_file(name).read_text())
     except (OSError, AccessFileError) as error:
-        raise UsageFault(f"{contexts.file_of(name)}: {error}") from None
+        raise CommandLineError(f"{contexts.access_file(name)}: {error}") from None
     return ContextDocument(
         name=name,
         cluster=access.cluster,
@@ -148,16 +149,16 @@ def _document(name: str, chosen: str) -> ContextDocument:
     )
 
 
-def _known(name: str) -> None:
-    if name not in contexts.names():
-        known = ", ".join(contexts.names()) or "none"
-        raise UsageFault(f'no context "{name}"; available: {known}')
+def _require_context(name: str) -> None:
+    if name not in contexts.list_names():
+        known = ", ".join(contexts.list_names()) or "none"
+        raise CommandLineError(f'no context "{name}"; available: {known}')
 
 
 def _read(file: str) -> str:
     try:
         return sys.stdin.read() if file == "-" else Path(file).read_text()
     except OSError as error:
-        raise UsageFault(f"{file}: {(error.strerror or '').lower()}") from None
+        raise CommandLineError(f"{file}: {(error.strerror or '').lower()}") from None
     except UnicodeDecodeError:
-        raise UsageFault(f"{file} is not a text file") from None
+        raise CommandLineError(f"{file} is not a text file") from None

@@ -10,26 +10,22 @@ import click
 from clusterd.api.client import ApiError
 from clusterd.api.errors import unknown_node, unknown_resource
 from clusterd.api.protocol import Exit, Fault
+from clusterd.cli.click_types import Command
 from clusterd.cli.explanation import (
-    Answer,
     ExplanationDocument,
-    answer,
-    answer_document,
+    PlacementReport,
+    explain_resource,
+    explanation_document,
 )
-from clusterd.cli.options import (
-    UsageFault,
-    complete_nodes,
-    complete_resources,
-    session_options,
-)
-from clusterd.cli.render.explain import explain_picture
-from clusterd.cli.render.why_not import why_not_picture
+from clusterd.cli.options import complete_nodes, complete_resources, session_options
+from clusterd.cli.render.explain import render_explanation
+from clusterd.cli.render.why_not import render_why_not
 from clusterd.cli.replay import replay
-from clusterd.cli.scene import LiveScene, Scene, live_scene, scene_of_text
+from clusterd.cli.scenario import LiveScenario, Scenario, cib_scenario, live_scenario
 from clusterd.cli.session import Session, now_wall
-from clusterd.cli.simulated_events import instant_of
-from clusterd.cli.verb import Verb
+from clusterd.cli.simulation_events import parse_timestamp
 from clusterd.config.cib.errors import CibError
+from clusterd.errors import CommandLineError
 from clusterd.policy.events import UnknownObjectError
 
 
@@ -45,7 +41,7 @@ class ExplainOptions(TypedDict):
     at: str | None
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("resource", shell_complete=complete_resources)
 @click.option(
     "--node", help="Show only this node's scores.", shell_complete=complete_nodes
@@ -83,28 +79,32 @@ def explain(session: Session, **options: Unpack[ExplainOptions]) -> int:
       clusterctl explain vip -o json       scores with their components
     """
     why_not_node, node = options["why_not_node"], options["node"]
-    report = _answer(_scene(session, options), options["resource"], why_not_node, node)
-    if session.is_data:
-        session.data(ExplanationDocument, answer_document(report))
+    report = _explain(
+        _load_scenario(session, options), options["resource"], why_not_node, node
+    )
+    if session.is_data_output:
+        session.print_document(ExplanationDocument, explanation_document(report))
     elif why_not_node is not None:
-        session.draw(
-            why_not_picture(report.asked, session.width, is_live=report.is_live)
+        session.print_lines(
+            render_why_not(report.why_not, session.width, is_live=report.is_live)
         )
     else:
-        session.draw(explain_picture(report, node, time.localtime, session.width))
+        session.print_lines(
+            render_explanation(report, node, time.localtime, session.width)
+        )
     return 0
 
 
-def _answer(
-    scenario: Scene, resource: str, why_not_node: str | None, node: str | None
-) -> Answer:
+def _explain(
+    scenario: Scenario, resource: str, why_not_node: str | None, node: str | None
+) -> PlacementReport:
     """Build the report. Raises AnswerFault for an unknown resource or node."""
     try:
-        report = answer(
+        report = explain_resource(
             scenario, resource, why_not_node, with_what_if=why_not_node is None
         )
     except UnknownObjectError as error:
-        members = scenario.state.members if isinstance(scenario, LiveScene) else ()
+        members = scenario.state.members if isinstance(scenario, LiveScenario) else ()
         if error.what != "node" and resource in {each.name for each in members}:
             text = f"{resource} is a node, not a resource"
             hint = f"clusterctl node show {resource}"
@@ -120,20 +120,22 @@ def _answer(
     return report
 
 
-def _scene(session: Session, options: ExplainOptions) -> Scene:
-    at = instant_of(options["at"]) if options["at"] is not None else None
+def _load_scenario(session: Session, options: ExplainOptions) -> Scenario:
+    at = parse_timestamp(options["at"]) if options["at"] is not None else None
     if options["transition"] is not None:
         return replay(options["transition"], options["saved"]).scene
     if options["file"] is not None:
-        return _scene_of(options["file"], at)
-    return live_scene(session, at)
+        return _read_cib(options["file"], at)
+    return live_scenario(session, at)
 
 
-def _scene_of(file: str, at: float | None) -> Scene:
+def _read_cib(file: str, at: float | None) -> Scenario:
     try:
         text = sys.stdin.buffer.read() if file == "-" else Path(file).read_bytes()
-        return scene_of_text(text, file, at, now_wall())
+        return cib_scenario(text, file, at, now_wall())
     except CibError as error:
-        raise UsageFault(str(error)) from None
+        raise CommandLineError(str(error)) from None
     except OSError as error:
-        raise UsageFault(f"{file}: {(error.strerror or str(error)).lower()}") from None
+        raise CommandLineError(
+            f"{file}: {(error.strerror or str(error)).lower()}"
+        ) from None

@@ -5,22 +5,22 @@ from typing import cast
 import click
 
 from clusterd.api.protocol import Exit, Json
+from clusterd.cli.click_types import Group
+from clusterd.cli.layout import line
 from clusterd.cli.options import (
+    DOCUMENT_FORMATS,
     FORMATS,
-    WHOLE,
-    UsageFault,
     complete_nodes,
     session_options,
 )
-from clusterd.cli.picture import line
 from clusterd.cli.render.fencing import (
-    devices_picture,
-    fencing_picture,
-    history_picture,
-    test_picture,
+    render_devices,
+    render_fencing_history,
+    render_fencing_status,
+    render_fencing_test,
 )
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Noun
+from clusterd.errors import CommandLineError
 from clusterd.state.fencing_documents import (
     FenceDeviceDocument,
     FencingDocument,
@@ -28,11 +28,11 @@ from clusterd.state.fencing_documents import (
     FencingTestDocument,
 )
 
-TEST_SECONDS = 60.0
+TEST_TIMEOUT = 60.0
 """Seconds; management controllers are slow, and each is queried from every node."""
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def fencing() -> None:
     """Inspect, test and configure fencing.
 
@@ -43,11 +43,11 @@ def fencing() -> None:
     """
 
 
-fencing.borrow("clusterd.cli.commands.fencing_level", "level")
+fencing.add_lazy_commands("clusterd.cli.commands.fencing_level", "level")
 
 
 @fencing.command()
-@session_options(*WHOLE)
+@session_options(*DOCUMENT_FORMATS)
 def status(session: Session) -> int:
     """Show the fence devices, each node's timeouts and recent fencing actions.
 
@@ -57,11 +57,11 @@ def status(session: Session) -> int:
       clusterctl fencing status
       clusterctl fencing status -o json
     """
-    document = _document(session)
-    if session.is_data:
-        session.data(FencingDocument, document)
+    document = _fetch_fencing(session)
+    if session.is_data_output:
+        session.print_document(FencingDocument, document)
     else:
-        session.draw(fencing_picture(document, session.width))
+        session.print_lines(render_fencing_status(document, session.width))
     is_bad = any(each["problem"] for each in document["targets"])
     return int(Exit.NO if is_bad and document["devices"] else Exit.DONE)
 
@@ -83,14 +83,14 @@ def test(session: Session, node: str, dry_run: bool) -> int:  # noqa: FBT001  # 
       clusterctl fencing test node1
       clusterctl fencing test node1 --dry-run
     """
-    limit = session.timeout or TEST_SECONDS
+    limit = session.timeout or TEST_TIMEOUT
     args: dict[str, Json] = {"node": node, "dry_run": dry_run}
     response = session.client().request("fencing-test", args, limit)
     document = cast("FencingTestDocument", response)
-    if session.is_data:
-        session.data(FencingTestDocument, document)
+    if session.is_data_output:
+        session.print_document(FencingTestDocument, document)
     else:
-        session.draw(test_picture(document, session.width))
+        session.print_lines(render_fencing_test(document, session.width))
     has_failed = not all(each["passed"] for each in document["trials"])
     is_bad = has_failed or bool(document["target"]["problem"])
     return int(Exit.NO if is_bad else Exit.DONE)
@@ -106,18 +106,20 @@ def history(session: Session, node: str | None) -> int:
       clusterctl fencing history
       clusterctl fencing history node1
     """
-    document = _document(session)
+    document = _fetch_fencing(session)
     found = [e for e in document["fencings"] if node in (None, e["target"])]
-    if session.is_data:
-        session.items(FencingEntryDocument, found)
+    if session.is_data_output:
+        session.print_list(FencingEntryDocument, found)
     elif found:
-        session.draw(history_picture(found, document["now_wall"], session.width))
+        session.print_lines(
+            render_fencing_history(found, document["now_wall"], session.width)
+        )
     else:
-        session.draw((line("no fencing actions recorded"),))
+        session.print_lines((line("no fencing actions recorded"),))
     return int(Exit.DONE)
 
 
-@fencing.group(cls=Noun)
+@fencing.group(cls=Group)
 def device() -> None:
     """List and show fence devices.
 
@@ -138,13 +140,13 @@ def list_devices(session: Session) -> int:
     Examples:
       clusterctl fencing device list
     """
-    devices = _document(session)["devices"]
-    if session.is_data:
-        session.items(FenceDeviceDocument, devices)
+    devices = _fetch_fencing(session)["devices"]
+    if session.is_data_output:
+        session.print_list(FenceDeviceDocument, devices)
     elif devices:
-        session.draw(devices_picture(devices, session.width))
+        session.print_lines(render_devices(devices, session.width))
     else:
-        session.draw((line("no fence devices are configured"),))
+        session.print_lines((line("no fence devices are configured"),))
     return int(Exit.DONE)
 
 
@@ -157,23 +159,23 @@ def show(session: Session, name: str) -> int:
     Examples:
       clusterctl fencing device show ipmi1
     """
-    document = _document(session)
+    document = _fetch_fencing(session)
     devices = [each for each in document["devices"] if each["name"] == name]
     if not devices:
         known = ", ".join(each["name"] for each in document["devices"]) or "none"
-        raise UsageFault(f'no fence device "{name}"; available: {known}')
+        raise CommandLineError(f'no fence device "{name}"; available: {known}')
     targets = [
         each["node"]
         for each in document["targets"]
         if any(link["device"] == name for link in each["links"])
     ]
-    if session.is_data:
-        session.data(FenceDeviceDocument, {**devices[0], "targets": targets})
+    if session.is_data_output:
+        session.print_document(FenceDeviceDocument, {**devices[0], "targets": targets})
     else:
         fences = line(f"fences {', '.join(targets) or 'no nodes'}")
-        session.draw((*devices_picture(devices, session.width), fences))
+        session.print_lines((*render_devices(devices, session.width), fences))
     return int(Exit.DONE)
 
 
-def _document(session: Session) -> FencingDocument:
-    return cast("FencingDocument", session.ask("fencing"))
+def _fetch_fencing(session: Session) -> FencingDocument:
+    return cast("FencingDocument", session.query("fencing"))

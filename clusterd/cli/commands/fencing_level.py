@@ -6,26 +6,26 @@ from typing import TypedDict, Unpack
 import click
 
 from clusterd.api.protocol import Exit
-from clusterd.cli.listing import text_in_use
+from clusterd.cli.click_types import Group
+from clusterd.cli.config_changes import (
+    ConfigEditOptions,
+    config_edit_options,
+    declare_nodes,
+    edit_config,
+)
+from clusterd.cli.config_listing import working_text
 from clusterd.cli.options import (
     FORMATS,
-    UsageFault,
     complete_nodes,
     complete_resources,
     session_options,
 )
-from clusterd.cli.rewriting import (
-    WritingOptions,
-    listing_nodes,
-    rewrite,
-    writing_options,
-)
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Noun
 from clusterd.config.editing.assignments import Add, Drop, Edit
 from clusterd.config.editing.document import YamlDocument
 from clusterd.config.editing.objects import UnknownObjectError
 from clusterd.config.emitter import Block, Items, quoted
+from clusterd.errors import CommandLineError
 
 _SECTION = "fencing-levels"
 _LEVEL = click.IntRange(1, 9)
@@ -42,7 +42,7 @@ class LevelDocument(TypedDict):
     devices: list[str]
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def level() -> None:
     """Manage fencing levels (the fencing topology).
 
@@ -82,15 +82,15 @@ def list_levels(session: Session) -> int:
     Examples:
       clusterctl fencing level list
     """
-    found = _levels(text_in_use(session))
+    found = _levels(working_text(session))
     found.sort(key=lambda each: (each["target"], each["level"]))
-    if session.is_data:
-        session.items(LevelDocument, found)
+    if session.is_data_output:
+        session.print_list(LevelDocument, found)
     elif found:
         rows = [(e["target"], str(e["level"]), ", ".join(e["devices"])) for e in found]
-        session.tabulate(("NODE", "LEVEL", "DEVICES"), rows)
+        session.print_table(("NODE", "LEVEL", "DEVICES"), rows)
     else:
-        session.say(
+        session.inform(
             "no fencing levels: each node is fenced by any device that can fence it"
         )
     return int(Exit.DONE)
@@ -102,14 +102,14 @@ def list_levels(session: Session) -> int:
 @click.option(
     "--level", "number", type=_LEVEL, help="Level number.  [default: the next one]"
 )
-@writing_options
+@config_edit_options
 @session_options()
 def add(
     session: Session,
     node: str,
     devices: tuple[str, ...],
     number: int | None,
-    **options: Unpack[WritingOptions],
+    **options: Unpack[ConfigEditOptions],
 ) -> int:
     """Add a level that fences NODE with all DEVICES if the lower levels fail.
 
@@ -131,8 +131,8 @@ def add(
             message = (
                 f"level {index} of {node} already has {', '.join(existing['devices'])}"
             )
-            raise UsageFault(f"{message}; to change it, delete it first")
-        yield from listing_nodes(session, text)
+            raise CommandLineError(f"{message}; to change it, delete it first")
+        yield from declare_nodes(session, text)
         fields = (
             ("node", quoted(node)),
             ("level", str(index)),
@@ -140,19 +140,19 @@ def add(
         )
         yield Add((_SECTION,), Block(fields))
 
-    return rewrite(session, edit, options)
+    return edit_config(session, edit, options)
 
 
 @level.command()
 @click.argument("node", shell_complete=complete_nodes)
 @click.argument("number", metavar="LEVEL", type=_LEVEL, required=False)
-@writing_options
+@config_edit_options
 @session_options()
 def delete(
     session: Session,
     node: str,
     number: int | None,
-    **options: Unpack[WritingOptions],
+    **options: Unpack[ConfigEditOptions],
 ) -> int:
     """Delete one fencing level of NODE, or all of them.
 
@@ -172,4 +172,4 @@ def delete(
             raise UnknownObjectError("fencing level", label, tuple(known))
         yield from (Drop((_SECTION, index)) for index in reversed(matches))
 
-    return rewrite(session, edit, options)
+    return edit_config(session, edit, options)

@@ -5,13 +5,17 @@ from typing import Unpack
 
 import click
 
-from clusterd.cli.agent_options import pairs
+from clusterd.assignments import parse_assignments
+from clusterd.cli.click_types import Group
 from clusterd.cli.commands.resource import show
-from clusterd.cli.listing import list_section
+from clusterd.cli.config_changes import (
+    ConfigEditOptions,
+    config_edit_options,
+    edit_config,
+)
+from clusterd.cli.config_listing import list_section
 from clusterd.cli.options import FORMATS, complete_resources, session_options
-from clusterd.cli.rewriting import WritingOptions, rewrite, writing_options
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Noun
 from clusterd.config.editing.assignments import Add, Drop, Edit, Put, field_edits
 from clusterd.config.editing.document import YamlDocument
 from clusterd.config.editing.edits import plain_of
@@ -24,7 +28,7 @@ _MEMBERS = click.argument(
 )
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def group() -> None:
     """Manage groups, whose members run on one node and start in order.
 
@@ -51,13 +55,13 @@ def list_groups(session: Session) -> int:
 @group.command()
 @click.argument("name")
 @_MEMBERS
-@writing_options
+@config_edit_options
 @session_options()
 def create(
     session: Session,
     name: str,
     members: tuple[str, ...],
-    **options: Unpack[WritingOptions],
+    **options: Unpack[ConfigEditOptions],
 ) -> int:
     """Create group NAME from MEMBERS, listed in start order.
 
@@ -70,21 +74,21 @@ def create(
         if not exists_unchanged(text, ("groups", name), plain_of(definition)):
             yield Put(("groups", name), definition)
 
-    return rewrite(session, edit, options)
+    return edit_config(session, edit, options)
 
 
 @group.command()
 @click.argument("name", shell_complete=complete_resources)
 @_MEMBERS
 @click.option("--before", metavar="MEMBER", help="Insert before this member.")
-@writing_options
+@config_edit_options
 @session_options()
 def add(
     session: Session,
     name: str,
     members: tuple[str, ...],
     before: str | None,
-    **options: Unpack[WritingOptions],
+    **options: Unpack[ConfigEditOptions],
 ) -> int:
     """Add MEMBERS to group NAME, at the end unless --before is given.
 
@@ -104,7 +108,7 @@ def add(
             ordered = [*known[:at], *fresh, *known[at:]]
             yield Put(path, Items(tuple(quoted(each) for each in ordered)))
 
-    return rewrite(session, edit, options)
+    return edit_config(session, edit, options)
 
 
 def _members(text: str, name: str) -> list[str]:
@@ -115,13 +119,13 @@ def _members(text: str, name: str) -> list[str]:
 @group.command()
 @click.argument("name", shell_complete=complete_resources)
 @_MEMBERS
-@writing_options
+@config_edit_options
 @session_options()
 def remove(
     session: Session,
     name: str,
     members: tuple[str, ...],
-    **options: Unpack[WritingOptions],
+    **options: Unpack[ConfigEditOptions],
 ) -> int:
     """Remove MEMBERS from group NAME; they remain as separate resources.
 
@@ -134,7 +138,7 @@ def remove(
         matches = [n for n, each in enumerate(_members(text, name)) if each in members]
         yield from (Drop((*path, index)) for index in reversed(matches))
 
-    return rewrite(session, edit, options)
+    return edit_config(session, edit, options)
 
 
 @group.command()
@@ -146,14 +150,14 @@ def remove(
     metavar="FIELD=VALUE",
     help="Meta attribute for all members.",
 )
-@writing_options
+@config_edit_options
 @session_options()
 def update(
     session: Session,
     name: str,
     fields: tuple[str, ...],
     meta: tuple[str, ...],
-    **options: Unpack[WritingOptions],
+    **options: Unpack[ConfigEditOptions],
 ) -> int:
     """Change the settings of group NAME; an empty value removes a setting.
 
@@ -164,17 +168,17 @@ def update(
 
     def edit(text: str) -> Iterator[Edit]:
         path = path_of(text, name, "groups")
-        yield from field_edits(SHAPES["group"], path, pairs(fields))
-        yield from field_edits(SHAPES["meta"], (*path, "meta"), pairs(meta))
+        yield from field_edits(SHAPES["group"], path, parse_assignments(fields))
+        yield from field_edits(SHAPES["meta"], (*path, "meta"), parse_assignments(meta))
 
-    return rewrite(session, edit, options)
+    return edit_config(session, edit, options)
 
 
 @group.command()
 @click.argument("name", shell_complete=complete_resources)
-@writing_options
+@config_edit_options
 @session_options()
-def delete(session: Session, name: str, **options: Unpack[WritingOptions]) -> int:
+def delete(session: Session, name: str, **options: Unpack[ConfigEditOptions]) -> int:
     """Delete group NAME; its members remain as separate resources.
 
     To delete the members as well, use `clusterctl resource delete`.
@@ -182,4 +186,6 @@ def delete(session: Session, name: str, **options: Unpack[WritingOptions]) -> in
     Examples:
       clusterctl group delete office --dry-run
     """
-    return rewrite(session, lambda text: remove_object(text, name, "groups"), options)
+    return edit_config(
+        session, lambda text: remove_object(text, name, "groups"), options
+    )

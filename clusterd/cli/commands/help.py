@@ -5,11 +5,11 @@ import click
 from clusterd.api.client import ApiError
 from clusterd.api.error_codes import ERROR_CODES
 from clusterd.api.protocol import Exit, Fault
-from clusterd.cli.reference import EXIT_MEANINGS
-from clusterd.cli.verb import Verb, meant_by
+from clusterd.cli.click_types import Command, equivalent_command
+from clusterd.errors import EXIT_MEANINGS
 
 
-@click.command("help", cls=Verb)
+@click.command("help", cls=Command)
 @click.argument("words", nargs=-1)
 @click.pass_context
 def help_(ctx: click.Context, words: tuple[str, ...]) -> int:
@@ -27,11 +27,11 @@ def help_(ctx: click.Context, words: tuple[str, ...]) -> int:
     elif first.isdigit() and int(first) in EXIT_MEANINGS:
         click.echo(f"exit {first}: {EXIT_MEANINGS[Exit(int(first))]}")
     else:
-        click.echo(_about(ctx.find_root(), words))
+        click.echo(_command_help(ctx.find_root(), words))
     return int(Exit.DONE)
 
 
-def _about(context: click.Context, words: tuple[str, ...]) -> str:
+def _command_help(context: click.Context, words: tuple[str, ...]) -> str:
     """Return the help of the command that `words` names. Raises AnswerFault."""
     for word in words:
         command = context.command
@@ -42,7 +42,7 @@ def _about(context: click.Context, words: tuple[str, ...]) -> str:
         )
         if subcommand is None:
             text = f'unknown help topic "{word}"'
-            equivalent = meant_by(" ".join(words))
+            equivalent = equivalent_command(" ".join(words))
             hint = (
                 f"clusterctl {equivalent}"
                 if equivalent

@@ -7,23 +7,19 @@ import click
 
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import TIMEOUT, Exit, Fault, Json
-from clusterd.cli.commands.status import all_names, narrowed
+from clusterd.cli.click_types import Command, DefaultGroup
+from clusterd.cli.commands.status import all_names, filter_status
 from clusterd.cli.durations import parse_past
 from clusterd.cli.options import (
     FORMATS,
-    UsageFault,
     complete_names,
     complete_nodes,
     complete_resources,
     session_options,
 )
-from clusterd.cli.render.history import (
-    entry_picture,
-    incident_picture,
-    incidents_picture,
-)
+from clusterd.cli.render.history import render_entry, render_incident, render_incidents
 from clusterd.cli.session import Session, now_wall
-from clusterd.cli.verb import DefaultNoun, Verb
+from clusterd.errors import CommandLineError
 from clusterd.state.documents import (
     HistoryDocument,
     IncidentDocument,
@@ -31,7 +27,7 @@ from clusterd.state.documents import (
 )
 from clusterd.state.views.incidents import incident_concerns, incidents
 
-ALL = 500
+HISTORY_MAX = 500
 """The number of history entries that the cluster keeps."""
 
 
@@ -49,7 +45,7 @@ class EventDocument(TypedDict):
     event: HistoryDocument
 
 
-@click.group(cls=DefaultNoun)
+@click.group(cls=DefaultGroup)
 def history() -> None:
     """Show past incidents, each with its cause and effects.
 
@@ -68,7 +64,7 @@ def history() -> None:
     "--since", metavar="TIME", help="Only incidents since this time: 2h (ago) or 06:00."
 )
 @click.option(
-    "--limit", type=click.IntRange(1, ALL), default=20, show_default=True,
+    "--limit", type=click.IntRange(1, HISTORY_MAX), default=20, show_default=True,
     help="Number of most recent incidents to show.",
 )  # fmt: skip
 @session_options(*FORMATS)
@@ -81,44 +77,44 @@ def list_incidents(
       clusterctl history list --since 06:00
       clusterctl history list vip node2 -o json
     """
-    begin = _begin(since)
-    wanted = _names(session, names)
+    begin = _parse_since(since)
+    wanted = _expand_names(session, names)
     found = [
         each
         for each in _incidents(session)
         if each["at_wall"] >= begin and (not wanted or incident_concerns(each, wanted))
     ][-limit:]
-    if session.is_data:
-        session.items(IncidentDocument, found)
+    if session.is_data_output:
+        session.print_list(IncidentDocument, found)
     elif found:
-        session.draw(
-            incidents_picture(found, wanted, now_wall(), time.localtime, session.width)
+        session.print_lines(
+            render_incidents(found, wanted, now_wall(), time.localtime, session.width)
         )
     else:
-        session.say("no incidents found")
+        session.inform("no incidents found")
     return int(Exit.DONE)
 
 
-def _begin(since: str | None) -> float:
+def _parse_since(since: str | None) -> float:
     if since is None:
         return 0.0
     try:
         return parse_past(since, now_wall(), time.localtime)
     except ValueError as error:
-        raise UsageFault(str(error)) from None
+        raise CommandLineError(str(error)) from None
 
 
-def _names(session: Session, names: tuple[str, ...]) -> frozenset[str]:
+def _expand_names(session: Session, names: tuple[str, ...]) -> frozenset[str]:
     """Return the names and those of their members. Raises AnswerFault."""
     if not names:
         return frozenset()
-    document = cast("StatusDocument", session.ask("status"))
-    inner = all_names(narrowed(document, names))
+    document = cast("StatusDocument", session.query("status"))
+    inner = all_names(filter_status(document, names))
     return frozenset((*inner, *(each.partition(":")[0] for each in inner)))
 
 
 def _incidents(session: Session) -> list[IncidentDocument]:
-    response = session.ask("history", {"limit": ALL})
+    response = session.query("history", {"limit": HISTORY_MAX})
     entries = response.get("entries") if isinstance(response, dict) else []
     return incidents(cast("list[HistoryDocument]", entries))
 
@@ -134,23 +130,23 @@ def show(session: Session, name: str) -> int:
       clusterctl history show 2-17
     """
     known = _incidents(session)
-    found = next((each for each in known if _is_called(each, name)), None)
+    found = next((each for each in known if _has_id(each, name)), None)
     if found is None:
-        raise ApiError(_unknown(name, known))
-    if session.is_data:
-        session.data(IncidentDocument, found)
+        raise ApiError(_unknown_incident_error(name, known))
+    if session.is_data_output:
+        session.print_document(IncidentDocument, found)
     else:
-        session.draw(incident_picture(found, time.localtime, session.width))
+        session.print_lines(render_incident(found, time.localtime, session.width))
     return int(Exit.DONE)
 
 
-def _is_called(incident: IncidentDocument, name: str) -> bool:
+def _has_id(incident: IncidentDocument, name: str) -> bool:
     return name in incident["transitions"] or any(
         str(each["index"]) == name for each in incident["entries"]
     )
 
 
-def _unknown(name: str, known: list[IncidentDocument]) -> Fault:
+def _unknown_incident_error(name: str, known: list[IncidentDocument]) -> Fault:
     kept = (
         f"available: {known[0]['id']} to {known[-1]['id']}"
         if known
@@ -179,20 +175,20 @@ def diff(session: Session, old: str, new: str, saved: str | None) -> int:
       clusterctl history diff 2-16 2-17
     """
     # Deferred: these load the scheduler.
-    from clusterd.cli.replay import load_saved  # noqa: PLC0415
+    from clusterd.cli.replay import load_saved_input  # noqa: PLC0415
     from clusterd.state.views.differences import differences  # noqa: PLC0415
 
-    states = [load_saved(each, saved).state for each in (old, new)]
+    states = [load_saved_input(each, saved).state for each in (old, new)]
     found = differences(*states)
-    if session.is_data:
+    if session.is_data_output:
         data = TransitionDifferenceDocument(old=old, new=new, differences=found)
-        session.data(TransitionDifferenceDocument, data)
+        session.print_document(TransitionDifferenceDocument, data)
     else:
         session.write("\n".join(found) or "no differences")
     return int(Exit.DIFFERS if found else Exit.DONE)
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.option(
     "-f", "--follow", is_flag=True, help="Keep printing new events until Ctrl-C."
 )
@@ -225,18 +221,18 @@ def events(
     """
     args: dict[str, Json] = {
         "follow": follow,
-        "since_wall": _begin(since),
+        "since_wall": _parse_since(since),
         "since_index": since_index,
         "resource": resource,
         "node": node,
     }
     limit = session.timeout or TIMEOUT
-    width = session.width if session.is_terminal else None  # Do not wrap in a pipe.
+    width = session.width if session.is_interactive else None  # Do not wrap in a pipe.
     with session.stream("events", args, limit, endless=follow) as stream:
         for event in stream:
             entry = cast("HistoryDocument", event)
             if session.output == "json":
-                session.line(EventDocument, {"event": entry})
+                session.print_json_line(EventDocument, {"event": entry})
             else:
-                session.draw(entry_picture(entry, time.localtime, width))
+                session.print_lines(render_entry(entry, time.localtime, width))
     return int(Exit.DONE)

@@ -5,10 +5,10 @@ from typing import TypedDict, cast
 import click
 
 from clusterd.api.protocol import Exit
+from clusterd.cli.click_types import Group
 from clusterd.cli.options import FORMATS, complete_resources, session_options
-from clusterd.cli.render.balancers import balancers_picture, servers_picture
+from clusterd.cli.render.balancers import render_balancers, render_servers
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Noun
 from clusterd.state.documents import BalancerDocument
 
 
@@ -20,7 +20,7 @@ class ServerStateDocument(TypedDict):
     nodes: list[str]
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def lb() -> None:
     """Inspect HAProxy and drain its servers, on all nodes at once.
 
@@ -33,8 +33,8 @@ def lb() -> None:
     """
 
 
-def _ask(session: Session, resource: str | None) -> list[BalancerDocument]:
-    response = session.ask("balancers", {"resource": resource})
+def _fetch_balancers(session: Session, resource: str | None) -> list[BalancerDocument]:
+    response = session.query("balancers", {"resource": resource})
     return cast("dict[str, list[BalancerDocument]]", response)["balancers"]
 
 
@@ -46,13 +46,13 @@ def list_balancers(session: Session) -> int:
     Examples:
       clusterctl lb list
     """
-    found = _ask(session, None)
-    if session.is_data:
-        session.items(BalancerDocument, found)
+    found = _fetch_balancers(session, None)
+    if session.is_data_output:
+        session.print_list(BalancerDocument, found)
     elif found:
-        session.draw(balancers_picture(found, session.width))
+        session.print_lines(render_balancers(found, session.width))
     else:
-        session.say("no clusterd:HAProxy resource is running")
+        session.inform("no clusterd:HAProxy resource is running")
     return int(Exit.DONE)
 
 
@@ -68,13 +68,15 @@ def show(session: Session, resource: str) -> int:
       clusterctl lb show haproxy
       clusterctl lb show haproxy -o json
     """
-    found = _ask(session, resource)
-    if session.is_data:
-        session.items(BalancerDocument, found)
+    found = _fetch_balancers(session, resource)
+    if session.is_data_output:
+        session.print_list(BalancerDocument, found)
     elif found:
-        session.draw(servers_picture(found, session.width))
+        session.print_lines(render_servers(found, session.width))
     else:
-        session.say(f"{resource} is not running or is not a clusterd:HAProxy resource")
+        session.inform(
+            f"{resource} is not running or is not a clusterd:HAProxy resource"
+        )
     lines = [line for each in found for line in each["servers"] if not line["name"]]
     is_down = any(line["status"].startswith("DOWN") for line in lines)
     return int(Exit.NO if is_down else Exit.DONE)
@@ -93,7 +95,7 @@ def drain(session: Session, resource: str, server: str) -> int:
     Examples:
       clusterctl lb drain haproxy api/node1
     """
-    return _set(session, resource, server, "drain")
+    return _set_server_state(session, resource, server, "drain")
 
 
 @lb.command()
@@ -106,14 +108,14 @@ def enable(session: Session, resource: str, server: str) -> int:
     Examples:
       clusterctl lb enable haproxy api/node1
     """
-    return _set(session, resource, server, "ready")
+    return _set_server_state(session, resource, server, "ready")
 
 
-def _set(session: Session, resource: str, server: str, state: str) -> int:
+def _set_server_state(session: Session, resource: str, server: str, state: str) -> int:
     args = {"resource": resource, "server": server, "state": state}
     response = cast("ServerStateDocument", session.change("server-state", args))
-    if session.is_data:
-        session.data(ServerStateDocument, response)
+    if session.is_data_output:
+        session.print_document(ServerStateDocument, response)
     else:
         nodes = ", ".join(response["nodes"])
         effect = (

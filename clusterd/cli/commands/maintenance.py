@@ -5,29 +5,29 @@ from typing import Unpack
 import click
 
 from clusterd.api.protocol import Json
-from clusterd.cli.changing import Manner, MannerOptions, carry_out
-from clusterd.cli.commands.standby import end_of
+from clusterd.cli.changes import ChangeMode, ChangeOptions, run_change
+from clusterd.cli.click_types import Command
 from clusterd.cli.options import (
-    changing_options,
+    change_options,
     complete_nodes,
     complete_resources,
+    expiry_options,
     message_option,
     session_options,
-    until_options,
 )
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Verb
+from clusterd.options import expiry_time
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("state", type=click.Choice(["on", "off"]))
 @click.option("--node", help="Only this node.", shell_complete=complete_nodes)
 @click.option(
     "--resource", help="Only this resource.", shell_complete=complete_resources
 )
-@until_options
+@expiry_options
 @message_option
-@changing_options
+@change_options
 @session_options()
 def maintenance(
     session: Session,
@@ -37,7 +37,7 @@ def maintenance(
     duration: float | None,
     until: str | None,
     message: str,
-    **options: Unpack[MannerOptions],
+    **options: Unpack[ChangeOptions],
 ) -> int:
     """Turn maintenance mode on or off for the cluster, a node or a resource.
 
@@ -55,7 +55,7 @@ def maintenance(
         "node": node,
         "resource": resource,
         "message": message,
-        "until_wall": end_of(duration, until),
+        "until_wall": expiry_time(duration, until),
     }
     undo = f"clusterctl maintenance off{flags}" if state == "on" else ""
-    return carry_out(session, "maintenance", args, Manner(**options), undo=undo)
+    return run_change(session, "maintenance", args, ChangeMode(**options), undo=undo)

@@ -4,30 +4,30 @@ from typing import Unpack
 
 import click
 
-from clusterd.cli.changing import Manner, MannerOptions, carry_out
+from clusterd.cli.changes import ChangeMode, ChangeOptions, run_change
+from clusterd.cli.click_types import Command
 from clusterd.cli.options import (
-    changing_options,
+    change_options,
     complete_nodes,
     complete_resources,
     message_option,
     session_options,
 )
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Verb
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("resource", shell_complete=complete_resources)
 @click.argument("node", required=False, shell_complete=complete_nodes)
 @message_option
-@changing_options
+@change_options
 @session_options()
 def move(
     session: Session,
     resource: str,
     node: str | None,
     message: str,
-    **options: Unpack[MannerOptions],
+    **options: Unpack[ChangeOptions],
 ) -> int:
     """Move RESOURCE to NODE, or to the best other node.
 
@@ -41,4 +41,4 @@ def move(
       clusterctl move db-clone node2       promote the instance on node2
     """
     args = {"resource": resource, "node": node, "message": message}
-    return carry_out(session, "move", args, Manner(**options))
+    return run_change(session, "move", args, ChangeMode(**options))

@@ -6,28 +6,28 @@ from typing import Unpack, cast
 import click
 
 from clusterd.api.protocol import Exit, Json
-from clusterd.cli.changing import Manner, MannerOptions, carry_out
+from clusterd.cli.changes import ChangeMode, ChangeOptions, run_change
+from clusterd.cli.click_types import Group
 from clusterd.cli.commands.node_attr import attr
 from clusterd.cli.commands.node_link import link
 from clusterd.cli.commands.standby import online, standby
-from clusterd.cli.commands.status import narrowed
+from clusterd.cli.commands.status import filter_status
+from clusterd.cli.layout import BLANK_LINE, Lines, line
 from clusterd.cli.options import (
     FORMATS,
-    UsageFault,
-    changing_options,
+    change_options,
     complete_nodes,
     message_option,
     session_options,
 )
-from clusterd.cli.picture import EMPTY, Picture, line
-from clusterd.cli.render.history import history_picture
-from clusterd.cli.render.inventory import leaves, nodes_picture, resources_picture
+from clusterd.cli.render.history import render_history
+from clusterd.cli.render.inventory import leaf_resources, render_nodes, render_resources
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Noun
+from clusterd.errors import CommandLineError
 from clusterd.state.documents import HistoryDocument, NodeDocument, StatusDocument
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def node() -> None:
     """Inspect, fence and remove nodes.
 
@@ -40,7 +40,7 @@ def node() -> None:
 
 node.add_command(attr)
 node.add_command(link)
-node.borrow("clusterd.cli.commands.node_settings", "label", "utilization")
+node.add_lazy_commands("clusterd.cli.commands.node_settings", "label", "utilization")
 node.add_command(standby)
 node.add_command(online)
 
@@ -54,11 +54,11 @@ def list_nodes(session: Session) -> int:
       clusterctl node list
       clusterctl node list -o name
     """
-    document = cast("StatusDocument", session.ask("status"))
-    if session.is_data:
-        session.items(NodeDocument, document["nodes"])
+    document = cast("StatusDocument", session.query("status"))
+    if session.is_data_output:
+        session.print_list(NodeDocument, document["nodes"])
     else:
-        _draw(session, document)
+        _print_nodes(session, document)
     return int(Exit.DONE)
 
 
@@ -71,43 +71,47 @@ def show(session: Session, name: str) -> int:
     Examples:
       clusterctl node show node1
     """
-    document = cast("StatusDocument", session.ask("status"))
-    selected = narrowed(document, [name])
+    document = cast("StatusDocument", session.query("status"))
+    selected = filter_status(document, [name])
     if not selected["nodes"]:
-        raise UsageFault(f"{name} is not a node; try: clusterctl resource show {name}")
-    if session.is_data:
-        session.data(NodeDocument, selected["nodes"][0])
+        raise CommandLineError(
+            f"{name} is not a node; try: clusterctl resource show {name}"
+        )
+    if session.is_data_output:
+        session.print_document(NodeDocument, selected["nodes"][0])
         return int(Exit.DONE)
-    _draw(session, selected)
-    here = [each for each in leaves(document["resources"]) if name in each["nodes"]]
+    _print_nodes(session, selected)
+    here = [
+        each for each in leaf_resources(document["resources"]) if name in each["nodes"]
+    ]
     if here:
-        shown = resources_picture({**document, "resources": here}, session.width)
-        session.draw((EMPTY, *shown))
-    session.draw(_recent(session, name))
+        shown = render_resources({**document, "resources": here}, session.width)
+        session.print_lines((BLANK_LINE, *shown))
+    session.print_lines(_recent_history(session, name))
     return int(Exit.DONE)
 
 
-def _draw(session: Session, document: StatusDocument) -> None:
+def _print_nodes(session: Session, document: StatusDocument) -> None:
     now = document["now_wall"]
-    session.draw(nodes_picture(document["nodes"], now, session.width))
+    session.print_lines(render_nodes(document["nodes"], now, session.width))
 
 
-def _recent(session: Session, name: str) -> Picture:
-    response = session.ask("history", {"node": name, "limit": 10})
+def _recent_history(session: Session, name: str) -> Lines:
+    response = session.query("history", {"node": name, "limit": 10})
     entries = response.get("entries") if isinstance(response, dict) else []
     found = cast("list[HistoryDocument]", entries)
     return (
-        EMPTY,
+        BLANK_LINE,
         line("Recent history"),
-        *history_picture(found, time.localtime, session.width),
+        *render_history(found, time.localtime, session.width),
     )
 
 
 @node.command("confirm-off")
 @click.argument("name", shell_complete=complete_nodes)
-@changing_options
+@change_options
 @session_options()
-def confirm_off(session: Session, name: str, **options: Unpack[MannerOptions]) -> int:
+def confirm_off(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
     """Confirm that a lost node is powered off, so that others can take over.
 
     This is manual fencing. If the node is still running, its resources may run on two
@@ -116,16 +120,16 @@ def confirm_off(session: Session, name: str, **options: Unpack[MannerOptions]) -
     Examples:
       clusterctl node confirm-off node1
     """
-    mode = Manner(**options)
+    mode = ChangeMode(**options)
     if not mode.yes and not mode.dry_run:
-        if not session.is_terminal:
-            raise UsageFault(f"pass --yes if you are certain that {name} is off")
+        if not session.is_interactive:
+            raise CommandLineError(f"pass --yes if you are certain that {name} is off")
         question = (
             f"If {name} is still running, data may be lost. Type its name to confirm"
         )
         if click.prompt(question, err=True) != name:
             raise click.Abort
-    return carry_out(session, "confirm-off", {"node": name}, mode)
+    return run_change(session, "confirm-off", {"node": name}, mode)
 
 
 @node.command()
@@ -140,7 +144,7 @@ def confirm_off(session: Session, name: str, **options: Unpack[MannerOptions]) -
     help="Fence the node even if that loses quorum.",
 )  # fmt: skip
 @message_option
-@changing_options
+@change_options
 @session_options()
 def fence(
     session: Session,
@@ -148,7 +152,7 @@ def fence(
     off: bool,  # noqa: FBT001  # Passed by click.
     override: tuple[str, ...],
     message: str,
-    **options: Unpack[MannerOptions],
+    **options: Unpack[ChangeOptions],
 ) -> int:
     """Power off or reset a node immediately through its fence devices.
 
@@ -159,10 +163,10 @@ def fence(
       clusterctl node fence node1
       clusterctl node fence node1 --off -m "smoke in rack 3"
     """
-    mode = Manner(**options)
+    mode = ChangeMode(**options)
     if not mode.yes and not mode.dry_run:
-        if not session.is_terminal:
-            raise UsageFault(
+        if not session.is_interactive:
+            raise CommandLineError(
                 f"{name} would be powered off or reset; pass --yes to confirm"
             )
         question = f"{name} will be powered off or reset. Type its name to confirm"
@@ -174,14 +178,14 @@ def fence(
         "override": list(override),
         "message": message,
     }
-    return carry_out(session, "fence", args, mode)
+    return run_change(session, "fence", args, mode)
 
 
 @node.command()
 @click.argument("name", shell_complete=complete_nodes)
-@changing_options
+@change_options
 @session_options()
-def remove(session: Session, name: str, **options: Unpack[MannerOptions]) -> int:
+def remove(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
     """Remove a permanently failed node from the cluster.
 
     A lost node must be confirmed off first. Its vote no longer counts afterwards. To
@@ -190,11 +194,11 @@ def remove(session: Session, name: str, **options: Unpack[MannerOptions]) -> int
     Examples:
       clusterctl node remove node1
     """
-    mode = Manner(**options)
+    mode = ChangeMode(**options)
     if not mode.yes and not mode.dry_run:
-        if not session.is_terminal:
-            raise UsageFault(
+        if not session.is_interactive:
+            raise CommandLineError(
                 f"{name} would be removed permanently; pass --yes to confirm"
             )
         click.confirm(f"Remove {name} permanently?", err=True, abort=True)
-    return carry_out(session, "node-remove", {"node": name}, mode)
+    return run_change(session, "node-remove", {"node": name}, mode)

@@ -5,25 +5,25 @@ from typing import Unpack, cast
 import click
 
 from clusterd.api.protocol import Exit
-from clusterd.cli.changing import Manner, MannerOptions, carry_out
+from clusterd.cli.changes import ChangeMode, ChangeOptions, run_change
+from clusterd.cli.click_types import Group
+from clusterd.cli.layout import Cell, Span, Style
 from clusterd.cli.options import (
     FORMATS,
-    changing_options,
+    change_options,
     complete_nodes,
     session_options,
 )
-from clusterd.cli.picture import Cell, Ink, Span
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Noun
 from clusterd.state.documents import AttributeDocument
 
-VALUE_SHOWN = 60
+VALUE_WIDTH = 60
 """Longer values are truncated in the table; `-o json` prints them in full."""
 
 _KINDS = click.Choice(("permanent", "transient", "utilization", "private", "cluster"))
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def attr() -> None:
     """List, set and delete node attributes.
 
@@ -47,25 +47,27 @@ def list_attributes(session: Session, name: str | None, kind: str | None) -> int
       clusterctl node attr list
       clusterctl node attr list node1 --kind transient
     """
-    response = session.ask("attributes", {"node": name, "kind": kind})
+    response = session.query("attributes", {"node": name, "kind": kind})
     data = response["attributes"] if isinstance(response, dict) else []
     known = cast("list[AttributeDocument]", data)
     found = [each for each in known if each["kind"] != "cluster" or kind]
-    if session.is_data:
-        session.items(AttributeDocument, found)
+    if session.is_data_output:
+        session.print_list(AttributeDocument, found)
     elif found:
         header = ("NODE", "ATTRIBUTE", "VALUE", "KIND", "BY")
-        session.tabulate(header, [_row(each) for each in found])
+        session.print_table(header, [_row(each) for each in found])
     else:
-        session.say("No attributes are set.")
+        session.inform("No attributes are set.")
     return int(Exit.DONE)
 
 
 def _row(attribute: AttributeDocument) -> tuple[Cell, ...]:
     value = attribute["value"] or ""
-    if len(value) > VALUE_SHOWN:
-        value = value[: VALUE_SHOWN - 1] + "…"
-    author = Span("pending", Ink.WARN) if attribute["pending"] else attribute["author"]
+    if len(value) > VALUE_WIDTH:
+        value = value[: VALUE_WIDTH - 1] + "…"
+    author = (
+        Span("pending", Style.WARN) if attribute["pending"] else attribute["author"]
+    )
     return attribute["node"], attribute["name"], value, attribute["kind"], author
 
 
@@ -79,7 +81,7 @@ def _row(attribute: AttributeDocument) -> tuple[Cell, ...]:
     default="permanent",
     help="Kind of attribute, which determines its lifetime.",
 )
-@changing_options
+@change_options
 @session_options()
 def set_attribute(
     session: Session,
@@ -87,7 +89,7 @@ def set_attribute(
     attribute: str,
     value: str,
     kind: str,
-    **options: Unpack[MannerOptions],
+    **options: Unpack[ChangeOptions],
 ) -> int:
     """Set an attribute of node NAME.
 
@@ -97,7 +99,7 @@ def set_attribute(
     """
     args = {"node": name, "name": attribute, "value": value, "kind": kind}
     undo = f"clusterctl node attr unset {name} {attribute} --kind {kind}"
-    return carry_out(session, "attribute-set", args, Manner(**options), undo=undo)
+    return run_change(session, "attribute-set", args, ChangeMode(**options), undo=undo)
 
 
 @attr.command("unset")
@@ -106,14 +108,14 @@ def set_attribute(
 @click.option(
     "--kind", type=_KINDS, default="permanent", help="Kind of attribute to delete."
 )
-@changing_options
+@change_options
 @session_options()
 def unset_attribute(
     session: Session,
     name: str,
     attribute: str,
     kind: str,
-    **options: Unpack[MannerOptions],
+    **options: Unpack[ChangeOptions],
 ) -> int:
     """Delete an attribute of node NAME.
 
@@ -121,4 +123,4 @@ def unset_attribute(
       clusterctl node attr unset node1 rack
     """
     args = {"node": name, "name": attribute, "value": None, "kind": kind}
-    return carry_out(session, "attribute-set", args, Manner(**options))
+    return run_change(session, "attribute-set", args, ChangeMode(**options))

@@ -5,16 +5,16 @@ from typing import TypedDict, Unpack, cast
 import click
 
 from clusterd.api.protocol import Exit, Json
-from clusterd.cli.changing import Manner, MannerOptions, carry_out
+from clusterd.cli.changes import ChangeMode, ChangeOptions, run_change
+from clusterd.cli.click_types import Group
+from clusterd.cli.layout import Cell, Span, Style
 from clusterd.cli.options import (
     FORMATS,
-    changing_options,
+    change_options,
     complete_nodes,
     session_options,
 )
-from clusterd.cli.picture import Cell, Ink, Span
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Noun
 
 
 class LinkDocument(TypedDict):
@@ -28,7 +28,7 @@ class LinkDocument(TypedDict):
     trouble: str
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def link() -> None:
     """List, add and remove network links between nodes.
 
@@ -50,22 +50,22 @@ def list_links(session: Session, name: str | None) -> int:
       clusterctl node link list
       clusterctl node link list node2 -o json
     """
-    response = session.ask("links")
+    response = session.query("links")
     data = response["links"] if isinstance(response, dict) else []
     known = cast("list[LinkDocument]", data)
     found = [each for each in known if name in (None, each["peer"])]
-    if session.is_data:
-        session.items(LinkDocument, found)
+    if session.is_data_output:
+        session.print_list(LinkDocument, found)
     elif found:
         header = ("TO", "ADDRESS", "STATE", "LATENCY", "LOSS", "PROBLEM")
-        session.tabulate(header, [_row(each) for each in found])
+        session.print_table(header, [_row(each) for each in found])
     else:
-        session.say("No links found.")
+        session.inform("No links found.")
     return int(Exit.DONE)
 
 
 def _row(each: LinkDocument) -> tuple[Cell, ...]:
-    style = {"up": Ink.GOOD, "down": Ink.BAD}.get(each["state"], Ink.WARN)
+    style = {"up": Style.GOOD, "down": Style.BAD}.get(each["state"], Style.WARN)
     latency = "" if each["rtt"] is None else f"{each['rtt'] * 1000:.1f} ms"
     return (
         each["peer"],
@@ -80,10 +80,10 @@ def _row(each: LinkDocument) -> tuple[Cell, ...]:
 @link.command()
 @click.argument("name", shell_complete=complete_nodes)
 @click.argument("address", metavar="HOST[:PORT]")
-@changing_options
+@change_options
 @session_options()
 def add(
-    session: Session, name: str, address: str, **options: Unpack[MannerOptions]
+    session: Session, name: str, address: str, **options: Unpack[ChangeOptions]
 ) -> int:
     """Add an address at which other nodes can reach node NAME.
 
@@ -91,16 +91,16 @@ def add(
       clusterctl node link add node1 10.1.0.1
     """
     args: dict[str, Json] = {"node": name, "add": [address]}
-    return carry_out(session, "node-link", args, Manner(**options))
+    return run_change(session, "node-link", args, ChangeMode(**options))
 
 
 @link.command()
 @click.argument("name", shell_complete=complete_nodes)
 @click.argument("address", metavar="HOST[:PORT]")
-@changing_options
+@change_options
 @session_options()
 def remove(
-    session: Session, name: str, address: str, **options: Unpack[MannerOptions]
+    session: Session, name: str, address: str, **options: Unpack[ChangeOptions]
 ) -> int:
     """Remove an address of node NAME. Its last address cannot be removed.
 
@@ -108,4 +108,4 @@ def remove(
       clusterctl node link remove node1 10.1.0.1
     """
     args: dict[str, Json] = {"node": name, "remove": [address]}
-    return carry_out(session, "node-link", args, Manner(**options))
+    return run_change(session, "node-link", args, ChangeMode(**options))

@@ -4,29 +4,33 @@ from typing import Unpack, cast
 
 import click
 
-from clusterd.cli.agent_options import pairs
+from clusterd.assignments import parse_assignments
+from clusterd.cli.click_types import Command
+from clusterd.cli.config_changes import (
+    ConfigEditOptions,
+    config_edit_options,
+    edit_config,
+)
 from clusterd.cli.options import complete_nodes, session_options
-from clusterd.cli.rewriting import WritingOptions, rewrite, writing_options
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Verb
 from clusterd.config.editing.assignments import Edit, text_edits
 from clusterd.config.editing.objects import UnknownObjectError, names_in
 
 
-def _verb(name: str, field: str, help_text: str) -> click.Command:
-    @click.command(cls=Verb, name=name, help=help_text)
+def _node_setting_command(name: str, field: str, help_text: str) -> click.Command:
+    @click.command(cls=Command, name=name, help=help_text)
     @click.argument("node", shell_complete=complete_nodes)
     @click.argument("assignments", nargs=-1, required=True, metavar="NAME=VALUE...")
-    @writing_options
+    @config_edit_options
     @session_options()
     def command(
         session: Session,
         node: str,
         assignments: tuple[str, ...],
-        **options: Unpack[WritingOptions],
+        **options: Unpack[ConfigEditOptions],
     ) -> int:
-        edits = list(text_edits(("nodes", node, field), pairs(assignments)))
-        members = cast("dict[str, list[str]]", session.ask("names"))["nodes"]
+        edits = list(text_edits(("nodes", node, field), parse_assignments(assignments)))
+        members = cast("dict[str, list[str]]", session.query("names"))["nodes"]
 
         def edit(text: str) -> list[Edit]:
             known = dict.fromkeys((*members, *names_in(text, "nodes")))
@@ -34,12 +38,12 @@ def _verb(name: str, field: str, help_text: str) -> click.Command:
                 raise UnknownObjectError("node", node, tuple(known))
             return edits
 
-        return rewrite(session, edit, options)
+        return edit_config(session, edit, options)
 
     return command
 
 
-label = _verb(
+label = _node_setting_command(
     "label",
     "attributes",
     """Set labels of NODE in the configuration, for use in constraint rules.
@@ -51,7 +55,7 @@ label = _verb(
       clusterctl node label node1 disk=
     """,
 )
-utilization = _verb(
+utilization = _node_setting_command(
     "utilization",
     "utilization",
     """Set the capacity of NODE, which resources consume as their utilization.

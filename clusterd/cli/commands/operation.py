@@ -5,17 +5,17 @@ from typing import TypedDict, cast
 import click
 
 from clusterd.api.protocol import Exit
-from clusterd.cli.commands.status import all_names, narrowed
-from clusterd.cli.durations import short_text
+from clusterd.cli.click_types import Group
+from clusterd.cli.commands.status import all_names, filter_status
+from clusterd.cli.durations import format_seconds
+from clusterd.cli.layout import Lines, Span, Style, indented, line, table
 from clusterd.cli.options import (
     FORMATS,
     complete_nodes,
     complete_resources,
     session_options,
 )
-from clusterd.cli.picture import Ink, Picture, Span, indented, line, table
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Noun
 from clusterd.state.documents import (
     HistoryDocument,
     OperationDocument,
@@ -38,7 +38,7 @@ class CancelDocument(TypedDict):
     cancelled: list[str]
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def operation() -> None:
     """Show running operations, or cancel one that hangs.
 
@@ -58,26 +58,26 @@ def list_operations(session: Session) -> int:
       clusterctl operation list
       clusterctl operation list -o json
     """
-    document = cast("StatusDocument", session.ask("status"))
+    document = cast("StatusDocument", session.query("status"))
     found = document["operations"]
-    if session.is_data:
-        session.items(OperationDocument, found)
+    if session.is_data_output:
+        session.print_list(OperationDocument, found)
     elif not found:
-        session.say("no operations are running")
+        session.inform("no operations are running")
     else:
         now = document["now_wall"]
         rows = [
             (
                 f"{each['operation']} {each['resource']}",
                 each["node"],
-                short_text(now - each["since_wall"]) if each["since_wall"] else "",
-                short_text(each["timeout"]),
+                format_seconds(now - each["since_wall"]) if each["since_wall"] else "",
+                format_seconds(each["timeout"]),
                 each["transition"],
             )
             for each in found
         ]
         header = ("OPERATION", "ON", "ELAPSED", "TIMEOUT", "TRANSITION")
-        session.draw(table(header, rows, session.width))
+        session.print_lines(table(header, rows, session.width))
     return int(Exit.DONE)
 
 
@@ -92,33 +92,35 @@ def show(session: Session, resource: str) -> int:
     Examples:
       clusterctl operation show db
     """
-    document = cast("StatusDocument", session.ask("status"))
+    document = cast("StatusDocument", session.query("status"))
     known = {each["id"] for each in document["operations"]}
     names = {resource}
     if resource not in known:  # An operation ID is also accepted.
-        names = {e.partition(":")[0] for e in all_names(narrowed(document, [resource]))}
+        names = {
+            e.partition(":")[0] for e in all_names(filter_status(document, [resource]))
+        }
     found = [
         each
         for each in document["operations"]
         if not names.isdisjoint({each["id"], each["resource"].partition(":")[0]})
     ]
     details = _details(session, found) if found else []
-    if session.is_data:
-        session.items(OperationDetailDocument, details)
+    if session.is_data_output:
+        session.print_list(OperationDetailDocument, details)
     elif not details:
-        session.say(f"no operations are running for {resource}")
-    for each in details if not session.is_data else ():
-        session.draw(_detail_picture(each, document["now_wall"], session.width))
+        session.inform(f"no operations are running for {resource}")
+    for each in details if not session.is_data_output else ():
+        session.print_lines(_render_detail(each, document["now_wall"], session.width))
     return int(Exit.DONE if details else Exit.NO)
 
 
 def _details(
     session: Session, operations: list[OperationDocument]
 ) -> list[OperationDetailDocument]:
-    entries = cast("dict[str, list[HistoryDocument]]", session.ask("history"))[
+    entries = cast("dict[str, list[HistoryDocument]]", session.query("history"))[
         "entries"
     ]
-    usages = cast("dict[str, list[UsageDocument]]", session.ask("usage"))["usage"]
+    usages = cast("dict[str, list[UsageDocument]]", session.query("usage"))["usage"]
     return [
         {
             **each,
@@ -140,17 +142,17 @@ def _details(
     ]
 
 
-def _detail_picture(detail: OperationDetailDocument, now: float, width: int) -> Picture:
+def _render_detail(detail: OperationDetailDocument, now: float, width: int) -> Lines:
     since = detail["since_wall"]
-    elapsed = f"{short_text(now - since)}, " if since is not None else ""
+    elapsed = f"{format_seconds(now - since)}, " if since is not None else ""
     rows = [
-        ("elapsed", f"{elapsed}timeout {short_text(detail['timeout'])}"),
+        ("elapsed", f"{elapsed}timeout {format_seconds(detail['timeout'])}"),
         *(("decision", decision) for decision in detail["decided"]),
         ("transition", detail["transition"]),
         ("processes", ", ".join(str(p) for u in detail["usage"] for p in u["pids"])),
     ]
     head = line(
-        Span(f"{detail['operation']} {detail['resource']}", Ink.BOLD),
+        Span(f"{detail['operation']} {detail['resource']}", Style.BOLD),
         f" on {detail['node']}",
     )
     shown = [(Span(name), value) for name, value in rows if value]
@@ -172,8 +174,8 @@ def cancel(session: Session, resource: str, node: str | None) -> int:
     """
     args = {"resource": resource, "node": node}
     response = cast("CancelDocument", session.change("operation-cancel", args))
-    if session.is_data:
-        session.data(CancelDocument, response)
+    if session.is_data_output:
+        session.print_document(CancelDocument, response)
     else:
         session.write("\n".join(f"cancelled: {each}" for each in response["cancelled"]))
     return int(Exit.DONE)

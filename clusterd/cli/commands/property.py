@@ -9,12 +9,16 @@ from click.shell_completion import CompletionItem
 from clusterd.api.client import ApiError
 from clusterd.api.close_match import closest_match
 from clusterd.api.protocol import Exit, Fault
-from clusterd.cli.agent_options import pairs
-from clusterd.cli.listing import text_in_use
+from clusterd.assignments import parse_assignments
+from clusterd.cli.click_types import Group
+from clusterd.cli.config_changes import (
+    ConfigEditOptions,
+    config_edit_options,
+    edit_config,
+)
+from clusterd.cli.config_listing import working_text
 from clusterd.cli.options import FORMATS, session_options
-from clusterd.cli.rewriting import WritingOptions, rewrite, writing_options
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Noun
 from clusterd.config.editing.assignments import Drop, field_edits, field_of
 from clusterd.config.editing.document import Path, YamlDocument
 from clusterd.config.field import Field
@@ -32,7 +36,7 @@ class PropertyDocument(TypedDict):
 _PATH: Path = ("cluster", "properties")
 
 
-@click.group(cls=Noun, name="property")
+@click.group(cls=Group, name="property")
 def property_() -> None:
     """Show and set cluster properties.
 
@@ -63,7 +67,7 @@ def _complete_pairs(
 
 
 def _values(session: Session) -> dict[str, str]:
-    node = YamlDocument.of(text_in_use(session)).find(_PATH)
+    node = YamlDocument.of(working_text(session)).find(_PATH)
     entries = node.entries if node is not None else ()
     return {each.key: each.value.text for each in entries}
 
@@ -72,11 +76,11 @@ def _document(field: Field, values: Mapping[str, str]) -> PropertyDocument:
     return {
         "name": field.key,
         "value": values.get(field.key),
-        "unset": _usual(field),
+        "unset": _default_value(field),
     }
 
 
-def _usual(field: Field) -> str:
+def _default_value(field: Field) -> str:
     return field.default if field.default is not None else field.unset
 
 
@@ -94,13 +98,17 @@ def list_properties(session: Session, *, everything: bool) -> int:
     """
     values = _values(session)
     fields = [e for e in PROPERTIES.fields if everything or e.key in values]
-    rows = [(e.key, values.get(e.key, ""), _usual(e), e.description) for e in fields]
-    if session.is_data:
-        session.items(PropertyDocument, [_document(each, values) for each in fields])
+    rows = [
+        (e.key, values.get(e.key, ""), _default_value(e), e.description) for e in fields
+    ]
+    if session.is_data_output:
+        session.print_list(
+            PropertyDocument, [_document(each, values) for each in fields]
+        )
     elif rows:
-        session.tabulate(("PROPERTY", "VALUE", "DEFAULT", "DESCRIPTION"), rows)
+        session.print_table(("PROPERTY", "VALUE", "DEFAULT", "DESCRIPTION"), rows)
     else:
-        session.say(
+        session.inform(
             "no properties are set; to list all: clusterctl property list --all"
         )
     return int(Exit.DONE)
@@ -129,10 +137,10 @@ def show(session: Session, name: str) -> int:
         )
     values = _values(session)
     value = values.get(name)
-    if session.is_data:
-        session.data(PropertyDocument, _document(field, values))
+    if session.is_data_output:
+        session.print_document(PropertyDocument, _document(field, values))
     else:
-        session.write(_usual(field) if value is None else value)
+        session.write(_default_value(field) if value is None else value)
     return int(Exit.DONE)
 
 
@@ -141,26 +149,26 @@ def show(session: Session, name: str) -> int:
     "assignments", nargs=-1, required=True, metavar="NAME=VALUE...",
     shell_complete=_complete_pairs,
 )  # fmt: skip
-@writing_options
+@config_edit_options
 @session_options()
 def set_properties(
-    session: Session, assignments: tuple[str, ...], **options: Unpack[WritingOptions]
+    session: Session, assignments: tuple[str, ...], **options: Unpack[ConfigEditOptions]
 ) -> int:
     """Set properties.
 
     Examples:
       clusterctl property set no-quorum-policy=freeze --dry-run
     """
-    edits = list(field_edits(PROPERTIES, _PATH, pairs(assignments)))
-    return rewrite(session, lambda _: edits, options)
+    edits = list(field_edits(PROPERTIES, _PATH, parse_assignments(assignments)))
+    return edit_config(session, lambda _: edits, options)
 
 
 @property_.command()
 @click.argument("names", nargs=-1, required=True, shell_complete=_complete)
-@writing_options
+@config_edit_options
 @session_options()
 def unset(
-    session: Session, names: tuple[str, ...], **options: Unpack[WritingOptions]
+    session: Session, names: tuple[str, ...], **options: Unpack[ConfigEditOptions]
 ) -> int:
     """Reset properties to their defaults.
 
@@ -168,4 +176,4 @@ def unset(
       clusterctl property unset no-quorum-policy
     """
     edits = [Drop((*_PATH, each)) for each in names]
-    return rewrite(session, lambda _: edits, options)
+    return edit_config(session, lambda _: edits, options)

@@ -5,16 +5,16 @@ from typing import Unpack, cast
 import click
 
 from clusterd.api.protocol import Exit, Json
-from clusterd.cli.changing import Manner, MannerOptions, carry_out
+from clusterd.cli.changes import ChangeMode, ChangeOptions, run_change
+from clusterd.cli.click_types import DefaultGroup
+from clusterd.cli.layout import BLANK_LINE, line, table
 from clusterd.cli.options import (
-    WHOLE,
-    changing_options,
+    DOCUMENT_FORMATS,
+    change_options,
     complete_nodes,
     session_options,
 )
-from clusterd.cli.picture import EMPTY, line, table
 from clusterd.cli.session import Session
-from clusterd.cli.verb import DefaultNoun
 from clusterd.state.documents import NodeDocument, QuorumDocument, StatusDocument
 
 
@@ -25,7 +25,7 @@ class QuorumStatusDocument(QuorumDocument):
     may_fail: int
 
 
-@click.group(cls=DefaultNoun)
+@click.group(cls=DefaultGroup)
 def quorum() -> None:
     """Show quorum and manage votes.
 
@@ -38,7 +38,7 @@ def quorum() -> None:
 
 
 @quorum.command()
-@session_options(*WHOLE)
+@session_options(*DOCUMENT_FORMATS)
 def status(session: Session) -> int:
     """Show the voters and how many may fail; exit 2 without quorum.
 
@@ -46,33 +46,35 @@ def status(session: Session) -> int:
       clusterctl quorum status
       clusterctl quorum status -o json
     """
-    document = cast("StatusDocument", session.ask("status"))
+    document = cast("StatusDocument", session.query("status"))
     found = document["quorum"]
     needed = found["expected"] // 2 + 1
     spare = found["votes"] - needed
-    if session.is_data:
+    if session.is_data_output:
         votes: QuorumStatusDocument = {
             **found,
             "needed": needed,
             "may_fail": max(spare, 0),
         }
-        session.data(QuorumStatusDocument, votes)
+        session.print_document(QuorumStatusDocument, votes)
     else:
         label = "quorum" if found["has"] else "NO QUORUM"
         rest = f": {spare} more may fail" if found["has"] else ""
         head = f"{label} {found['votes']}/{found['expected']}, {needed} needed{rest}"
         rows = [_row(each, found["reachable"]) for each in document["nodes"]]
-        session.draw((line(head), EMPTY, *table(("NODE", "VOTE", "STATE"), rows)))
+        session.print_lines(
+            (line(head), BLANK_LINE, *table(("NODE", "VOTE", "STATE"), rows))
+        )
     return int(Exit.DONE if found["has"] else Exit.NO)
 
 
 @quorum.command()
 @click.argument("name", shell_complete=complete_nodes)
 @click.argument("wanted", type=click.Choice(("on", "off")))
-@changing_options
+@change_options
 @session_options()
 def vote(
-    session: Session, name: str, wanted: str, **options: Unpack[MannerOptions]
+    session: Session, name: str, wanted: str, **options: Unpack[ChangeOptions]
 ) -> int:
     """Remove or restore a node's vote.
 
@@ -83,7 +85,7 @@ def vote(
       clusterctl quorum vote compute1 off
     """
     args: dict[str, Json] = {"node": name, "on": wanted == "on"}
-    return carry_out(session, "vote", args, Manner(**options))
+    return run_change(session, "vote", args, ChangeMode(**options))
 
 
 def _row(node: NodeDocument, reachable: list[str]) -> tuple[str, str, str]:

@@ -13,19 +13,20 @@ import click
 from clusterd import __version__
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Json
-from clusterd.cli.options import UsageFault, session_options
+from clusterd.cli.click_types import Command
+from clusterd.cli.options import session_options
 from clusterd.cli.pseudonyms import Pseudonyms
 from clusterd.cli.report_masking import ReportMasker
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Verb
+from clusterd.errors import CommandLineError
 from clusterd.host.machine_facts import machine_facts
 from clusterd.state.documents import StatusDocument
 
-SECONDS = 10.0
+REQUEST_TIMEOUT = 10.0
 """Seconds for each API request."""
-FACTS_SECONDS = 15.0
+FACTS_TIMEOUT = 15.0
 """Seconds to collect system information from all nodes, in parallel."""
-_ASKED: dict[str, dict[str, Json]] = {
+_REQUESTS: dict[str, dict[str, Json]] = {
     "status": {},
     "health": {},
     "history": {"limit": 500},
@@ -37,7 +38,7 @@ _ASKED: dict[str, dict[str, Json]] = {
 }
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("file", required=False, type=click.Path(path_type=Path))
 @click.option(
     "--sanitize", is_flag=True,
@@ -57,10 +58,10 @@ def report(session: Session, file: Path | None, *, sanitize: bool) -> int:
     """
     stamp = time.strftime("%Y%m%d-%H%M%S")
     target = file or Path(f"clusterd-report-{stamp}.tar.gz")
-    answers, texts = _answers(session)
+    answers, texts = _collect_responses(session)
     masker = ReportMasker(answers, _agents(session) if answers else None)
     names = _pseudonyms(answers) if sanitize else None
-    texts |= dict(_machines(session))
+    texts |= dict(_collect_machine_facts(session))
     texts = {name: masker.mask_text(text) for name, text in texts.items()}
     texts |= {
         f"{method}.json": masker.mask_answer(each) for method, each in answers.items()
@@ -77,9 +78,9 @@ def report(session: Session, file: Path | None, *, sanitize: bool) -> int:
                 _add(bundle, path, content)
     except OSError as error:
         why = (error.strerror or str(error)).lower()
-        raise UsageFault(f"{target}: {why}") from None
+        raise CommandLineError(f"{target}: {why}") from None
     session.write(str(target))
-    session.say(f"{len(texts)} files, {target.stat().st_size // 1024 + 1} KiB")
+    session.inform(f"{len(texts)} files, {target.stat().st_size // 1024 + 1} KiB")
     return int(Exit.DONE)
 
 
@@ -87,13 +88,13 @@ def _open_private(path: str, flags: int) -> int:
     return os.open(path, flags, 0o600)
 
 
-def _answers(session: Session) -> tuple[dict[str, Json], dict[str, str]]:
+def _collect_responses(session: Session) -> tuple[dict[str, Json], dict[str, str]]:
     """Return the API responses by method, and other texts by file name."""
     answers: dict[str, Json] = {}
     texts = {"version.txt": f"clusterctl {__version__}\n"}
-    for method, args in _ASKED.items():
+    for method, args in _REQUESTS.items():
         try:
-            answers[method] = session.client().request(method, args, SECONDS)
+            answers[method] = session.client().request(method, args, REQUEST_TIMEOUT)
         except ApiError as error:
             texts[f"{method}.error"] = f"{error}\n"
             if error.fault.code == "E-UNREACHABLE":
@@ -103,15 +104,15 @@ def _answers(session: Session) -> tuple[dict[str, Json], dict[str, str]]:
 
 def _agents(session: Session) -> Json:
     try:
-        return session.client().request("agents", {}, SECONDS)
+        return session.client().request("agents", {}, REQUEST_TIMEOUT)
     except ApiError:
         return None
 
 
-def _machines(session: Session) -> Iterator[tuple[str, str]]:
+def _collect_machine_facts(session: Session) -> Iterator[tuple[str, str]]:
     """Yield the system information of each node, or of this one without a daemon."""
     try:
-        response = session.client().request("facts", {}, FACTS_SECONDS)
+        response = session.client().request("facts", {}, FACTS_TIMEOUT)
         found = cast("dict[str, dict[str, dict[str, str]]]", response)["machines"]
     except ApiError as error:
         yield "facts.error", f"{error}\n"

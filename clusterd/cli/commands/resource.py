@@ -6,21 +6,17 @@ from typing import cast
 import click
 
 from clusterd.api.protocol import Exit
-from clusterd.cli.commands.status import narrowed
-from clusterd.cli.options import (
-    FORMATS,
-    UsageFault,
-    complete_resources,
-    session_options,
-)
-from clusterd.cli.picture import EMPTY
-from clusterd.cli.render.inventory import leaves, resources_picture, usage_picture
+from clusterd.cli.click_types import Group
+from clusterd.cli.commands.status import filter_status
+from clusterd.cli.layout import BLANK_LINE
+from clusterd.cli.options import FORMATS, complete_resources, session_options
+from clusterd.cli.render.inventory import leaf_resources, render_resources, render_usage
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Noun
+from clusterd.errors import CommandLineError
 from clusterd.state.documents import ResourceDocument, StatusDocument, UsageDocument
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def resource() -> None:
     """Create, change, start, stop and move resources.
 
@@ -31,19 +27,23 @@ def resource() -> None:
     """
 
 
-_HERE = "clusterd.cli.commands"
-resource.borrow(f"{_HERE}.move", "move")
-resource.borrow(f"{_HERE}.cleanup", "cleanup")
-resource.borrow(f"{_HERE}.explain", "explain")
-resource.borrow(f"{_HERE}.ban", "ban", "unban", "pin", "unpin")
-resource.borrow(f"{_HERE}.restart", "restart", "reload")
-resource.borrow(f"{_HERE}.resource_edit", "create", "update", "rename", "delete")
-resource.borrow(f"{_HERE}.resource_edit", "utilization", "trace")
-resource.borrow(f"{_HERE}.resource_role", "start", "stop", "promote", "demote")
-resource.borrow(f"{_HERE}.resource_role", "manage", "unmanage")
-resource.borrow(f"{_HERE}.resource_check", "check", "debug")
-resource.borrow(f"{_HERE}.resource_relations", "relations")
-resource.borrow(f"{_HERE}.resource_failcount", "failcount")
+_PACKAGE = "clusterd.cli.commands"
+resource.add_lazy_commands(f"{_PACKAGE}.move", "move")
+resource.add_lazy_commands(f"{_PACKAGE}.cleanup", "cleanup")
+resource.add_lazy_commands(f"{_PACKAGE}.explain", "explain")
+resource.add_lazy_commands(f"{_PACKAGE}.ban", "ban", "unban", "pin", "unpin")
+resource.add_lazy_commands(f"{_PACKAGE}.restart", "restart", "reload")
+resource.add_lazy_commands(
+    f"{_PACKAGE}.resource_edit", "create", "update", "rename", "delete"
+)
+resource.add_lazy_commands(f"{_PACKAGE}.resource_edit", "utilization", "trace")
+resource.add_lazy_commands(
+    f"{_PACKAGE}.resource_role", "start", "stop", "promote", "demote"
+)
+resource.add_lazy_commands(f"{_PACKAGE}.resource_role", "manage", "unmanage")
+resource.add_lazy_commands(f"{_PACKAGE}.resource_check", "check", "debug")
+resource.add_lazy_commands(f"{_PACKAGE}.resource_relations", "relations")
+resource.add_lazy_commands(f"{_PACKAGE}.resource_failcount", "failcount")
 
 
 @resource.command("list")
@@ -54,7 +54,7 @@ def list_resources(session: Session) -> int:
     Examples:
       clusterctl resource list -o wide     with members, agents, release classes
     """
-    _show(session, cast("StatusDocument", session.ask("status")))
+    _show(session, cast("StatusDocument", session.query("status")))
     return int(Exit.DONE)
 
 
@@ -69,35 +69,37 @@ def show(session: Session, name: str) -> int:
     Examples:
       clusterctl resource show haproxy
     """
-    selected = narrowed(cast("StatusDocument", session.ask("status")), [name])
+    selected = filter_status(cast("StatusDocument", session.query("status")), [name])
     resources = selected["resources"]
     if not resources:
-        raise UsageFault(f"{name} is not a resource; try: clusterctl node show {name}")
-    usage = _usage(session, resources)
-    if session.is_data:
+        raise CommandLineError(
+            f"{name} is not a resource; try: clusterctl node show {name}"
+        )
+    usage = _fetch_usage(session, resources)
+    if session.is_data_output:
         found: list[ResourceDocument] = [{**e, "usage": usage} for e in resources]
-        session.items(ResourceDocument, found)
+        session.print_list(ResourceDocument, found)
         return int(Exit.DONE)
     _show(session, selected)
     if usage:
-        session.draw((EMPTY, *usage_picture(usage, session.width)))
+        session.print_lines((BLANK_LINE, *render_usage(usage, session.width)))
     return int(Exit.DONE)
 
 
-def _usage(
+def _fetch_usage(
     session: Session, resources: Sequence[ResourceDocument]
 ) -> list[UsageDocument]:
     """Fetch the usage of these resources; clone instances match by base name."""
-    names = {each["name"].partition(":")[0] for each in leaves(resources)}
-    response = cast("dict[str, list[UsageDocument]]", session.ask("usage"))
+    names = {each["name"].partition(":")[0] for each in leaf_resources(resources)}
+    response = cast("dict[str, list[UsageDocument]]", session.query("usage"))
     return [u for u in response["usage"] if u["instance"].partition(":")[0] in names]
 
 
 def _show(session: Session, document: StatusDocument) -> None:
-    if session.is_data:
-        session.items(ResourceDocument, document["resources"])
+    if session.is_data_output:
+        session.print_list(ResourceDocument, document["resources"])
     elif document["resources"]:
         is_wide = session.output == "wide"
-        session.draw(resources_picture(document, session.width, is_wide=is_wide))
+        session.print_lines(render_resources(document, session.width, is_wide=is_wide))
     else:
-        session.say("there are no resources yet: clusterctl config apply FILE")
+        session.inform("there are no resources yet: clusterctl config apply FILE")

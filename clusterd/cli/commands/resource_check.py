@@ -6,24 +6,24 @@ import click
 
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
+from clusterd.cli.click_types import Command
 from clusterd.cli.commands.agent_run import run
-from clusterd.cli.commands.restart import containing
+from clusterd.cli.config_changes import translate_edit_errors
+from clusterd.cli.config_rebase import fetch_config
 from clusterd.cli.options import complete_resources, session_options
-from clusterd.cli.rebasing import text_of
-from clusterd.cli.rewriting import in_words
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Verb
+from clusterd.commands.status import find_top_level
 from clusterd.config.editing.objects import UnknownObjectError
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import load
 from clusterd.model.resource import Primitive
 from clusterd.state.documents import StatusDocument
 
-HARMLESS = ("monitor", "status", "validate-all", "meta-data")
+READ_ONLY_ACTIONS = ("monitor", "status", "validate-all", "meta-data")
 """These actions change nothing, so they do not require maintenance mode."""
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("name", shell_complete=complete_resources)
 @session_options()
 @click.pass_context
@@ -35,10 +35,10 @@ def check(ctx: click.Context, session: Session, name: str) -> int:
     Examples:
       clusterctl resource check db
     """
-    return _by_hand(ctx, session, name, "monitor")
+    return _run_action(ctx, session, name, "monitor")
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("name", shell_complete=complete_resources)
 @click.argument("action")
 @session_options()
@@ -53,13 +53,13 @@ def debug(ctx: click.Context, session: Session, name: str, action: str) -> int:
       clusterctl resource debug db start
       clusterctl maintenance off --resource db
     """
-    return _by_hand(ctx, session, name, action)
+    return _run_action(ctx, session, name, action)
 
 
-def _by_hand(ctx: click.Context, session: Session, name: str, action: str) -> int:
-    status = cast("StatusDocument", session.ask("status"))
-    primitive = _configured(session, name)
-    if action not in HARMLESS and not _is_left_alone(status, name):
+def _run_action(ctx: click.Context, session: Session, name: str, action: str) -> int:
+    status = cast("StatusDocument", session.query("status"))
+    primitive = _configured_primitive(session, name)
+    if action not in READ_ONLY_ACTIONS and not _is_in_maintenance(status, name):
         text = (
             f"{name} is managed by the cluster; a manual {action} could make it run"
             " twice"
@@ -68,7 +68,7 @@ def _by_hand(ctx: click.Context, session: Session, name: str, action: str) -> in
         error = Fault(code="E-NOT-SAFE", text=text, hint=hint, exit=Exit.NOT_SAFE)
         raise ApiError(error)
     if action in ("start", "promote"):
-        _refuse_second_copy(status, name)
+        _reject_if_running_elsewhere(status, name)
     params = tuple(f"{key}={value}" for key, value in primitive.params.items())
     code = ctx.invoke(
         run,
@@ -82,9 +82,9 @@ def _by_hand(ctx: click.Context, session: Session, name: str, action: str) -> in
     return int(code)
 
 
-def _refuse_second_copy(status: StatusDocument, name: str) -> None:
+def _reject_if_running_elsewhere(status: StatusDocument, name: str) -> None:
     """Raise AnswerFault if an exclusive resource is running on another node."""
-    top = containing(status, name)
+    top = find_top_level(status, name)
     if top is None:
         return
     # A clone may run on every node, but a named instance on only one.
@@ -100,21 +100,21 @@ def _refuse_second_copy(status: StatusDocument, name: str) -> None:
         raise ApiError(error)
 
 
-def _configured(session: Session, name: str) -> Primitive:
+def _configured_primitive(session: Session, name: str) -> Primitive:
     """Return the resource's configuration. Raises AnswerFault."""
-    text = text_of(session)["text"]
+    text = fetch_config(session)["text"]
     found = load(text, file="configuration", metadata=None).configuration
     primitives = expand_bundles(found).primitives() if found is not None else ()
     known = {str(each.name): each for each in primitives}
-    with in_words():
+    with translate_edit_errors():
         if name not in known:
             raise UnknownObjectError("resource", name, tuple(known))
     return known[name]
 
 
-def _is_left_alone(status: StatusDocument, name: str) -> bool:
+def _is_in_maintenance(status: StatusDocument, name: str) -> bool:
     """Return whether maintenance mode covers the resource on this node."""
-    top = containing(status, name)
+    top = find_top_level(status, name)
     return any(
         hold["kind"] == "maintenance"
         and hold["resource"] in (None, name, top and top["name"])

@@ -5,16 +5,15 @@ from typing import Unpack
 
 import click
 
-from clusterd.cli.agent_options import pairs
-from clusterd.cli.options import (
-    UsageFault,
-    complete_agents,
-    complete_resources,
-    session_options,
+from clusterd.assignments import parse_assignments
+from clusterd.cli.click_types import Command
+from clusterd.cli.config_changes import (
+    ConfigEditOptions,
+    config_edit_options,
+    edit_config,
 )
-from clusterd.cli.rewriting import WritingOptions, rewrite, writing_options
+from clusterd.cli.options import complete_agents, complete_resources, session_options
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Verb
 from clusterd.config.editing.assignments import (
     Add,
     Drop,
@@ -36,6 +35,7 @@ from clusterd.config.editing.objects import (
 )
 from clusterd.config.emitter import Block, Items, Tree, quoted
 from clusterd.config.schema import SHAPES
+from clusterd.errors import CommandLineError
 
 _PARAMS = click.argument("params", nargs=-1, metavar="[NAME=VALUE]...")
 _OPERATIONS = click.option(
@@ -46,12 +46,12 @@ _META = click.option(
     "--meta", "meta", multiple=True, metavar="FIELD=VALUE",
     help="Meta attribute, such as migration-threshold=5.",
 )  # fmt: skip
-_ASKED = ("params", "trace_ra")
-_FOLDER = "/var/lib/heartbeat/trace_ra"
+_TRACE_PARAMETER = ("params", "trace_ra")
+_TRACE_DIRECTORY = "/var/lib/heartbeat/trace_ra"
 """Where the ClusterLabs agents write their traces."""
 
 
-class CreateOptions(WritingOptions):
+class CreateOptions(ConfigEditOptions):
     """The options of `create`."""
 
     operations: tuple[tuple[str, str], ...]
@@ -61,7 +61,7 @@ class CreateOptions(WritingOptions):
     promotable: bool
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("name")
 @click.argument("agent", shell_complete=complete_agents)
 @_PARAMS
@@ -72,7 +72,7 @@ class CreateOptions(WritingOptions):
     "--clone", is_flag=True, help="Clone the resource, one instance per node."
 )
 @click.option("--promotable", is_flag=True, help="Create a promotable clone.")
-@writing_options
+@config_edit_options
 @session_options()
 def create(
     session: Session,
@@ -93,8 +93,8 @@ def create(
     """
     group, is_cloned = options["group"], options["clone"] or options["promotable"]
     if group is not None and is_cloned:
-        raise UsageFault("--group and --clone are mutually exclusive")
-    definition = _thing(agent, pairs(params), options)
+        raise CommandLineError("--group and --clone are mutually exclusive")
+    definition = _resource_definition(agent, parse_assignments(params), options)
 
     def edit(text: str) -> Iterator[Edit]:
         path: Path = ("resources", name)
@@ -102,28 +102,34 @@ def create(
             return
         yield Put(path, definition)
         if group is not None:
-            yield _joined(text, group, name)
+            yield _group_edit(text, group, name)
         if is_cloned:
-            yield _copies(name, is_promotable=options["promotable"])
+            yield _clone_edit(name, is_promotable=options["promotable"])
 
-    return rewrite(session, edit, options)
+    return edit_config(session, edit, options)
 
 
-def _thing(agent: str, params: dict[str, str], options: CreateOptions) -> Block:
+def _resource_definition(
+    agent: str, params: dict[str, str], options: CreateOptions
+) -> Block:
     parts: list[tuple[str, Tree]] = [("agent", quoted(agent))]
     if params:
         parts.append(("params", text_table(params)))
     if options["operations"]:
         parts.append(("operations", _operations(options["operations"])))
     if options["meta"]:
-        parts.append(("meta", table(SHAPES["meta"], pairs(options["meta"]))))
+        parts.append(
+            ("meta", table(SHAPES["meta"], parse_assignments(options["meta"])))
+        )
     return Block(tuple(parts))
 
 
 def _operations(assignments: Iterable[tuple[str, str]]) -> Block:
     by_name: dict[str, list[Tree]] = {}
     for name, fields in assignments:
-        found = table(SHAPES["operation"], pairs(fields.split(",")), is_short=True)
+        found = table(
+            SHAPES["operation"], parse_assignments(fields.split(",")), is_short=True
+        )
         by_name.setdefault(name, []).append(found)
     return Block(
         tuple(
@@ -133,26 +139,26 @@ def _operations(assignments: Iterable[tuple[str, str]]) -> Block:
     )
 
 
-def _joined(text: str, group: str, name: str) -> Edit:
+def _group_edit(text: str, group: str, name: str) -> Edit:
     if YamlDocument.of(text).find(("groups", group)) is None:
         return Put(("groups", group), Block((("members", Items((quoted(name),))),)))
     return Add(("groups", group, "members"), quoted(name))
 
 
-def _copies(name: str, *, is_promotable: bool) -> Edit:
+def _clone_edit(name: str, *, is_promotable: bool) -> Edit:
     fields: list[tuple[str, Tree]] = [("resource", quoted(name))]
     if is_promotable:
         fields.append(("promotable", "true"))
     return Put(("clones", f"{name}-clone"), Block(tuple(fields)))
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("name", shell_complete=complete_resources)
 @_PARAMS
 @_OPERATIONS
 @_META
 @click.option("--agent", help="Change the agent.")
-@writing_options
+@config_edit_options
 @session_options()
 def update(
     session: Session,
@@ -161,7 +167,7 @@ def update(
     operations: tuple[tuple[str, str], ...],
     meta: tuple[str, ...],
     agent: str | None,
-    **options: Unpack[WritingOptions],
+    **options: Unpack[ConfigEditOptions],
 ) -> int:
     """Change resource NAME; an empty value removes a setting.
 
@@ -171,27 +177,29 @@ def update(
       clusterctl resource update db --op monitor timeout=60s --dry-run
     """
     if not (params or operations or meta or agent):
-        raise UsageFault("specify a setting to change, such as nic=eth1")
+        raise CommandLineError("specify a setting to change, such as nic=eth1")
 
     def edit(text: str) -> Iterator[Edit]:
         path = path_of(text, name)
         if agent is not None:
             yield Put((*path, "agent"), quoted(agent))
-        yield from text_edits((*path, "params"), pairs(params))
+        yield from text_edits((*path, "params"), parse_assignments(params))
         for operation, fields in operations:
-            place = operation_path(text, (*path, "operations", operation))
-            yield from field_edits(SHAPES["operation"], place, pairs(fields.split(",")))
-        yield from field_edits(SHAPES["meta"], (*path, "meta"), pairs(meta))
+            place = _operation_path(text, (*path, "operations", operation))
+            yield from field_edits(
+                SHAPES["operation"], place, parse_assignments(fields.split(","))
+            )
+        yield from field_edits(SHAPES["meta"], (*path, "meta"), parse_assignments(meta))
 
-    return rewrite(session, edit, options)
+    return edit_config(session, edit, options)
 
 
-def operation_path(text: str, path: Path) -> Path:
+def _operation_path(text: str, path: Path) -> Path:
     """Return an operation's path; raises CommandLineError if it is ambiguous."""
     node = YamlDocument.of(text).find(path)
     if node is not None and isinstance(node.plain(), list):
         if len(node.entries) > 1:
-            raise UsageFault(
+            raise CommandLineError(
                 f"the resource has several {path[-1]} operations; use: clusterctl"
                 " config edit"
             )
@@ -199,12 +207,12 @@ def operation_path(text: str, path: Path) -> Path:
     return path
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("names", nargs=-1, required=True, shell_complete=complete_resources)
-@writing_options
+@config_edit_options
 @session_options()
 def delete(
-    session: Session, names: tuple[str, ...], **options: Unpack[WritingOptions]
+    session: Session, names: tuple[str, ...], **options: Unpack[ConfigEditOptions]
 ) -> int:
     """Delete resources, their members and the constraints that refer to them.
 
@@ -224,16 +232,16 @@ def delete(
                 text = remove_object(text, name)
         return text
 
-    return rewrite(session, edit, options)
+    return edit_config(session, edit, options)
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("name", shell_complete=complete_resources)
 @click.argument("new")
-@writing_options
+@config_edit_options
 @session_options()
 def rename(
-    session: Session, name: str, new: str, **options: Unpack[WritingOptions]
+    session: Session, name: str, new: str, **options: Unpack[ConfigEditOptions]
 ) -> int:
     """Rename a resource, group or clone and update its constraints.
 
@@ -242,19 +250,19 @@ def rename(
     Examples:
       clusterctl resource rename vip public-vip --dry-run
     """
-    return rewrite(session, lambda text: rename_object(text, name, new), options)
+    return edit_config(session, lambda text: rename_object(text, name, new), options)
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("name", shell_complete=complete_resources)
 @click.argument("assignments", nargs=-1, required=True, metavar="NAME=VALUE...")
-@writing_options
+@config_edit_options
 @session_options()
 def utilization(
     session: Session,
     name: str,
     assignments: tuple[str, ...],
-    **options: Unpack[WritingOptions],
+    **options: Unpack[ConfigEditOptions],
 ) -> int:
     """Set how much node capacity resource NAME needs.
 
@@ -268,23 +276,23 @@ def utilization(
 
     def edit(text: str) -> Iterator[Edit]:
         path = (*path_of(text, name, "resources"), "utilization")
-        yield from text_edits(path, pairs(assignments))
+        yield from text_edits(path, parse_assignments(assignments))
 
-    return rewrite(session, edit, options)
+    return edit_config(session, edit, options)
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("name", shell_complete=complete_resources)
 @click.argument("state", type=click.Choice(["on", "off"]))
 @click.argument("operations", nargs=-1, metavar="[OPERATION]...")
-@writing_options
+@config_edit_options
 @session_options()
 def trace(
     session: Session,
     name: str,
     state: str,
     operations: tuple[str, ...],
-    **options: Unpack[WritingOptions],
+    **options: Unpack[ConfigEditOptions],
 ) -> int:
     """Turn agent tracing on or off for OPERATIONS of NAME (default: monitor).
 
@@ -302,19 +310,25 @@ def trace(
         path = (*path_of(text, name, "resources"), "operations")
         if state == "on":
             for each in operations or ("monitor",):
-                yield Put((*operation_path(text, (*path, each)), *_ASKED), "1")
+                yield Put(
+                    (*_operation_path(text, (*path, each)), *_TRACE_PARAMETER), "1"
+                )
         else:
-            yield from (Drop(each) for each in _traced(text, path, operations))
+            yield from (
+                Drop(each) for each in _trace_parameter_paths(text, path, operations)
+            )
 
-    code = rewrite(session, edit, options)
+    code = edit_config(session, edit, options)
     if state == "on" and not options["dry_run"]:
-        session.say(
-            f"Traces are written to {_FOLDER} on the node that runs the resource."
+        session.inform(
+            f"Traces are written to {_TRACE_DIRECTORY} on the node that runs the resource."
         )
     return code
 
 
-def _traced(text: str, path: Path, operations: tuple[str, ...]) -> Iterator[Path]:
+def _trace_parameter_paths(
+    text: str, path: Path, operations: tuple[str, ...]
+) -> Iterator[Path]:
     """Yield the paths of `trace_ra` parameters; in a list, the last one first."""
     sheet = YamlDocument.of(text)
     node = sheet.find(path)
@@ -324,5 +338,5 @@ def _traced(text: str, path: Path, operations: tuple[str, ...]) -> Iterator[Path
         several = range(len(entry.value.entries))
         places = [(*path, entry.key), *((*path, entry.key, n) for n in several)]
         for place in reversed(places):
-            if sheet.find((*place, *_ASKED)) is not None:
-                yield (*place, *_ASKED)
+            if sheet.find((*place, *_TRACE_PARAMETER)) is not None:
+                yield (*place, *_TRACE_PARAMETER)

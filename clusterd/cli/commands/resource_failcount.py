@@ -5,7 +5,8 @@ from typing import cast
 import click
 
 from clusterd.api.protocol import Exit
-from clusterd.cli.commands.status import narrowed
+from clusterd.cli.click_types import Command
+from clusterd.cli.commands.status import filter_status
 from clusterd.cli.options import (
     FORMATS,
     complete_nodes,
@@ -13,11 +14,10 @@ from clusterd.cli.options import (
     session_options,
 )
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Verb
 from clusterd.state.documents import FailureDocument, StatusDocument
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("name", required=False, shell_complete=complete_resources)
 @click.option("--node", help="Only on this node.", shell_complete=complete_nodes)
 @session_options(*FORMATS)
@@ -30,22 +30,26 @@ def failcount(session: Session, name: str | None, node: str | None) -> int:
       clusterctl resource failcount
       clusterctl resource failcount db --node node1
     """
-    status = cast("StatusDocument", session.ask("status"))
-    narrowed(status, [each for each in (name, node) if each])  # Rejects unknown names.
+    status = cast("StatusDocument", session.query("status"))
+    filter_status(
+        status, [each for each in (name, node) if each]
+    )  # Rejects unknown names.
     found = [
         each
         for each in status["failures"]
         if name in (None, each["resource"].partition(":")[0])
         and node in (None, each["node"])
     ]
-    if session.is_data:
-        session.items(FailureDocument, found)
+    if session.is_data_output:
+        session.print_list(FailureDocument, found)
     elif found:
         rows = [
             (e["resource"], e["node"], str(e["count"]), e["operation"], e["reason"])
             for e in found
         ]
-        session.tabulate(("RESOURCE", "NODE", "FAILURES", "OPERATION", "REASON"), rows)
+        session.print_table(
+            ("RESOURCE", "NODE", "FAILURES", "OPERATION", "REASON"), rows
+        )
     else:
-        session.say("no failures recorded")
+        session.inform("no failures recorded")
     return int(Exit.DONE)

@@ -6,11 +6,11 @@ from typing import TypedDict
 import click
 
 from clusterd.api.protocol import Exit
-from clusterd.cli.listing import text_in_use
+from clusterd.cli.click_types import Command
+from clusterd.cli.config_changes import translate_edit_errors
+from clusterd.cli.config_listing import working_text
 from clusterd.cli.options import FORMATS, complete_resources, session_options
-from clusterd.cli.rewriting import in_words
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Verb
 from clusterd.config.editing.constraints import ConstraintEntry, list_constraints
 from clusterd.config.editing.objects import inner_names, path_of, related_resources
 
@@ -26,14 +26,14 @@ class RelationDocument(TypedDict):
     constraint: str
 
 
-_WORDS = (
+_RELATION_LABELS = (
     ("resource", "with", "runs with", "is followed by"),
     ("resource", "apart-from", "avoids", "is avoided by"),
     ("then", "first", "starts after", "starts before"),
 )
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("name", shell_complete=complete_resources)
 @session_options(*FORMATS)
 def relations(session: Session, name: str) -> int:
@@ -42,28 +42,30 @@ def relations(session: Session, name: str) -> int:
     Examples:
       clusterctl resource relations vip
     """
-    text = text_in_use(session)
-    with in_words():
+    text = working_text(session)
+    with translate_edit_errors():
         path_of(text, name)
         names = related_resources(text, name)
         found = [
             each for one in list_constraints(text) for each in _relations(one, names)
         ]
         found += [("consists of", each, "") for each in inner_names(text, name)]
-        found += [("is part of", e, "") for e in sorted(names) if _has(text, e, name)]
-    if session.is_data:
+        found += [
+            ("is part of", e, "") for e in sorted(names) if _contains(text, e, name)
+        ]
+    if session.is_data_output:
         documents = [
             RelationDocument(how=h, other=o, constraint=c) for h, o, c in found
         ]
-        session.items(RelationDocument, documents)
+        session.print_list(RelationDocument, documents)
     elif found:
-        session.tabulate((name.upper(), "OTHER", "CONSTRAINT"), found)
+        session.print_table((name.upper(), "OTHER", "CONSTRAINT"), found)
     else:
-        session.say(f"{name} has no dependencies or dependents")
+        session.inform(f"{name} has no dependencies or dependents")
     return int(Exit.DONE)
 
 
-def _has(text: str, outer: str, name: str) -> bool:
+def _contains(text: str, outer: str, name: str) -> bool:
     return outer != name and name in inner_names(text, outer)
 
 
@@ -72,7 +74,7 @@ def _relations(found: ConstraintEntry, names: frozenset[str]) -> Iterator[Relati
     label = found.names[0] if found.names else ""
     if "sets" in fields and any(found.is_about(each) for each in names):
         yield "is in a set constraint", found.text, label
-    for one, other, forward, reverse in _WORDS:
+    for one, other, forward, reverse in _RELATION_LABELS:
         left, right = fields.get(one), fields.get(other)
         if not (isinstance(left, str) and isinstance(right, str)):
             continue

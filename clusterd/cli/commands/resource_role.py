@@ -7,17 +7,22 @@ import click
 
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
-from clusterd.cli.options import UsageFault, complete_resources, session_options
-from clusterd.cli.render.config import ComparisonDocument
-from clusterd.cli.rewriting import WritingOptions, rewrite, writing_options
+from clusterd.cli.click_types import Command
+from clusterd.cli.config_changes import (
+    ConfigEditOptions,
+    config_edit_options,
+    edit_config,
+)
+from clusterd.cli.options import complete_resources, session_options
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Verb
 from clusterd.config.editing.assignments import Drop, Edit, Put
 from clusterd.config.editing.document import YamlDocument
 from clusterd.config.editing.objects import match_resources, path_of, related_resources
+from clusterd.errors import CommandLineError
+from clusterd.preview_documents import ComparisonDocument
 
 
-def _verb(
+def _meta_command(
     name: str,
     field: str,
     value: str | None,
@@ -27,24 +32,24 @@ def _verb(
 ) -> click.Command:
     """Build a command that sets a meta attribute, or removes it if `value` is None."""
 
-    @click.command(cls=Verb, name=name, help=help_text)
+    @click.command(cls=Command, name=name, help=help_text)
     @click.argument("names", nargs=-1, required=True, shell_complete=complete_resources)
-    @writing_options
+    @config_edit_options
     @session_options()
     def command(
-        session: Session, names: tuple[str, ...], **options: Unpack[WritingOptions]
+        session: Session, names: tuple[str, ...], **options: Unpack[ConfigEditOptions]
     ) -> int:
         def edit(text: str) -> Iterator[Edit]:
             if needs_promotable:
-                _refuse_without_roles(text, names)
-            return _setting(names, field, value)(text)
+                _require_promotable(text, names)
+            return _meta_edit(names, field, value)(text)
 
-        return rewrite(session, edit, options)
+        return edit_config(session, edit, options)
 
     return command
 
 
-def _refuse_without_roles(text: str, names: tuple[str, ...]) -> None:
+def _require_promotable(text: str, names: tuple[str, ...]) -> None:
     """Raise CommandLineError unless all these resources are promotable."""
     sheet = YamlDocument.of(text)
     for name in (found for each in names for found in match_resources(text, each)):
@@ -54,10 +59,10 @@ def _refuse_without_roles(text: str, names: tuple[str, ...]) -> None:
             ("bundles", name, "promoted-max"),
         ]
         if not any(sheet.find(each) for each in places):
-            raise UsageFault(f"{name} is not a promotable clone")
+            raise CommandLineError(f"{name} is not a promotable clone")
 
 
-def _setting(
+def _meta_edit(
     names: tuple[str, ...], field: str, value: str | None
 ) -> Callable[[str], Iterator[Edit]]:
     def edit(text: str) -> Iterator[Edit]:
@@ -68,7 +73,7 @@ def _setting(
     return edit
 
 
-start = _verb(
+start = _meta_command(
     "start",
     "target-role",
     None,
@@ -80,19 +85,19 @@ start = _verb(
 )
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("names", nargs=-1, required=True, shell_complete=complete_resources)
 @click.option(
     "--safe", is_flag=True, help="Fail if other resources would be interrupted."
 )
-@writing_options
+@config_edit_options
 @session_options()
 def stop(
     session: Session,
     names: tuple[str, ...],
     *,
     safe: bool,
-    **options: Unpack[WritingOptions],
+    **options: Unpack[ConfigEditOptions],
 ) -> int:
     """Stop resources and keep them stopped until `resource start`.
 
@@ -102,13 +107,15 @@ def stop(
       clusterctl resource stop db --safe   fails if others depend on it
     """
     if not safe:
-        return rewrite(session, _setting(names, "target-role", "stopped"), options)
+        return edit_config(
+            session, _meta_edit(names, "target-role", "stopped"), options
+        )
     targets: set[str] = set()
 
     def edit(text: str) -> Iterator[Edit]:
         found = [name for each in names for name in match_resources(text, each)]
         targets.update(*(related_resources(text, each) for each in found))
-        return _setting(names, "target-role", "stopped")(text)
+        return _meta_edit(names, "target-role", "stopped")(text)
 
     def reject_side_effects(comparison: ComparisonDocument) -> None:
         preview = comparison.get("foreseen")  # Absent if nothing changes.
@@ -120,10 +127,10 @@ def stop(
             error = Fault(code="E-NOT-SAFE", text=text, hint=hint, exit=Exit.NOT_SAFE)
             raise ApiError(error)
 
-    return rewrite(session, edit, options, reject_side_effects)
+    return edit_config(session, edit, options, reject_side_effects)
 
 
-promote = _verb(
+promote = _meta_command(
     "promote",
     "target-role",
     None,
@@ -134,7 +141,7 @@ promote = _verb(
     """,
     needs_promotable=True,
 )
-demote = _verb(
+demote = _meta_command(
     "demote",
     "target-role",
     "unpromoted",
@@ -145,7 +152,7 @@ demote = _verb(
     """,
     needs_promotable=True,
 )
-manage = _verb(
+manage = _meta_command(
     "manage",
     "managed",
     None,
@@ -155,7 +162,7 @@ manage = _verb(
       clusterctl resource manage db
     """,
 )
-unmanage = _verb(
+unmanage = _meta_command(
     "unmanage",
     "managed",
     "false",

@@ -10,22 +10,23 @@ import click
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault, Json
 from clusterd.api.responses import ChangeAnswer
-from clusterd.cli.changing import MannerOptions, carry_out, manner_of
+from clusterd.cli.changes import ChangeOptions, change_mode, run_change
+from clusterd.cli.click_types import Command
 from clusterd.cli.options import (
     Duration,
-    changing_options,
+    change_options,
     complete_nodes,
     complete_resources,
     message_option,
     session_options,
 )
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Verb
-from clusterd.cli.waiting import interrupted, wait_settled
+from clusterd.cli.waiting import report_interrupt, wait_settled
+from clusterd.commands.status import find_top_level
 from clusterd.state.documents import ResourceDocument, StatusDocument
 
 
-class RestartOptions(MannerOptions):
+class RestartOptions(ChangeOptions):
     """The options of `restart`."""
 
     node: str | None
@@ -34,7 +35,7 @@ class RestartOptions(MannerOptions):
     message: str
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("names", nargs=-1, required=True, shell_complete=complete_resources)
 @click.option("--node", help="Only on this node.", shell_complete=complete_nodes)
 @click.option(
@@ -46,7 +47,7 @@ class RestartOptions(MannerOptions):
     help="With --rolling: observe each node for this long before the next.",
 )  # fmt: skip
 @message_option
-@changing_options
+@change_options
 @session_options()
 def restart(
     session: Session, names: tuple[str, ...], **options: Unpack[RestartOptions]
@@ -62,25 +63,25 @@ def restart(
       clusterctl resource restart 'api-*' --rolling
     """
     code = int(Exit.DONE)
-    for name in _fitting(session, names):
+    for name in _expand_patterns(session, names):
         code = _restart(session, name, options)
         if code not in (Exit.DONE, Exit.DIFFERS):
             break
     return code
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("name", shell_complete=complete_resources)
 @click.option("--node", help="Only on this node.", shell_complete=complete_nodes)
 @message_option
-@changing_options
+@change_options
 @session_options()
 def reload(
     session: Session,
     name: str,
     node: str | None,
     message: str,
-    **options: Unpack[MannerOptions],
+    **options: Unpack[ChangeOptions],
 ) -> int:
     """Reload resource NAME through its agent, without restarting it.
 
@@ -91,12 +92,12 @@ def reload(
       clusterctl resource reload haproxy
     """
     args = {"resource": name, "node": node, "message": message}
-    return carry_out(session, "reload", args, manner_of(options))
+    return run_change(session, "reload", args, change_mode(options))
 
 
-def _fitting(session: Session, names: tuple[str, ...]) -> Iterator[str]:
+def _expand_patterns(session: Session, names: tuple[str, ...]) -> Iterator[str]:
     """Yield the top-level resources that match each pattern, or else the name."""
-    status = cast("StatusDocument", session.ask("status"))
+    status = cast("StatusDocument", session.query("status"))
     known = [each["name"] for each in status["resources"]]
     for name in names:
         found = fnmatch.filter(known, name)
@@ -109,30 +110,30 @@ def _restart(session: Session, name: str, options: RestartOptions) -> int:
         "node": options["node"],
         "message": options["message"],
     }
-    mode = manner_of(options)
+    mode = change_mode(options)
     if not options["rolling"] or mode.dry_run:
-        return carry_out(session, "restart", args, mode)
-    before = _seen(session, name)
-    nodes = list(_in_order(before))
-    if session.is_terminal and not mode.yes:
+        return run_change(session, "restart", args, mode)
+    before = _running_resource(session, name)
+    nodes = list(_restart_order(before))
+    if session.is_interactive and not mode.yes:
         question = f"Restart {name} on {', then '.join(nodes)}?"
         click.confirm(question, abort=True, err=True)
     for number, node in enumerate(nodes):
-        session.say(f"{name} on {node} ({number + 1} of {len(nodes)})")
+        session.inform(f"{name} on {node} ({number + 1} of {len(nodes)})")
         try:
-            problem = _restarted(session, {**args, "node": node}, before, options)
+            problem = _restart_on_node(session, {**args, "node": node}, before, options)
         except KeyboardInterrupt:
-            return interrupted()
+            return report_interrupt()
         if problem:
             rest = ", ".join(nodes[number + 1 :]) or "no other node"
-            session.say(f"{problem}. Not restarted: {rest}")
-            session.say(f"  hint: clusterctl explain {name}")
+            session.inform(f"{problem}. Not restarted: {rest}")
+            session.inform(f"  hint: clusterctl explain {name}")
             return int(Exit.REFUSED)
     session.write(f"{name} was restarted on {', '.join(nodes)}.")
     return int(Exit.DONE)
 
 
-def _restarted(
+def _restart_on_node(
     session: Session,
     args: dict[str, Json],
     before: ResourceDocument,
@@ -147,17 +148,17 @@ def _restarted(
     if waited.failures():
         return f"an operation failed while restarting {name} on {node}"
     time.sleep(options["pause"])
-    after = _seen(session, name)
+    after = _running_resource(session, name)
     if after["running"] < before["running"] or node not in after["nodes"]:
         running = f"{after['running']} of {before['running']}"
         return f"{name} did not recover after its restart on {node}: {running} running"
     return ""
 
 
-def _seen(session: Session, name: str) -> ResourceDocument:
+def _running_resource(session: Session, name: str) -> ResourceDocument:
     """Return the top-level resource. Raises AnswerFault if it is not running."""
-    document = cast("StatusDocument", session.ask("status"))
-    found = containing(document, name)
+    document = cast("StatusDocument", session.query("status"))
+    found = find_top_level(document, name)
     if found is not None and found["nodes"]:
         return found
     text = f"cannot restart {name}: it is not running"
@@ -165,18 +166,7 @@ def _seen(session: Session, name: str) -> ResourceDocument:
     raise ApiError(Fault(code="E-NOT-RUNNING", text=text, hint=hint))
 
 
-def containing(status: StatusDocument, name: str) -> ResourceDocument | None:
-    """Return the top-level resource that is, or contains, resource `name`."""
-    return next((e for e in status["resources"] if name in _names(e)), None)
-
-
-def _names(document: ResourceDocument) -> Iterator[str]:
-    yield document["name"]
-    for each in document["members"]:
-        yield from (name.partition(":")[0] for name in _names(each))
-
-
-def _in_order(document: ResourceDocument) -> Iterator[str]:
+def _restart_order(document: ResourceDocument) -> Iterator[str]:
     """Yield the resource's nodes, those with a promoted instance last."""
     promoted = {
         node

@@ -6,9 +6,10 @@ from typing import TypedDict, cast
 import click
 
 from clusterd.api.protocol import Exit
-from clusterd.cli.options import UsageFault, session_options
+from clusterd.cli.click_types import Group
+from clusterd.cli.options import session_options
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Noun
+from clusterd.errors import CommandLineError
 
 
 class SecretDocument(TypedDict):
@@ -18,7 +19,7 @@ class SecretDocument(TypedDict):
     missed: list[str]
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def secret() -> None:
     """Store passwords on all nodes, for parameters set to `secret:NAME`.
 
@@ -43,13 +44,13 @@ def set_secret(session: Session, name: str) -> int:
       clusterctl secret set ipmi
       clusterctl secret set galera < password
     """
-    if session.is_terminal:
+    if session.is_interactive:
         value = click.prompt(f"Secret {name}", hide_input=True, err=True)
     else:
         value = sys.stdin.read().rstrip("\n")
     if not value:
         hint = f"clusterctl secret delete {name}"
-        raise UsageFault(f"a secret cannot be empty; to delete it: {hint}")
+        raise CommandLineError(f"a secret cannot be empty; to delete it: {hint}")
     return _set(session, name, value)
 
 
@@ -68,8 +69,8 @@ def delete(session: Session, name: str) -> int:
 def _set(session: Session, name: str, value: str | None) -> int:
     args = {"name": name, "value": value}
     response = cast("SecretDocument", session.change("secret-set", args))
-    if session.is_data:
-        session.data(SecretDocument, response)
+    if session.is_data_output:
+        session.print_document(SecretDocument, response)
     else:
         action = "deleted" if value is None else "stored"
         missed = ", ".join(response["missed"])
@@ -77,5 +78,5 @@ def _set(session: Session, name: str, value: str | None) -> int:
             f"{name} {action} on all nodes{' except ' * bool(missed)}{missed}"
         )
         if missed:
-            session.say("Repeat this command when they are reachable again.")
+            session.inform("Repeat this command when they are reachable again.")
     return int(Exit.REFUSED if response["missed"] else Exit.DONE)

@@ -12,37 +12,38 @@ from typing import Unpack
 import click
 
 from clusterd.api.protocol import Exit
-from clusterd.cli.config_files import FileOptions, text_of_file
-from clusterd.cli.foreseeing import reconfigured
-from clusterd.cli.options import UsageFault, session_options
-from clusterd.cli.picture import line
-from clusterd.cli.render.simulation import simulation_picture
+from clusterd.cli.click_types import Command
+from clusterd.cli.config_files import FileOptions, read_config_file
+from clusterd.cli.layout import line
+from clusterd.cli.options import session_options
+from clusterd.cli.preview import with_config_text
+from clusterd.cli.render.simulation import render_simulation
 from clusterd.cli.replay import (
     ReplayDocument,
     SavedInputDocument,
+    list_saved_inputs,
+    render_replay_result,
+    render_saved_inputs,
     replay,
-    replay_line,
-    saved_documents,
-    saved_picture,
 )
-from clusterd.cli.scene import Scene, live_scene, scene_of_text
-from clusterd.cli.session import Session, now_wall, say
-from clusterd.cli.simulated_events import (
-    EventOptions,
-    event_options,
-    events_of,
-    instant_of,
-    result_of,
-)
+from clusterd.cli.scenario import Scenario, cib_scenario, live_scenario
+from clusterd.cli.session import Session, inform, now_wall
 from clusterd.cli.simulation import (
     Simulation,
     SimulationDocument,
-    simulate_failing,
+    run_with_failures,
     simulation_document,
 )
-from clusterd.cli.simulation import simulate as simulated
-from clusterd.cli.verb import Verb
+from clusterd.cli.simulation import run_simulation as simulated
+from clusterd.cli.simulation_events import (
+    EventOptions,
+    event_options,
+    parse_events,
+    parse_result,
+    parse_timestamp,
+)
 from clusterd.config.cib.errors import CibError
+from clusterd.errors import CommandLineError
 from clusterd.policy.events import Event, OperationEvent, UnknownObjectError
 from clusterd.policy.output.comparison import document
 from clusterd.policy.output.dot import dot_lines
@@ -69,7 +70,7 @@ NAMES_MAX = 10
 FORMATS = ("view", "corpus", "dot", "scores")
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("file_args", nargs=-1, metavar="[FILE]...")
 @click.option(
     "--cib", "files", multiple=True, metavar="FILE",
@@ -122,78 +123,80 @@ def simulate(session: Session, **options: Unpack[SimulateOptions]) -> int:
       clusterctl simulate --transition 7-12
     """
     if options["transitions"]:
-        return _list(session, options["saved"])
-    failures = tuple(map(result_of, options["op_fail"]))
+        return _list_saved(session, options["saved"])
+    failures = tuple(map(parse_result, options["op_fail"]))
     if failures and options["output_format"] != "view":
-        raise UsageFault(
+        raise CommandLineError(
             "--op-fail requires --format view, because it shows two transitions"
         )
-    run = Run(
-        events=events_of(options),
+    run = _Simulator(
+        events=parse_events(options),
         failures=failures,
         output_format=options["output_format"],
     )
-    at = instant_of(options["at"]) if options["at"] is not None else None
+    at = parse_timestamp(options["at"]) if options["at"] is not None else None
     named = (*options["files"], *options["file_args"])
     paths = list(_paths(named, options["cib_dir"]))
     replayed: ReplayDocument | None = None
     if options["transition"] is not None:
         result = replay(options["transition"], options["saved"])
         replayed = result.document
-        found: list[list[Simulation] | None] = [run.imagine(result.scene)]
+        found: list[list[Simulation] | None] = [run.run_scenario(result.scene)]
     elif named or options["cib_dir"] is not None:
         clock = now_wall()
-        found = [run.simulate(path, at, clock) for path in paths]
+        found = [run.run_file(path, at, clock) for path in paths]
     else:
-        found = [run.imagine(_live(session, at, options["config"]))]
-    return _tell(session, options, found, replayed)
+        found = [run.run_scenario(_live_scenario(session, at, options["config"]))]
+    return _output_results(session, options, found, replayed)
 
 
-def _live(session: Session, at: float | None, file: str | None) -> Scene:
-    scenario = live_scene(session, at)
+def _live_scenario(session: Session, at: float | None, file: str | None) -> Scenario:
+    scenario = live_scenario(session, at)
     if file is None:
         return scenario
     written: FileOptions = {"file": file, "file_option": None, "variables": ()}
-    return reconfigured(session, scenario, *text_of_file(written))
+    return with_config_text(session, scenario, *read_config_file(written))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Run:
+class _Simulator:
     """Runs each scenario with the same events, failures and output format."""
 
     events: tuple[Event, ...]
     failures: tuple[OperationEvent, ...]
     output_format: str
 
-    def imagine(self, scenario: Scene) -> list[Simulation]:
+    def run_scenario(self, scenario: Scenario) -> list[Simulation]:
         """Simulate one scenario. Raises CommandLineError."""
         try:
-            return self._simulated(scenario)
+            return self._run(scenario)
         except UnknownObjectError as error:
-            raise UsageFault(f"{scenario.title}: {_said(error)}") from None
+            raise CommandLineError(
+                f"{scenario.title}: {_format_unknown_name(error)}"
+            ) from None
 
-    def _simulated(self, scenario: Scene) -> list[Simulation]:
+    def _run(self, scenario: Scenario) -> list[Simulation]:
         if self.failures:
-            return [*simulate_failing(scenario, self.events, self.failures)]
+            return [*run_with_failures(scenario, self.events, self.failures)]
         return [simulated(scenario, self.events, scores=self.output_format == "scores")]
 
-    def simulate(
+    def run_file(
         self, path: str, at: float | None, clock: float
     ) -> list[Simulation] | None:
         """Simulate one CIB file; on error, print the error and return None."""
         try:
-            scenario = scene_of_text(_bytes(path), path, at, clock)
-            return self._simulated(scenario)
+            scenario = cib_scenario(_bytes(path), path, at, clock)
+            return self._run(scenario)
         except CibError as error:
-            say(str(error))
+            inform(str(error))
         except UnknownObjectError as error:
-            say(f"{path}: {_said(error)}")
+            inform(f"{path}: {_format_unknown_name(error)}")
         except OSError as error:
-            say(f"{path}: {(error.strerror or str(error)).lower()}")
+            inform(f"{path}: {(error.strerror or str(error)).lower()}")
         return None
 
 
-def _said(error: UnknownObjectError) -> str:
+def _format_unknown_name(error: UnknownObjectError) -> str:
     """Format the error with the known names, or the closest ones if there are many."""
     if len(error.known) > NAMES_MAX:
         near = get_close_matches(error.name, error.known, n=NAMES_MAX, cutoff=0)
@@ -202,18 +205,18 @@ def _said(error: UnknownObjectError) -> str:
     return f"{error}{hint}"
 
 
-def _list(session: Session, directory: str | None) -> int:
-    saved, errors = saved_documents(directory)
-    if session.is_data:
-        session.items(SavedInputDocument, saved)
+def _list_saved(session: Session, directory: str | None) -> int:
+    saved, errors = list_saved_inputs(directory)
+    if session.is_data_output:
+        session.print_list(SavedInputDocument, saved)
     else:
-        session.draw(saved_picture(saved, time.localtime))
+        session.print_lines(render_saved_inputs(saved, time.localtime))
     for each in errors:
-        session.say(each)
+        session.inform(each)
     return int(Exit.REFUSED if errors else Exit.DONE)
 
 
-def _tell(
+def _output_results(
     session: Session,
     options: SimulateOptions,
     simulations: Sequence[list[Simulation] | None],
@@ -228,7 +231,7 @@ def _tell(
         _write(session, found, output_format, options["out"])
     if None in simulations:
         return int(Exit.USAGE)
-    differs = output_format == "view" and any(map(_acts, found))
+    differs = output_format == "view" and any(map(_has_actions, found))
     return int(Exit.DIFFERS if differs else Exit.DONE)
 
 
@@ -237,7 +240,7 @@ def _paths(named: Sequence[str], directory: str | None) -> Iterator[str]:
     if directory is None:
         return
     if not Path(directory).is_dir():
-        raise UsageFault(f"{directory}: no such directory")
+        raise CommandLineError(f"{directory}: no such directory")
     yield from (str(each) for each in sorted(Path(directory).glob("*.xml")))
 
 
@@ -245,8 +248,8 @@ def _bytes(path: str) -> bytes:
     return sys.stdin.buffer.read() if path == "-" else Path(path).read_bytes()
 
 
-def _acts(simulation: Simulation) -> bool:
-    words = simulation.view.imagined.describer
+def _has_actions(simulation: Simulation) -> bool:
+    words = simulation.result.imagined.describer
     return any(
         not each.action.pseudo and words.is_carried_out(each.action)
         for each in simulation.decision.graph.synapses
@@ -259,17 +262,17 @@ def _show(
     documents = [simulation_document(each) for each in simulations]
     if replayed is not None:
         documents[0]["replay"] = replayed
-    if session.is_data:
-        session.items(SimulationDocument, documents)
+    if session.is_data_output:
+        session.print_list(SimulationDocument, documents)
         return
     for number, found in enumerate(documents):
         if number:
             session.write("")
-        session.draw(simulation_picture(found, session.table_width))
+        session.print_lines(render_simulation(found, session.table_width))
         for warning in found["warnings"]:
-            session.say(warning)
+            session.inform(warning)
     if replayed is not None:
-        session.draw((line(replay_line(replayed)),))
+        session.print_lines((line(render_replay_result(replayed)),))
 
 
 def _corpus(simulation: Simulation) -> str:
@@ -284,7 +287,7 @@ def _scores(simulation: Simulation) -> str:
     return "\n".join(sorted(simulation.decision.world.score_lines or ()))
 
 
-_FORMS: dict[str, tuple[str, Callable[[Simulation], str]]] = {
+_FILE_FORMATS: dict[str, tuple[str, Callable[[Simulation], str]]] = {
     "corpus": ("json", _corpus),
     "dot": ("dot", _dot),
     "scores": ("scores", _scores),
@@ -294,7 +297,7 @@ _FORMS: dict[str, tuple[str, Callable[[Simulation], str]]] = {
 def _write(
     session: Session, simulations: list[Simulation], output_format: str, out: str | None
 ) -> None:
-    suffix, text = _FORMS[output_format]
+    suffix, text = _FILE_FORMATS[output_format]
     if out is None:
         for each in simulations:
             session.write(text(each))
@@ -307,4 +310,6 @@ def _write(
             name = "stdin" if file == "-" else Path(file).stem
             (directory / f"{name}.{suffix}").write_text(text(each) + "\n")
     except OSError as error:
-        raise UsageFault(f"{out}: {(error.strerror or str(error)).lower()}") from None
+        raise CommandLineError(
+            f"{out}: {(error.strerror or str(error)).lower()}"
+        ) from None

@@ -1,29 +1,28 @@
 """`clusterctl standby` and `online`: drain nodes and return them to service."""
 
-import time
 from collections.abc import Sequence
 from typing import Unpack, cast
 
 import click
 
 from clusterd.api.protocol import Json
-from clusterd.cli.changing import Manner, MannerOptions, carry_out, manner_of
-from clusterd.cli.commands.status import narrowed
-from clusterd.cli.durations import parse_instant
+from clusterd.cli.changes import ChangeMode, ChangeOptions, change_mode, run_change
+from clusterd.cli.click_types import Command
+from clusterd.cli.commands.status import filter_status
 from clusterd.cli.options import (
-    UsageFault,
-    changing_options,
+    change_options,
     complete_nodes,
+    expiry_options,
     message_option,
     session_options,
-    until_options,
 )
-from clusterd.cli.session import Session, now_wall
-from clusterd.cli.verb import Verb
+from clusterd.cli.session import Session
+from clusterd.errors import CommandLineError
+from clusterd.options import expiry_time
 from clusterd.state.documents import StatusDocument
 
 
-class StandbyOptions(MannerOptions):
+class StandbyOptions(ChangeOptions):
     """The options of `standby`."""
 
     override: tuple[str, ...]
@@ -34,7 +33,7 @@ class StandbyOptions(MannerOptions):
     message: str
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("nodes", nargs=-1, shell_complete=complete_nodes)
 @click.option(
     "--override", type=click.Choice(["last-home"]), multiple=True,
@@ -45,9 +44,9 @@ class StandbyOptions(MannerOptions):
     "--until-reboot", is_flag=True,
     help="End standby after the node's next reboot. NODES defaults to this node.",
 )  # fmt: skip
-@until_options
+@expiry_options
 @message_option
-@changing_options
+@change_options
 @session_options()
 def standby(
     session: Session, nodes: tuple[str, ...], **options: Unpack[StandbyOptions]
@@ -61,42 +60,42 @@ def standby(
       clusterctl standby node1 --dry-run   preview the moves
       clusterctl online node1              end standby
     """
-    targets = _meant(session, nodes, options)
+    targets = _target_nodes(session, nodes, options)
     args: dict[str, Json] = {
         "nodes": [*targets],
         "message": options["message"],
-        "until_wall": end_of(options["duration"], options["until"]),
+        "until_wall": expiry_time(options["duration"], options["until"]),
         "until_reboot": options["until_reboot"],
         "override": list(options["override"]),
     }
-    return carry_out(
+    return run_change(
         session,
         "standby",
         args,
-        manner_of(options),
+        change_mode(options),
         undo=f"clusterctl online {' '.join(targets)}",
-        summarize=lambda: _still_there(session, targets),
+        summarize=lambda: _drain_summary(session, targets),
     )
 
 
-def _meant(
+def _target_nodes(
     session: Session, nodes: tuple[str, ...], options: StandbyOptions
 ) -> list[str]:
     """Return the nodes to put in standby."""
     if not nodes and not options["until_reboot"]:
-        raise UsageFault("specify at least one node")
+        raise CommandLineError("specify at least one node")
     if nodes and not options["all_but"]:
         return list(nodes)
-    status = cast("StatusDocument", session.ask("status"))
+    status = cast("StatusDocument", session.query("status"))
     if not nodes:
         return [status["node"]]
-    narrowed(status, nodes)  # A typo would drain the node that should stay online.
+    filter_status(status, nodes)  # A typo would drain the node that should stay online.
     return [e["name"] for e in status["nodes"] if e["name"] not in nodes]
 
 
-def _still_there(session: Session, nodes: Sequence[str]) -> str:
+def _drain_summary(session: Session, nodes: Sequence[str]) -> str:
     """Return a message that says whether these nodes still run resources."""
-    status = cast("StatusDocument", session.ask("status"))
+    status = cast("StatusDocument", session.query("status"))
     busy = [e for e in status["nodes"] if e["name"] in nodes and e["resources"]]
     if not busy:
         verb = "is" if len(nodes) == 1 else "are"
@@ -105,12 +104,12 @@ def _still_there(session: Session, nodes: Sequence[str]) -> str:
     return f"{name} still runs {count} resource(s); see: clusterctl node show {name}"
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("nodes", nargs=-1, required=True, shell_complete=complete_nodes)
-@changing_options
+@change_options
 @session_options()
 def online(
-    session: Session, nodes: tuple[str, ...], **options: Unpack[MannerOptions]
+    session: Session, nodes: tuple[str, ...], **options: Unpack[ChangeOptions]
 ) -> int:
     """End standby and maintenance of NODES.
 
@@ -118,20 +117,4 @@ def online(
       clusterctl online node1
       clusterctl online node1 node2 --wait
     """
-    return carry_out(session, "online", {"nodes": list(nodes)}, Manner(**options))
-
-
-def end_of(duration: float | None, until: str | None) -> float | None:
-    """Return the Unix timestamp given by `--for` or `--until`, or None."""
-    if duration is not None and until is not None:
-        raise UsageFault("--for and --until are mutually exclusive")
-    if duration is not None:
-        if not duration:
-            raise UsageFault("--for must be greater than 0")
-        return now_wall() + duration
-    if until is None:
-        return None
-    try:
-        return parse_instant(until, now_wall(), time.localtime)
-    except ValueError as error:
-        raise UsageFault(f"--until: {error}") from None
+    return run_change(session, "online", {"nodes": list(nodes)}, ChangeMode(**options))

@@ -10,21 +10,21 @@ import click
 
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
-from clusterd.cli.errors import fault_text
+from clusterd.cli.click_types import Command, OptionalValueOption
+from clusterd.cli.errors import format_error
+from clusterd.cli.layout import Lines, line
 from clusterd.cli.options import FORMATS, Duration, complete_names, session_options
-from clusterd.cli.picture import Picture, line
-from clusterd.cli.render.check import UNKNOWN, check_line
 from clusterd.cli.render.inventory import GROUPINGS, Grouping
-from clusterd.cli.render.status import Look, status_picture
+from clusterd.cli.render.nagios import UNKNOWN, nagios_result
+from clusterd.cli.render.status import StatusLayout, render_status
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Optional, Verb
 from clusterd.state.documents import ResourceDocument, StatusDocument
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("names", nargs=-1, shell_complete=complete_names)
 @click.option(
-    "-w", "--watch", "watch_every", type=Duration(), cls=Optional, bare="1s",
+    "-w", "--watch", "watch_every", type=Duration(), cls=OptionalValueOption, bare="1s",
     help="Refresh every second, or at the given interval (-w5), until Ctrl-C.",
 )  # fmt: skip
 @click.option(
@@ -62,7 +62,7 @@ def status(
     """
     if check:
         return _check(session)
-    layout = Look(
+    layout = StatusLayout(
         calendar=time.localtime,
         width=session.width,
         by=by,
@@ -71,53 +71,53 @@ def status(
     )
     if watch_every is not None:
         return _watch(session, names, watch_every, layout)
-    document = narrowed(_ask(session), names)
+    document = filter_status(_fetch_status(session), names)
     _show(session, document, layout)
     return int(Exit.NO if problems and document["problems"] else Exit.DONE)
 
 
-def _ask(session: Session) -> StatusDocument:
-    return cast("StatusDocument", session.ask("status"))
+def _fetch_status(session: Session) -> StatusDocument:
+    return cast("StatusDocument", session.query("status"))
 
 
-def _show(session: Session, document: StatusDocument, layout: Look) -> None:
+def _show(session: Session, document: StatusDocument, layout: StatusLayout) -> None:
     if session.output == "tsv":
-        session.rows(document["resources"])
+        session.print_tsv(document["resources"])
     elif session.output == "name":
         for node in document["nodes"]:
             session.write(f"node/{node['name']}")
         for resource in document["resources"]:
             session.write(f"resource/{resource['name']}")
-    elif session.is_data:
-        session.data(StatusDocument, document)
+    elif session.is_data_output:
+        session.print_document(StatusDocument, document)
     else:
-        session.draw(status_picture(document, layout))
+        session.print_lines(render_status(document, layout))
 
 
 def _check(session: Session) -> int:
     try:
-        document = _ask(session)
+        document = _fetch_status(session)
     except ApiError as error:
         session.write(f"CLUSTER UNKNOWN: {error.fault.text}")
         return UNKNOWN
-    text, code = check_line(document)
+    text, code = nagios_result(document)
     session.write(text)
     return code
 
 
 def _watch(
-    session: Session, names: tuple[str, ...], seconds: float, layout: Look
+    session: Session, names: tuple[str, ...], seconds: float, layout: StatusLayout
 ) -> int:
-    def render() -> Picture:
+    def render() -> Lines:
         try:
-            document = narrowed(_ask(session), names)
+            document = filter_status(_fetch_status(session), names)
         except ApiError as error:
-            return tuple(line(each) for each in fault_text(error.fault).splitlines())
-        return status_picture(document, replace(layout, width=session.width))
+            return tuple(line(each) for each in format_error(error.fault).splitlines())
+        return render_status(document, replace(layout, width=session.width))
 
-    if not session.is_terminal:
+    if not session.is_interactive:
         while True:  # In a pipe, print each refresh after the previous one.
-            _show(session, narrowed(_ask(session), names), layout)
+            _show(session, filter_status(_fetch_status(session), names), layout)
             time.sleep(seconds)
     from clusterd.cli.live_screen import watch  # noqa: PLC0415  # Only for -w.
 
@@ -125,7 +125,7 @@ def _watch(
     return int(Exit.DONE)
 
 
-def narrowed(document: StatusDocument, names: Sequence[str]) -> StatusDocument:
+def filter_status(document: StatusDocument, names: Sequence[str]) -> StatusDocument:
     """Return the status of only the named nodes and resources; patterns are allowed.
 
     Raises AnswerFault if a name or pattern matches nothing.
@@ -133,15 +133,15 @@ def narrowed(document: StatusDocument, names: Sequence[str]) -> StatusDocument:
     if not names:
         return document
     for name in names:
-        if not any(_is_called(each, name) for each in all_names(document)):
-            raise ApiError(_unknown(name, document))
+        if not any(_matches(each, name) for each in all_names(document)):
+            raise ApiError(_unknown_name_error(name, document))
 
     def is_selected(name: str) -> bool:
-        return any(_is_called(name, pattern) for pattern in names)
+        return any(_matches(name, pattern) for pattern in names)
 
     nodes = [each for each in document["nodes"] if is_selected(each["name"])]
     resources = [
-        each for each in _flat(document["resources"]) if is_selected(each["name"])
+        each for each in _flatten(document["resources"]) if is_selected(each["name"])
     ]
     kept = {each["name"] for each in resources} | {each["name"] for each in nodes}
     return {
@@ -163,7 +163,7 @@ def narrowed(document: StatusDocument, names: Sequence[str]) -> StatusDocument:
     }
 
 
-def _is_called(name: str, pattern: str) -> bool:
+def _matches(name: str, pattern: str) -> bool:
     """Match a name; an instance such as `web:1` also matches as `web`."""
     variants = (name, name.partition(":")[0])
     return any(fnmatch.fnmatchcase(each, pattern) for each in variants)
@@ -172,17 +172,17 @@ def _is_called(name: str, pattern: str) -> bool:
 def all_names(document: StatusDocument) -> list[str]:
     """Return the names of all nodes and resources, including members."""
     nodes = [each["name"] for each in document["nodes"]]
-    return [*nodes, *(each["name"] for each in _flat(document["resources"]))]
+    return [*nodes, *(each["name"] for each in _flatten(document["resources"]))]
 
 
-def _flat(resources: Sequence[ResourceDocument]) -> list[ResourceDocument]:
+def _flatten(resources: Sequence[ResourceDocument]) -> list[ResourceDocument]:
     found: list[ResourceDocument] = []
     for each in resources:
-        found += [each, *_flat(each["members"])]
+        found += [each, *_flatten(each["members"])]
     return found
 
 
-def _unknown(name: str, document: StatusDocument) -> Fault:
+def _unknown_name_error(name: str, document: StatusDocument) -> Fault:
     from clusterd.api.close_match import (  # noqa: PLC0415  # Only on errors.
         closest_match,
     )

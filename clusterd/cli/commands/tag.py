@@ -5,11 +5,15 @@ from typing import Unpack
 
 import click
 
-from clusterd.cli.listing import list_section
+from clusterd.cli.click_types import Group
+from clusterd.cli.config_changes import (
+    ConfigEditOptions,
+    config_edit_options,
+    edit_config,
+)
+from clusterd.cli.config_listing import list_section
 from clusterd.cli.options import FORMATS, complete_resources, session_options
-from clusterd.cli.rewriting import WritingOptions, rewrite, writing_options
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Noun
 from clusterd.config.editing.assignments import Add, Drop, Edit
 from clusterd.config.editing.document import YamlDocument
 from clusterd.config.editing.objects import path_of, remove_object
@@ -20,7 +24,7 @@ _RESOURCES = click.argument(
 )
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def tag() -> None:
     """Manage tags, which let a constraint refer to several resources.
 
@@ -44,13 +48,13 @@ def list_tags(session: Session) -> int:
 @tag.command()
 @click.argument("name")
 @_RESOURCES
-@writing_options
+@config_edit_options
 @session_options()
 def add(
     session: Session,
     name: str,
     resources: tuple[str, ...],
-    **options: Unpack[WritingOptions],
+    **options: Unpack[ConfigEditOptions],
 ) -> int:
     """Add RESOURCES to tag NAME, creating the tag if necessary.
 
@@ -65,7 +69,7 @@ def add(
             if each not in known:
                 yield Add(("tags", name), quoted(each))
 
-    return rewrite(session, edit, options)
+    return edit_config(session, edit, options)
 
 
 def _members(text: str, name: str) -> list[str]:
@@ -76,13 +80,13 @@ def _members(text: str, name: str) -> list[str]:
 @tag.command()
 @click.argument("name")
 @_RESOURCES
-@writing_options
+@config_edit_options
 @session_options()
 def remove(
     session: Session,
     name: str,
     resources: tuple[str, ...],
-    **options: Unpack[WritingOptions],
+    **options: Unpack[ConfigEditOptions],
 ) -> int:
     """Remove RESOURCES from tag NAME; an empty tag is deleted.
 
@@ -97,17 +101,17 @@ def remove(
         ]
         yield from (Drop((*path, index)) for index in reversed(matches))
 
-    return rewrite(session, edit, options)
+    return edit_config(session, edit, options)
 
 
 @tag.command()
 @click.argument("name")
-@writing_options
+@config_edit_options
 @session_options()
-def delete(session: Session, name: str, **options: Unpack[WritingOptions]) -> int:
+def delete(session: Session, name: str, **options: Unpack[ConfigEditOptions]) -> int:
     """Delete tag NAME and the constraints that refer to it; its resources remain.
 
     Examples:
       clusterctl tag delete web
     """
-    return rewrite(session, lambda text: remove_object(text, name, "tags"), options)
+    return edit_config(session, lambda text: remove_object(text, name, "tags"), options)

@@ -7,16 +7,16 @@ from click.shell_completion import CompletionItem
 
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit
-from clusterd.cli.changing import Manner, MannerOptions, carry_out
+from clusterd.cli.changes import ChangeMode, ChangeOptions, run_change
+from clusterd.cli.click_types import Group
+from clusterd.cli.config_rebase import fetch_config
 from clusterd.cli.options import (
     FORMATS,
-    changing_options,
-    completing_session,
+    change_options,
+    completion_session,
     session_options,
 )
-from clusterd.cli.rebasing import text_of
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Noun
 from clusterd.config.editing.constraints import list_constraints
 from clusterd.config.editing.document import EditError
 from clusterd.state.documents import AttributeDocument
@@ -30,7 +30,7 @@ class TicketDocument(TypedDict):
     constraints: list[str]
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def ticket() -> None:
     """Manage tickets, which decide at which site resources may run.
 
@@ -45,13 +45,13 @@ def ticket() -> None:
     """
 
 
-def _known(session: Session) -> list[TicketDocument]:
+def _fetch_tickets(session: Session) -> list[TicketDocument]:
     """Return every ticket that has a state or is used by a constraint."""
-    response = session.ask("attributes", {"kind": "ticket"})
+    response = session.query("attributes", {"kind": "ticket"})
     attributes = cast("dict[str, list[AttributeDocument]]", response)["attributes"]
     states = {each["name"]: str(each["value"]) for each in attributes}
     needed: dict[str, list[str]] = {name: [] for name in states}
-    for each in list_constraints(text_of(session)["text"]):
+    for each in list_constraints(fetch_config(session)["text"]):
         if each.kind == "ticket" and isinstance(each.data, dict):
             needed.setdefault(str(each.data["ticket"]), []).append(each.names[0])
     return [
@@ -64,7 +64,7 @@ def _complete(
     ctx: click.Context, _: click.Parameter, prefix: str
 ) -> list[CompletionItem]:
     try:
-        names = [each["name"] for each in _known(completing_session(ctx))]
+        names = [each["name"] for each in _fetch_tickets(completion_session(ctx))]
     except (ApiError, EditError):
         return []
     return [CompletionItem(name) for name in names if name.startswith(prefix)]
@@ -78,39 +78,39 @@ def list_tickets(session: Session) -> int:
     Examples:
       clusterctl ticket list
     """
-    found = _known(session)
-    if session.is_data:
-        session.items(TicketDocument, found)
+    found = _fetch_tickets(session)
+    if session.is_data_output:
+        session.print_list(TicketDocument, found)
     elif found:
         rows = [(e["name"], e["state"], ", ".join(e["constraints"])) for e in found]
-        session.tabulate(("TICKET", "STATE", "NEEDED BY"), rows)
+        session.print_table(("TICKET", "STATE", "NEEDED BY"), rows)
     else:
-        session.say("no constraint needs a ticket")
+        session.inform("no constraint needs a ticket")
     return int(Exit.DONE)
 
 
 @ticket.command()
 @click.argument("name", shell_complete=_complete)
-@changing_options
+@change_options
 @session_options()
-def grant(session: Session, name: str, **options: Unpack[MannerOptions]) -> int:
+def grant(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
     """Grant ticket NAME to this site. No other site may hold it.
 
     Examples:
       clusterctl ticket grant payroll --dry-run
     """
-    needed = [each["name"] for each in _known(session) if each["constraints"]]
+    needed = [each["name"] for each in _fetch_tickets(session) if each["constraints"]]
     if name not in needed:
         others = f"; tickets in use: {', '.join(needed)}" if needed else ""
-        session.say(f"No constraint needs ticket {name}{others}.")
+        session.inform(f"No constraint needs ticket {name}{others}.")
     return _set(session, name, "granted", options)
 
 
 @ticket.command()
 @click.argument("name", shell_complete=_complete)
-@changing_options
+@change_options
 @session_options()
-def standby(session: Session, name: str, **options: Unpack[MannerOptions]) -> int:
+def standby(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
     """Gracefully stop the resources that need ticket NAME, before revoking it.
 
     Examples:
@@ -121,9 +121,9 @@ def standby(session: Session, name: str, **options: Unpack[MannerOptions]) -> in
 
 @ticket.command()
 @click.argument("name", shell_complete=_complete)
-@changing_options
+@change_options
 @session_options()
-def revoke(session: Session, name: str, **options: Unpack[MannerOptions]) -> int:
+def revoke(session: Session, name: str, **options: Unpack[ChangeOptions]) -> int:
     """Revoke ticket NAME from this site; each constraint's loss policy applies.
 
     Examples:
@@ -132,6 +132,6 @@ def revoke(session: Session, name: str, **options: Unpack[MannerOptions]) -> int
     return _set(session, name, None, options)
 
 
-def _set(session: Session, name: str, value: str | None, mode: MannerOptions) -> int:
+def _set(session: Session, name: str, value: str | None, mode: ChangeOptions) -> int:
     args = {"name": name, "kind": "ticket", "value": value}
-    return carry_out(session, "attribute-set", args, Manner(**mode))
+    return run_change(session, "attribute-set", args, ChangeMode(**mode))

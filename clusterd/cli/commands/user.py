@@ -6,11 +6,11 @@ from typing import TypedDict, cast
 import click
 
 from clusterd.api.protocol import Exit, Json
-from clusterd.cli.durations import clock_text
+from clusterd.cli.click_types import Group
+from clusterd.cli.durations import format_clock
+from clusterd.cli.layout import line
 from clusterd.cli.options import FORMATS, Duration, session_options
-from clusterd.cli.picture import line
 from clusterd.cli.session import Session, now_wall
-from clusterd.cli.verb import Noun
 
 ROLES = ("read", "operate", "admin")
 
@@ -45,7 +45,7 @@ class CallerDocument(TypedDict):
     origin: str
 
 
-@click.group(cls=Noun)
+@click.group(cls=Group)
 def user() -> None:
     """Manage users for remote access.
 
@@ -81,11 +81,11 @@ def create(session: Session, name: str, role: str, valid_for: float | None) -> i
     """
     args: dict[str, Json] = {"name": name, "role": role, "valid_for": valid_for}
     created = cast("AccessDocument", session.change("user-create", args))
-    if session.is_data:
-        session.data(AccessDocument, created)
+    if session.is_data_output:
+        session.print_document(AccessDocument, created)
     else:
         session.write(created["access"].rstrip())
-        session.say(
+        session.inform(
             f"User {name} has role {role}. On the client, run: clusterctl context add"
             " FILE"
         )
@@ -100,23 +100,23 @@ def list_users(session: Session) -> int:
     Examples:
       clusterctl user list
     """
-    response = cast("dict[str, list[UserDocument]]", session.ask("users"))
+    response = cast("dict[str, list[UserDocument]]", session.query("users"))
     users = response["users"]
-    if session.is_data:
-        session.items(UserDocument, users)
+    if session.is_data_output:
+        session.print_list(UserDocument, users)
     elif users:
         now = now_wall()
         rows = [
             [
                 each["name"],
                 each["role"],
-                clock_text(each["expires_wall"], now, time.localtime),
+                format_clock(each["expires_wall"], now, time.localtime),
             ]
             for each in users
         ]
-        session.tabulate(["NAME", "ROLE", "EXPIRES"], rows)
+        session.print_table(["NAME", "ROLE", "EXPIRES"], rows)
     else:
-        session.draw((line("no remote users"),))
+        session.print_lines((line("no remote users"),))
     return int(Exit.DONE)
 
 
@@ -130,8 +130,8 @@ def remove(session: Session, name: str) -> int:
       clusterctl user remove alice
     """
     response = session.change("user-remove", {"name": name})
-    if session.is_data:
-        session.data(RemovalDocument, cast("RemovalDocument", response))
+    if session.is_data_output:
+        session.print_document(RemovalDocument, cast("RemovalDocument", response))
     else:
         session.write(f"user {name} removed")
     return int(Exit.DONE)
@@ -146,9 +146,9 @@ def whoami(session: Session) -> int:
       clusterctl user whoami
       clusterctl --context prod user whoami
     """
-    response = cast("CallerDocument", session.ask("whoami"))
-    if session.is_data:
-        session.data(CallerDocument, response)
+    response = cast("CallerDocument", session.query("whoami"))
+    if session.is_data_output:
+        session.print_document(CallerDocument, response)
     else:
         session.write(
             f"{response['name']}, role {response['role']} ({response['origin']})"

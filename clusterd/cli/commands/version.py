@@ -8,9 +8,9 @@ import click
 from clusterd import __version__
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import PROTOCOL, Exit, Json
-from clusterd.cli.options import WHOLE, session_options
+from clusterd.cli.click_types import Command
+from clusterd.cli.options import DOCUMENT_FORMATS, session_options
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Verb
 
 
 class ProgramDocument(TypedDict):
@@ -34,8 +34,8 @@ class VersionsDocument(TypedDict):
     daemon: DaemonDocument | None
 
 
-@click.command(cls=Verb)
-@session_options(*WHOLE)
+@click.command(cls=Command)
+@session_options(*DOCUMENT_FORMATS)
 def version(session: Session) -> int:
     """Print the versions of clusterctl and of the local daemon.
 
@@ -45,13 +45,13 @@ def version(session: Session) -> int:
     """
     daemon: Json
     try:
-        daemon = session.ask("version")
+        daemon = session.query("version")
     except ApiError:
         daemon = None  # Not an error: the client version can still be printed.
-    if session.is_data:
+    if session.is_data_output:
         own = ProgramDocument(version=__version__, protocol=PROTOCOL)
         remote = cast("DaemonDocument | None", daemon)
-        session.data(VersionsDocument, {"clusterctl": own, "daemon": remote})
+        session.print_document(VersionsDocument, {"clusterctl": own, "daemon": remote})
         return int(Exit.DONE)
     session.write(f"clusterctl {__version__} (Python {platform.python_version()})")
     if isinstance(daemon, dict):

@@ -4,16 +4,12 @@ import click
 
 from clusterd.api.protocol import Exit, Json
 from clusterd.api.responses import Reached
-from clusterd.cli.durations import short_text
-from clusterd.cli.options import (
-    Duration,
-    UsageFault,
-    complete_names,
-    session_options,
-)
+from clusterd.cli.click_types import Command
+from clusterd.cli.durations import format_seconds
+from clusterd.cli.options import Duration, complete_names, session_options
 from clusterd.cli.session import Session
-from clusterd.cli.verb import Verb
-from clusterd.cli.waiting import WAIT_SECONDS, interrupted, wait_goal
+from clusterd.cli.waiting import WAIT_TIMEOUT, report_interrupt, wait_goal
+from clusterd.errors import CommandLineError
 
 
 class ReachedDocument(Reached):
@@ -22,7 +18,7 @@ class ReachedDocument(Reached):
     seconds: float
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("name", required=False, shell_complete=complete_names)
 @click.option(
     "--for",
@@ -34,7 +30,7 @@ class ReachedDocument(Reached):
     "--stable", is_flag=True, help="Wait until no operations are pending (default)."
 )
 @click.option(
-    "--wait", "seconds", type=Duration(), default=WAIT_SECONDS, show_default="10min",
+    "--wait", "seconds", type=Duration(), default=WAIT_TIMEOUT, show_default="10min",
     help="Maximum time to wait; exit 124 on timeout.",
 )  # fmt: skip
 @session_options()
@@ -59,17 +55,19 @@ def wait(
     try:
         waited = wait_goal(session, _goal(session, name, state, stable=stable), limit)
     except KeyboardInterrupt:
-        return interrupted()
-    if session.is_data:
+        return report_interrupt()
+    if session.is_data_output:
         document: ReachedDocument = {
             **waited.answer,
             "seconds": round(waited.seconds, 3),
         }
-        session.data(ReachedDocument, document)
+        session.print_document(ReachedDocument, document)
     else:
         reached = f"{name} is {state}" if name else "settled"
         health = waited.answer["health"]
-        session.write(f"{reached} after {short_text(waited.seconds)}; health {health}")
+        session.write(
+            f"{reached} after {format_seconds(waited.seconds)}; health {health}"
+        )
     return int(Exit.DONE)
 
 
@@ -78,13 +76,13 @@ def _goal(
 ) -> dict[str, Json]:
     if name is None:
         if state is not None:
-            raise UsageFault("--for needs the name of a node or a resource")
+            raise CommandLineError("--for needs the name of a node or a resource")
         return {"stable": True}
     if stable or state is None:
-        raise UsageFault(
+        raise CommandLineError(
             f"specify a state, for example: clusterctl wait {name} --for started"
         )
-    known = session.ask("names")
+    known = session.query("names")
     nodes = known.get("nodes") if isinstance(known, dict) else None
     kind = "node" if isinstance(nodes, list) and name in nodes else "resource"
     return {kind: name, "state": state}

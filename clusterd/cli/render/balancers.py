@@ -2,14 +2,14 @@
 
 from collections.abc import Iterator, Sequence
 
-from clusterd.cli.durations import span_text
-from clusterd.cli.picture import Cell, Ink, Picture, Span, table
+from clusterd.cli.durations import format_span
+from clusterd.cli.layout import Cell, Lines, Span, Style, table
 from clusterd.state.documents import BalancerDocument, ServerDocument
 
 _USABLE = ("UP", "OPEN", "no check")
 
 
-def balancers_picture(balancers: Sequence[BalancerDocument], width: int) -> Picture:
+def render_balancers(balancers: Sequence[BalancerDocument], width: int) -> Lines:
     """Render one row per load balancer and node."""
     return table(
         ("BALANCER", "NODE", "SERVERS", "SESSIONS", ""), map(_row, balancers), width
@@ -30,42 +30,42 @@ def _row(balancer: BalancerDocument) -> tuple[str, str, str, str, str]:
     )
 
 
-def servers_picture(balancers: Sequence[BalancerDocument], width: int) -> Picture:
+def render_servers(balancers: Sequence[BalancerDocument], width: int) -> Lines:
     """Render one row per proxy and server, or several if the nodes disagree."""
     header = ("PROXY", "SERVER", "STATE", "SEEN BY", "SINCE", "SESSIONS", "")
-    return table(header, _seen(balancers), width)
+    return table(header, _server_rows(balancers), width)
 
 
-def _seen(balancers: Sequence[BalancerDocument]) -> Iterator[tuple[Cell, ...]]:
+def _server_rows(balancers: Sequence[BalancerDocument]) -> Iterator[tuple[Cell, ...]]:
     lines: dict[tuple[str, str, str], list[tuple[str, ServerDocument]]] = {}
     for balancer in balancers:
         node, trouble = balancer["node"], balancer["trouble"]
         if trouble:
-            yield ("", "", Span("?", Ink.WARN), node, "", "", trouble)
+            yield ("", "", Span("?", Style.WARN), node, "", "", trouble)
         for each in balancer["servers"]:
             key = (each["proxy"], each["name"], each["status"])
             lines.setdefault(key, []).append((node, each))
-    for (proxy, name, status), seen in sorted(lines.items(), key=_place):
+    for (proxy, name, status), seen in sorted(lines.items(), key=_sort_key):
         documents = [each for _, each in seen]
         is_usable = _is_usable(documents[0])
         yield (
             proxy,
             name,
-            Span(status, Ink.PLAIN if is_usable else Ink.BAD),
+            Span(status, Style.PLAIN if is_usable else Style.BAD),
             " ".join(node for node, _ in seen),
-            _lasting(documents),
+            _state_duration(documents),
             str(sum(each["sessions"] for each in documents)),
             "" if is_usable else documents[0]["reason"],
         )
 
 
-def _lasting(documents: Sequence[ServerDocument]) -> str:
+def _state_duration(documents: Sequence[ServerDocument]) -> str:
     """Return the time in this state; HAProxy does not report it for frontends."""
     since = min(each["since"] for each in documents)
-    return span_text(since) if since else ""
+    return format_span(since) if since else ""
 
 
-def _place(line: tuple[tuple[str, str, str], object]) -> tuple[str, bool, str]:
+def _sort_key(line: tuple[tuple[str, str, str], object]) -> tuple[str, bool, str]:
     """Sort servers after their backend."""
     proxy, name, _ = line[0]
     return proxy, bool(name), name

@@ -1,30 +1,28 @@
 """Render configuration diagnostics, differences and the version log."""
 
-from typing import NotRequired
-
-from clusterd.api import responses
-from clusterd.api.protocol import Json
 from clusterd.api.responses import (
     ConfigVersionDocument,
     DiagnosticDocument,
     DifferenceDocument,
 )
-from clusterd.cli.durations import Calendar, stamp_text
-from clusterd.cli.picture import EMPTY, Ink, Line, Picture, Span, hung, line, table
-from clusterd.cli.render.outlook import OutlookDocument, breaks_picture
+from clusterd.cli.durations import Calendar, format_timestamp
+from clusterd.cli.layout import (
+    BLANK_LINE,
+    Line,
+    Lines,
+    Span,
+    Style,
+    line,
+    table,
+    wrap_line,
+)
+from clusterd.cli.render.interruptions import render_interruptions
+from clusterd.preview_documents import ComparisonDocument, OutlookDocument
+
+_STYLES = {"added": Style.GOOD, "removed": Style.BAD, "changed": Style.WARN}
 
 
-class ComparisonDocument(responses.ComparisonDocument):
-    """The differences between two configurations, with a preview (`foreseen`)."""
-
-    configuration: NotRequired[Json]
-    foreseen: NotRequired[OutlookDocument]
-
-
-_INKS = {"added": Ink.GOOD, "removed": Ink.BAD, "changed": Ink.WARN}
-
-
-def diagnostics_text(diagnostics: list[DiagnosticDocument]) -> str:
+def format_diagnostics(diagnostics: list[DiagnosticDocument]) -> str:
     """Format the diagnostics and their counts; "" if there are none."""
     if not diagnostics:
         return ""
@@ -41,9 +39,9 @@ def _count(number: int, noun: str) -> str:
     return f"{number} {noun}{'' if number == 1 else 's'}"
 
 
-def comparison_picture(
+def render_comparison(
     document: ComparisonDocument, width: int | None, *, is_plan: bool = True
-) -> Picture:
+) -> Lines:
     """Render the differences, the planned actions and a summary line.
 
     With `is_plan` false, past versions are compared and no plan is shown. With `width`
@@ -52,10 +50,10 @@ def comparison_picture(
     lines = _comparison(document, is_plan=is_plan)
     if width is None:
         return lines
-    return tuple(part for each in lines for part in hung(each, width))
+    return tuple(part for each in lines for part in wrap_line(each, width))
 
 
-def _comparison(document: ComparisonDocument, *, is_plan: bool) -> Picture:
+def _comparison(document: ComparisonDocument, *, is_plan: bool) -> Lines:
     changes = document["changes"]
     lines: list[Line] = [_change(each) for each in changes]
     if not changes:
@@ -65,19 +63,19 @@ def _comparison(document: ComparisonDocument, *, is_plan: bool) -> Picture:
         return tuple(lines)
     plan = document["summary"]
     if plan:
-        lines += [EMPTY, line("Planned actions:")]
+        lines += [BLANK_LINE, line("Planned actions:")]
         lines += [line(f"  {each}") for each in plan]
     found = document.get("foreseen")
-    lines += breaks_picture(found)
-    lines += [EMPTY, line(_sums(changes, plan, found))]
+    lines += render_interruptions(found)
+    lines += [BLANK_LINE, line(_plan_summary(changes, plan, found))]
     return tuple(lines)
 
 
 def _change(change: DifferenceDocument) -> Line:
-    return line(Span(change["rendered"], _INKS.get(change["kind"], Ink.PLAIN)))
+    return line(Span(change["rendered"], _STYLES.get(change["kind"], Style.PLAIN)))
 
 
-def _sums(
+def _plan_summary(
     changes: list[DifferenceDocument],
     plan: list[str] | None,
     preview: OutlookDocument | None,
@@ -98,14 +96,14 @@ def _sums(
     return f"Plan: {counted}; {affected if plan else 'no resources affected'}."
 
 
-def versions_picture(
+def render_versions(
     versions: list[ConfigVersionDocument], calendar: Calendar, width: int | None
-) -> Picture:
+) -> Lines:
     """Render the configuration versions, newest first."""
     rows = [
         (
             f"v{each['version']}",
-            stamp_text(each["wall"], calendar),
+            format_timestamp(each["wall"], calendar),
             each["author"],
             each["message"],
         )

@@ -2,18 +2,18 @@
 
 from collections.abc import Iterator
 
-from clusterd.cli.durations import Calendar, short_text, stamp_text
-from clusterd.cli.explanation import Answer
-from clusterd.cli.picture import (
-    EMPTY,
+from clusterd.cli.durations import Calendar, format_seconds, format_timestamp
+from clusterd.cli.explanation import PlacementReport
+from clusterd.cli.layout import (
+    BLANK_LINE,
     Cell,
-    Ink,
     Line,
-    Picture,
+    Lines,
     Span,
-    hung,
+    Style,
     line,
     table,
+    wrap_line,
 )
 from clusterd.model.reason import Reason, ScorePart
 from clusterd.model.score import INFINITY, score_text
@@ -28,15 +28,15 @@ from clusterd.policy.explain.findings import (
 from clusterd.policy.explain.what_if import WhatIf
 
 
-def explain_picture(
-    report: Answer, node: str | None, calendar: Calendar, width: int
-) -> Picture:
+def render_explanation(
+    report: PlacementReport, node: str | None, calendar: Calendar, width: int
+) -> Lines:
     """Render the whole report; with `node`, show only that node's scores."""
     lines: list[Line] = []
     for instance in report.explanation.instances:
-        lines += [*_instance(instance, node, width), EMPTY]
+        lines += [*_instance(instance, node, width), BLANK_LINE]
     if not lines:
-        lines += [line(f"{report.explanation.resource} has been removed."), EMPTY]
+        lines += [line(f"{report.explanation.resource} has been removed."), BLANK_LINE]
     if report.what_if:
         lines.append(line("Would it move if …"))
         is_one = len(report.explanation.instances) == 1
@@ -44,32 +44,34 @@ def explain_picture(
             (f"  {_event(each)}", _outcome(each, is_one=is_one))
             for each in report.what_if
         ]
-        lines += [*table(("", ""), rows, width)[1:], EMPTY]
+        lines += [*table(("", ""), rows, width)[1:], BLANK_LINE]
     if report.changed is not None:
         entry = report.changed
-        stamp = stamp_text(entry.at_wall, calendar)
+        stamp = format_timestamp(entry.at_wall, calendar)
         because = f": {entry.cause}" if entry.cause else ""
-        lines += [line(f"Last change: {stamp}, {entry.text}{because}"), EMPTY]
-    return tuple(part for each in lines[:-1] for part in hung(each, width))
+        lines += [line(f"Last change: {stamp}, {entry.text}{because}"), BLANK_LINE]
+    return tuple(part for each in lines[:-1] for part in wrap_line(each, width))
 
 
 def _instance(finding: InstanceFinding, only: str | None, width: int) -> Iterator[Line]:
     agent = f" ({finding.agent})" if finding.agent else ""
-    yield line(Span(finding.instance, Ink.BOLD), f"{agent} {_verdict(finding)}")
+    yield line(
+        Span(finding.instance, Style.BOLD), f"{agent} {_placement_summary(finding)}"
+    )
     for reason in finding.because:
         yield line(f"  {_reason(reason)}")
-    yield EMPTY
-    yield from _nodes(finding, only, width)
+    yield BLANK_LINE
+    yield from _score_table(finding, only, width)
     if finding.promotion:
         parts = " · ".join(_part(each) for each in finding.promotion)
         yield line(f"  promotion score: {parts}")
     if finding.actions:
-        yield EMPTY
+        yield BLANK_LINE
         yield line("  next steps")
         yield from (_action(each) for each in finding.actions)
 
 
-def _verdict(finding: InstanceFinding) -> str:
+def _placement_summary(finding: InstanceFinding) -> str:
     places = " ".join(node for node, _ in finding.now)
     role = finding.now[0][1].lower() if finding.now else "stopped"
     here = f"is {role} on {places}" if places else "is stopped"
@@ -81,18 +83,22 @@ def _verdict(finding: InstanceFinding) -> str:
     return f"{here}, and will be {finding.role.lower()} on {finding.node}, because:"
 
 
-def _nodes(finding: InstanceFinding, only: str | None, width: int) -> Iterator[Line]:
+def _score_table(
+    finding: InstanceFinding, only: str | None, width: int
+) -> Iterator[Line]:
     """Yield the nodes by score, each followed by the causes of its ban."""
     shown = [each for each in finding.nodes if only in (None, each.node)]
-    shown.sort(key=lambda each: (each.node != finding.node, -_worth(each), each.node))
+    shown.sort(
+        key=lambda each: (each.node != finding.node, -_sort_score(each), each.node)
+    )
     rows = [_row(each, finding.node) for each in shown]
     lines = table(("", "node", "total", "why"), rows)
-    column = drawn_column(lines[0]) + 2
+    column = _last_column(lines[0]) + 2
     indent = " " * column
     yield line("  ", *lines[0])
     for each, row in zip(shown, lines[1:], strict=True):
-        yield from hung(line("  ", *row), width, column)
-        waits = _waiting(each, finding.node)
+        yield from wrap_line(line("  ", *row), width, column)
+        waits = _pending_check(each, finding.node)
         if waits is not None:
             yield line(indent, "└ waiting: ", waits.text, _source(waits))
             continue
@@ -102,26 +108,26 @@ def _nodes(finding: InstanceFinding, only: str | None, width: int) -> Iterator[L
             behind = behind.behind
 
 
-def _waiting(finding: NodeFinding, chosen: str | None) -> Check | None:
+def _pending_check(finding: NodeFinding, chosen: str | None) -> Check | None:
     """Return the check that still blocks the start on the assigned node."""
     return finding.blocking if finding.node == chosen else None
 
 
-def drawn_column(head: Line) -> int:
+def _last_column(head: Line) -> int:
     """Return the offset of a table's last column."""
     return sum(len(span.text) for span in head[:-1])
 
 
-def _worth(finding: NodeFinding) -> int:
+def _sort_score(finding: NodeFinding) -> int:
     return -INFINITY - 1 if finding.total is None else finding.total
 
 
 def _row(finding: NodeFinding, chosen: str | None) -> tuple[Cell, ...]:
     is_chosen = finding.node == chosen
-    name = Span(finding.node, Ink.BOLD if is_chosen else Ink.PLAIN)
+    name = Span(finding.node, Style.BOLD if is_chosen else Style.PLAIN)
     if is_chosen:
         return "▶", name, score_text(finding.total or 0), _parts(finding)
-    return " ", name, _total(finding), _why(finding)
+    return " ", name, _total(finding), _score_reason(finding)
 
 
 def _total(finding: NodeFinding) -> Cell:
@@ -129,15 +135,22 @@ def _total(finding: NodeFinding) -> Cell:
     is_banned = blocking is not None and blocking.subject is not Subject.SCORE
     if finding.total is None or finding.total <= -INFINITY or is_banned:
         return (
-            "never" if blocking is None or blocking.subject in _LASTING else "not now"
+            "never"
+            if blocking is None or blocking.subject in _PERMANENT_BANS
+            else "not now"
         )
     return score_text(finding.total)
 
 
-_LASTING = (Subject.LOCATION, Subject.COLOCATION, Subject.FAILURES, Subject.SCORE)
+_PERMANENT_BANS = (
+    Subject.LOCATION,
+    Subject.COLOCATION,
+    Subject.FAILURES,
+    Subject.SCORE,
+)
 
 
-def _why(finding: NodeFinding) -> str:
+def _score_reason(finding: NodeFinding) -> str:
     """Return the reason for the node's ban, or else its score components."""
     blocking = finding.blocking
     if blocking is not None and blocking.subject is not Subject.SCORE:
@@ -174,7 +187,7 @@ def _action(finding: ActionFinding) -> Line:
     task = "probe" if is_probe else finding.task
     text = f"    {task} {finding.instance}{every}{where}{why}"
     waits = ", ".join(f"{each.action} ({each.origin})" for each in finding.waits_for)
-    return line(text, Span(f"  after {waits}", Ink.DIM) if waits else "")
+    return line(text, Span(f"  after {waits}", Style.DIM) if waits else "")
 
 
 def _event(finding: WhatIf) -> str:
@@ -200,5 +213,5 @@ def _outcome(finding: WhatIf, *, is_one: bool) -> str:
     time = ""
     if finding.seconds:
         about = "about" if finding.is_known else "at least"
-        time = f" in {about} {short_text(finding.seconds)}"
+        time = f" in {about} {format_seconds(finding.seconds)}"
     return f"→ {', '.join(ends)}{time}"

@@ -2,17 +2,17 @@
 
 from collections.abc import Iterator
 
-from clusterd.cli.durations import span_text
-from clusterd.cli.picture import (
-    EMPTY,
+from clusterd.cli.durations import format_span
+from clusterd.cli.layout import (
+    BLANK_LINE,
     Cell,
-    Ink,
     Line,
-    Picture,
+    Lines,
     Span,
-    folded,
+    Style,
     line,
     table,
+    wrap_text,
 )
 from clusterd.state.fencing_documents import (
     FenceDeviceDocument,
@@ -24,40 +24,43 @@ from clusterd.state.fencing_documents import (
 )
 
 _RECENT = 5
-_INKS = {"succeeded": Ink.GOOD, "failed": Ink.BAD, "pending": Ink.WARN}
+_STYLES = {"succeeded": Style.GOOD, "failed": Style.BAD, "pending": Style.WARN}
 
 
-def fencing_picture(document: FencingDocument, width: int) -> Picture:
+def render_fencing_status(document: FencingDocument, width: int) -> Lines:
     """Render the fence devices, each node's timeouts and recent fencing actions."""
     lines: list[Line] = [_headline(document)]
     for text in (*document["faults"], *document["advice"]):
-        first, *rest = folded(text, width - 4)
-        lines += [line(" ", Span("⚠", Ink.WARN), " ", first)]
+        first, *rest = wrap_text(text, width - 4)
+        lines += [line(" ", Span("⚠", Style.WARN), " ", first)]
         lines += [line("   ", more) for more in rest]
     if document["devices"]:
-        lines += [EMPTY, *devices_picture(document["devices"], width)]
-    for each in _alike(document["targets"]):
+        lines += [BLANK_LINE, *render_devices(document["devices"], width)]
+    for each in _merge_identical(document["targets"]):
         if document["devices"] or each["reset"]:
-            lines += [EMPTY, *target_picture(each, width)]
+            lines += [BLANK_LINE, *_render_target(each, width)]
     if document["fencings"]:
         recent = document["fencings"][-_RECENT:]
-        lines += [EMPTY, *history_picture(recent, document["now_wall"], width)]
+        lines += [
+            BLANK_LINE,
+            *render_fencing_history(recent, document["now_wall"], width),
+        ]
     return tuple(lines)
 
 
 def _headline(document: FencingDocument) -> Line:
     problems = [each["node"] for each in document["targets"] if each["problem"]]
     if not document["enabled"]:
-        return line(Span("fencing is disabled", Ink.WARN), " (property fencing)")
+        return line(Span("fencing is disabled", Style.WARN), " (property fencing)")
     if not document["devices"]:
         text = "no fence device: failover relies on lease expiry alone"
-        return line(Span(text, Ink.WARN))
+        return line(Span(text, Style.WARN))
     if problems:
-        return line(Span(f"cannot be fenced: {', '.join(problems)}", Ink.BAD))
-    return line(Span("every node can be fenced", Ink.GOOD))
+        return line(Span(f"cannot be fenced: {', '.join(problems)}", Style.BAD))
+    return line(Span("every node can be fenced", Style.GOOD))
 
 
-def _alike(targets: list[TargetDocument]) -> Iterator[TargetDocument]:
+def _merge_identical(targets: list[TargetDocument]) -> Iterator[TargetDocument]:
     """Yield one entry for each set of nodes with identical fencing."""
     while targets:
         first, *rest = targets
@@ -66,24 +69,26 @@ def _alike(targets: list[TargetDocument]) -> Iterator[TargetDocument]:
         targets = [each for each in rest if each not in same]
 
 
-def devices_picture(devices: list[FenceDeviceDocument], width: int) -> Picture:
+def render_devices(devices: list[FenceDeviceDocument], width: int) -> Lines:
     """Render the fence devices as a table."""
     rows = [
         (
             each["name"],
             each["agent"],
             " ".join(each["hosts"]) or f"dynamic ({each['check']})",
-            ", ".join(each["runs_on"]) or Span("not monitored", Ink.WARN),
+            ", ".join(each["runs_on"]) or Span("not monitored", Style.WARN),
         )
         for each in devices
     ]
     return table(("DEVICE", "AGENT", "NODES", "MONITORED BY"), rows, width)
 
 
-def target_picture(target: TargetDocument, width: int) -> Picture:
+def _render_target(target: TargetDocument, width: int) -> Lines:
     """Render one node's fencing steps with their timeouts, then the total."""
-    lines = [line(Span(target["node"], Ink.BOLD), f": {target['action']}")]
-    lines += [line("  ", text) for each in target["links"] for text in _link(each)]
+    lines = [line(Span(target["node"], Style.BOLD), f": {target['action']}")]
+    lines += [
+        line("  ", text) for each in target["links"] for text in _format_step(each)
+    ]
     if target["links"]:
         total, limit = target["total"], target["limit"]
         lines.append(line(f"  at most {total:g} s; each level at most {limit:g} s"))
@@ -91,21 +96,21 @@ def target_picture(target: TargetDocument, width: int) -> Picture:
         text = f"  watchdog reset: {target['reset']:g} s after its lease expires"
         lines.append(line(text))
     if target["problem"]:
-        parts = folded(target["problem"], width - 4)
-        lines += [line("  ", Span(text, Ink.BAD)) for text in parts]
+        parts = wrap_text(target["problem"], width - 4)
+        lines += [line("  ", Span(text, Style.BAD)) for text in parts]
     return tuple(lines)
 
 
-def _link(step: FenceStepDocument) -> Iterator[str]:
+def _format_step(step: FenceStepDocument) -> Iterator[str]:
     level = f"level {step['level']} " if step["level"] else ""
     later = "" if step["counts"] else ", not waited for"
     seconds = f"{step['seconds']:g} s{later} [{step['source']}]"
     yield f"{level}{step['device'] or '-'}: {step['what']}: {seconds}"
 
 
-def history_picture(
+def render_fencing_history(
     entries: list[FencingEntryDocument], now_wall: float, width: int
-) -> Picture:
+) -> Lines:
     """Render fencing actions as a table, newest last."""
     rows = [_entry(each, now_wall) for each in entries]
     return table(("WHEN", "NODE", "ACTION", "RESULT", "BY", "REASON"), rows, width)
@@ -115,27 +120,27 @@ def _entry(entry: FencingEntryDocument, now_wall: float) -> tuple[Cell, ...]:
     age = now_wall - (entry["ended_wall"] or entry["began_wall"])
     why = "; ".join(filter(None, (entry["reason"], entry["detail"])))
     return (
-        f"{span_text(max(0.0, age))} ago",
+        f"{format_span(max(0.0, age))} ago",
         entry["target"],
         entry["action"],
-        Span(entry["state"], _INKS.get(entry["state"], Ink.PLAIN)),
+        Span(entry["state"], _STYLES.get(entry["state"], Style.PLAIN)),
         entry["delegate"],
         why,
     )
 
 
-def test_picture(document: FencingTestDocument, width: int) -> Picture:
+def render_fencing_test(document: FencingTestDocument, width: int) -> Lines:
     """Render the fencing steps for a node, then the result of each device test."""
-    lines = list(target_picture(document["target"], width))
+    lines = list(_render_target(document["target"], width))
     if document["trials"]:
         rows = [
             (
-                Span("✔", Ink.GOOD) if each["passed"] else Span("✖", Ink.BAD),
+                Span("✔", Style.GOOD) if each["passed"] else Span("✖", Style.BAD),
                 each["device"],
                 each["node"],
                 each["text"],
             )
             for each in document["trials"]
         ]
-        lines += [EMPTY, *table(("", "DEVICE", "FROM", "RESULT"), rows, width)]
+        lines += [BLANK_LINE, *table(("", "DEVICE", "FROM", "RESULT"), rows, width)]
     return tuple(lines)

@@ -1,16 +1,16 @@
 """Render the output of `clusterctl cluster health`."""
 
-from clusterd.cli.picture import Ink, Line, Picture, Span, folded, line
+from clusterd.cli.layout import Line, Lines, Span, Style, line, wrap_text
 from clusterd.state.documents import HealthDocument
 
 _SIGNS = {
-    "ok": Span("✔", Ink.GOOD),
-    "warning": Span("⚠", Ink.WARN),
-    "error": Span("✖", Ink.BAD),
+    "ok": Span("✔", Style.GOOD),
+    "warning": Span("⚠", Style.WARN),
+    "error": Span("✖", Style.BAD),
 }
 
 
-def health_picture(document: HealthDocument, width: int) -> Picture:
+def render_health(document: HealthDocument, width: int) -> Lines:
     """Render one line per check, with the suggested fix below each finding."""
     checks = document["checks"]
     column = max(len(each["check"]) for each in checks) + 2
@@ -18,12 +18,12 @@ def health_picture(document: HealthDocument, width: int) -> Picture:
     lines: list[Line] = []
     for each in checks:
         name = each["check"].ljust(column)
-        first, *rest = folded(each["text"], width - len(indent))
+        first, *rest = wrap_text(each["text"], width - len(indent))
         lines.append(line(" ", _SIGNS[each["verdict"]], " ", name, first))
         lines += [line(indent, more) for more in rest]
         if each["next"]:
-            hints = folded(f"→ {each['next']}", width - len(indent))
-            lines += [line(indent, Span(hint, Ink.DIM)) for hint in hints]
+            hints = wrap_text(f"→ {each['next']}", width - len(indent))
+            lines += [line(indent, Span(hint, Style.DIM)) for hint in hints]
     return (*lines, _summary(document))
 
 

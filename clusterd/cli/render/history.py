@@ -3,42 +3,42 @@
 import time
 from collections.abc import Sequence
 
-from clusterd.cli.durations import DAY, Calendar, short_text, stamp_text
-from clusterd.cli.picture import (
-    EMPTY,
+from clusterd.cli.durations import DAY, Calendar, format_seconds, format_timestamp
+from clusterd.cli.layout import (
+    BLANK_LINE,
     Cell,
-    Ink,
     Line,
-    Picture,
+    Lines,
     Span,
-    folded,
+    Style,
     line,
     table,
+    wrap_text,
 )
 from clusterd.state.documents import HistoryDocument, IncidentDocument
 from clusterd.state.views.incidents import entry_concerns
 
-SHOWN = 4
+_LISTED_MAX = 4
 """Decisions and failures listed per incident; `history show` prints all."""
 
-_BAD = ("failed", "node-lost")
-_GOOD = ("started", "promoted", "reloaded", "node-online", "joined")
+_FAILURE_KINDS = ("failed", "node-lost")
+_SUCCESS_KINDS = ("started", "promoted", "reloaded", "node-online", "joined")
 
 
-def incidents_picture(
+def render_incidents(
     incidents: Sequence[IncidentDocument],
     names: frozenset[str],
     now: float,
     calendar: Calendar,
     width: int,
-) -> Picture:
+) -> Lines:
     """Render a timeline: each incident's cause, decisions and failures.
 
     If `names` is not empty, only effects on those nodes and resources are shown.
     """
     rows: list[tuple[Cell, ...]] = []
     for incident in incidents:
-        took = short_text(incident["seconds"]) if incident["seconds"] else ""
+        took = format_seconds(incident["seconds"]) if incident["seconds"] else ""
         stamp = _stamp(incident["at_wall"], now, calendar)
         rows.append((str(incident["id"]), stamp, took, Span(_headline(incident))))
         rows += [("", "", "", each) for each in _consequences(incident, names)]
@@ -64,85 +64,95 @@ def _consequences(incident: IncidentDocument, names: frozenset[str]) -> list[Cel
     failed = [
         each["text"].partition(": ")[0]
         for each in entries
-        if each["kind"] in _BAD and each["text"] != incident["what"]
+        if each["kind"] in _FAILURE_KINDS and each["text"] != incident["what"]
     ]
-    lines: list[Cell] = [f"· {_listed(decided)}"] if decided else []
-    return [*lines, Span(f"✖ {_listed(failed)}", Ink.BAD)] if failed else lines
+    lines: list[Cell] = [f"· {_abbreviate(decided)}"] if decided else []
+    return [*lines, Span(f"✖ {_abbreviate(failed)}", Style.BAD)] if failed else lines
 
 
-def _listed(words: list[str]) -> str:
+def _abbreviate(words: list[str]) -> str:
     distinct = list(dict.fromkeys(words))
-    rest = len(distinct) - SHOWN
+    rest = len(distinct) - _LISTED_MAX
     if rest <= 1:
         return ", ".join(distinct)
-    return f"{', '.join(distinct[:SHOWN])} and {rest} more"
+    return f"{', '.join(distinct[:_LISTED_MAX])} and {rest} more"
 
 
-def incident_picture(
+def render_incident(
     incident: IncidentDocument, calendar: Calendar, width: int
-) -> Picture:
+) -> Lines:
     """Render one incident in full, with times relative to its cause."""
     rows = [
         (
             f"+{entry['at_wall'] - incident['at_wall']:.1f} s",
             _kind(entry),
-            "".join(_story(entry)),
+            "".join(_entry_parts(entry)),
         )
         for entry in incident["entries"]
     ]
-    head = line(Span(_headline(incident), Ink.BOLD))
-    when = stamp_text(incident["at_wall"], calendar)
+    head = line(Span(_headline(incident), Style.BOLD))
+    when = format_timestamp(incident["at_wall"], calendar)
     hints = [
-        line(Span(f"→ clusterctl simulate --transition {each}", Ink.DIM))
+        line(Span(f"→ clusterctl simulate --transition {each}", Style.DIM))
         for each in incident["transitions"]
     ]
-    footer = (EMPTY, line("To replay the decision, run on the coordinator:"), *hints)
+    footer = (
+        BLANK_LINE,
+        line("To replay the decision, run on the coordinator:"),
+        *hints,
+    )
     return (
         head,
         line(when),
-        EMPTY,
+        BLANK_LINE,
         *table(("", "", ""), rows, width)[1:],
         *(footer if hints else ()),
     )
 
 
-def history_picture(
+def render_history(
     entries: list[HistoryDocument], calendar: Calendar, width: int | None = None
-) -> Picture:
+) -> Lines:
     """Render the entries, oldest first. With `width` None, lines do not wrap."""
     return tuple(
-        each for entry in entries for each in entry_picture(entry, calendar, width)
+        each for entry in entries for each in render_entry(entry, calendar, width)
     )
 
 
-def entry_picture(
+def render_entry(
     entry: HistoryDocument, calendar: Calendar, width: int | None
-) -> Picture:
+) -> Lines:
     """Render an entry's time, kind, text and cause."""
-    stamp = stamp_text(entry["at_wall"], calendar)
+    stamp = format_timestamp(entry["at_wall"], calendar)
     kind = _kind(entry)
     gap = " " * (15 - len(kind.text))
-    text = "".join(_story(entry))
+    text = "".join(_entry_parts(entry))
     indent = len(stamp) + 2 + len(kind.text) + len(gap)
-    first, *rest = [text] if width is None else folded(text, width - indent)
-    head = line(Span(stamp, Ink.DIM), "  ", kind, gap, first)
+    first, *rest = [text] if width is None else wrap_text(text, width - indent)
+    head = line(Span(stamp, Style.DIM), "  ", kind, gap, first)
     return (head, *(line(" " * indent, more) for more in rest))
 
 
 def _kind(entry: HistoryDocument) -> Span:
     kind = entry["kind"]
-    style = Ink.BAD if kind in _BAD else Ink.GOOD if kind in _GOOD else Ink.PLAIN
+    style = (
+        Style.BAD
+        if kind in _FAILURE_KINDS
+        else Style.GOOD
+        if kind in _SUCCESS_KINDS
+        else Style.PLAIN
+    )
     return Span(kind, style)
 
 
-def _story(entry: HistoryDocument) -> tuple[str, ...]:
+def _entry_parts(entry: HistoryDocument) -> tuple[str, ...]:
     words = [entry["text"]]
     if entry["cause"] and entry["cause"] not in entry["text"]:
         words.append(f": {entry['cause']}")
     if entry["author"]:
         words.append(f"  by {entry['author']}")
     if entry["duration"]:
-        words.append(f"  ({short_text(entry['duration'])})")
+        words.append(f"  ({format_seconds(entry['duration'])})")
     return tuple(words)
 
 
@@ -150,9 +160,9 @@ def progress_line(entry: HistoryDocument) -> Line | None:
     """Return the line to show for an event while waiting, or None to skip it."""
     kind = entry["kind"]
     if kind == "decided":
-        return line(Span(" · ", Ink.DIM), entry["text"])
+        return line(Span(" · ", Style.DIM), entry["text"])
     if kind in ("started", "stopped", "promoted", "demoted", "reloaded", "node-online"):
-        return line(Span(" ✔ ", Ink.GOOD), *_story(entry))
-    if kind in (*_BAD, "move-ended"):
-        return line(Span(" ✖ ", Ink.BAD), *_story(entry))
+        return line(Span(" ✔ ", Style.GOOD), *_entry_parts(entry))
+    if kind in (*_FAILURE_KINDS, "move-ended"):
+        return line(Span(" ✖ ", Style.BAD), *_entry_parts(entry))
     return None

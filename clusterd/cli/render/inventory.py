@@ -3,8 +3,8 @@
 from collections.abc import Iterable, Sequence
 from typing import Literal
 
-from clusterd.cli.durations import short_text, span_text
-from clusterd.cli.picture import Cell, Ink, Picture, Span, table
+from clusterd.cli.durations import format_seconds, format_span
+from clusterd.cli.layout import Cell, Lines, Span, Style, table
 from clusterd.state.documents import (
     NodeDocument,
     ResourceDocument,
@@ -15,23 +15,23 @@ from clusterd.state.documents import (
 Grouping = Literal["resource", "group", "node"]
 GROUPINGS: tuple[Grouping, ...] = ("resource", "group", "node")
 
-INKS = {
-    "started": Ink.GOOD,
-    "online": Ink.PLAIN,
-    "failed": Ink.BAD,
-    "blocked": Ink.BAD,
-    "stopped": Ink.WARN,
-    "lost": Ink.BAD,
-    "offline": Ink.BAD,
+_STYLES = {
+    "started": Style.GOOD,
+    "online": Style.PLAIN,
+    "failed": Style.BAD,
+    "blocked": Style.BAD,
+    "stopped": Style.WARN,
+    "lost": Style.BAD,
+    "offline": Style.BAD,
 }
 
 
 def state_span(word: str, shown: str = "") -> Span:
     """Return a state in its style; unlisted states are styled as warnings."""
-    return Span(shown or word, INKS.get(word, Ink.WARN))
+    return Span(shown or word, _STYLES.get(word, Style.WARN))
 
 
-def nodes_picture(nodes: list[NodeDocument], now: float, width: int) -> Picture:
+def render_nodes(nodes: list[NodeDocument], now: float, width: int) -> Lines:
     """Render the nodes as a table."""
     header = (
         "NODE", "STATE", "RESOURCES", "ADDRESS", "SEEN", "SINCE", "ROLE", "LEASE",
@@ -53,7 +53,7 @@ def _node_row(node: NodeDocument, now: float, is_mixed: bool) -> tuple[Cell, ...
         str(node["resources"]),
         node["address"],
         "never" if heard is None else f"{heard:.1f}s",
-        span_text(now - node["since_wall"]),
+        format_span(now - node["since_wall"]),
         ", ".join(roles),
         _lease(lease["valid"], lease["enforcement"]) if lease else "",
         node["version"] if is_mixed else "",
@@ -66,13 +66,13 @@ def _lease(valid: bool, enforcement: str) -> str:  # noqa: FBT001  # Data, not a
     return f"{'valid' if valid else 'EXPIRED'}{how}"
 
 
-def resources_picture(
+def render_resources(
     document: StatusDocument,
     width: int,
     *,
     by: Grouping = "resource",
     is_wide: bool = False,
-) -> Picture:
+) -> Lines:
     """Render the resources as a table; `is_wide` adds members and agents.
 
     By `group`, each member of a group or clone gets a row. By `node`, resources are
@@ -84,43 +84,43 @@ def resources_picture(
     rows: list[tuple[Cell, ...]] = []
     for resource in document["resources"]:
         rows.append(_resource_row(resource, now, "", is_wide=is_wide))
-        if is_wide or by == "group" or _is_odd_group(resource):
+        if is_wide or by == "group" or _is_partial_group(resource):
             rows += _member_rows(resource, now, "  ", is_wide=is_wide)
     header = ("RESOURCE", "", "STATE", "ON", "SINCE", "NOTE", "AGENT", "RELEASE")
     return table(header, rows, width)
 
 
-def _by_node(document: StatusDocument, width: int) -> Picture:
+def _by_node(document: StatusDocument, width: int) -> Lines:
     now = document["now_wall"]
-    parts = list(leaves(document["resources"]))
+    parts = list(leaf_resources(document["resources"]))
     rows: list[tuple[Cell, ...]] = []
     for node in document["nodes"]:
-        since = span_text(now - node["since_wall"])
+        since = format_span(now - node["since_wall"])
         rows.append((node["name"], "", state_span(node["state"]), since, ""))
         here = [each for each in parts if node["name"] in each["nodes"]]
-        rows += [_part_row(each, now) for each in here]
+        rows += [_leaf_row(each, now) for each in here]
     nowhere = [each for each in parts if not each["nodes"]]
     if nowhere:
-        rows.append((Span("not running", Ink.WARN), "", "", "", ""))
-        rows += [_part_row(each, now) for each in nowhere]
+        rows.append((Span("not running", Style.WARN), "", "", "", ""))
+        rows += [_leaf_row(each, now) for each in nowhere]
     return table(("NODE", "", "STATE", "SINCE", "NOTE"), rows, width)
 
 
-def leaves(resources: Iterable[ResourceDocument]) -> Iterable[ResourceDocument]:
+def leaf_resources(resources: Iterable[ResourceDocument]) -> Iterable[ResourceDocument]:
     """Yield the primitives and clone instances inside these resources."""
     for each in resources:
         if each["members"]:
-            yield from leaves(each["members"])
+            yield from leaf_resources(each["members"])
         else:
             yield each
 
 
-def _part_row(resource: ResourceDocument, now: float) -> tuple[Cell, ...]:
+def _leaf_row(resource: ResourceDocument, now: float) -> tuple[Cell, ...]:
     row = _resource_row(resource, now, "  ", is_wide=False)
     return (*row[:3], *row[4:6])
 
 
-def _is_odd_group(resource: ResourceDocument) -> bool:
+def _is_partial_group(resource: ResourceDocument) -> bool:
     """Return whether only some members run, so that they should be listed."""
     return resource["kind"] == "group" and resource["state"] == "partial"
 
@@ -143,15 +143,15 @@ def _resource_row(
         f"{indent}{resource['name']}",
         _detail(resource),
         state_span(resource["state"], resource.get("role", "")),
-        _places(resource),
-        "" if since is None else span_text(now - since),
+        _format_nodes(resource),
+        "" if since is None else format_span(now - since),
         resource["note"],
         resource["agent"] if is_wide else "",
         resource["release"] if is_wide else "",
     )
 
 
-def _places(resource: ResourceDocument) -> str:
+def _format_nodes(resource: ResourceDocument) -> str:
     """Return the nodes it runs on, by role for a promotable clone."""
     words = []
     for role in ("promoted", "unpromoted"):
@@ -174,17 +174,17 @@ def _detail(resource: ResourceDocument) -> str:
             return resource["address"] or ""
 
 
-def usage_picture(usage: Sequence[UsageDocument], width: int) -> Picture:
+def render_usage(usage: Sequence[UsageDocument], width: int) -> Lines:
     """Render CPU time, memory and process IDs per resource and node."""
     header = ("RESOURCE", "ON", "CPU", "MEMORY", "PIDS")
-    return table(header, map(_row, usage), width)
+    return table(header, map(_usage_row, usage), width)
 
 
-def _row(usage: UsageDocument) -> tuple[Cell, ...]:
+def _usage_row(usage: UsageDocument) -> tuple[Cell, ...]:
     return (
         usage["instance"],
         usage["node"],
-        short_text(usage["cpu"]),
+        format_seconds(usage["cpu"]),
         f"{usage['memory'] / 2**20:.0f} MiB",
         " ".join(map(str, usage["pids"])),
     )

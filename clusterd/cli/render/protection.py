@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from clusterd.cli.picture import Ink, Line, Picture, Span, folded, line, table
+from clusterd.cli.layout import Line, Lines, Span, Style, line, table, wrap_text
 from clusterd.state.documents import ProtectionDocument
 from clusterd.state.views.protection_text import summaries
 
@@ -16,18 +16,18 @@ _BASES = {
 }
 
 
-def protection_summary(documents: Sequence[ProtectionDocument], width: int) -> Picture:
+def protection_summary(documents: Sequence[ProtectionDocument], width: int) -> Lines:
     """Return one paragraph for each set of equally protected resources."""
-    lines: list[Line] = [line(Span("PROTECTION", Ink.BOLD))]
+    lines: list[Line] = [line(Span("PROTECTION", Style.BOLD))]
     for text, advice in summaries(documents):
-        first, *rest = folded(text, width - 3)
+        first, *rest = wrap_text(text, width - 3)
         lines += [line(" • ", first), *(line("   ", each) for each in rest)]
-        hints = folded(f"→ {advice}", width - 3) if advice else []
-        lines += [line("   ", Span(each, Ink.DIM)) for each in hints]
+        hints = wrap_text(f"→ {advice}", width - 3) if advice else []
+        lines += [line("   ", Span(each, Style.DIM)) for each in hints]
     return tuple(lines)
 
 
-def protection_table(documents: Sequence[ProtectionDocument], width: int) -> Picture:
+def protection_table(documents: Sequence[ProtectionDocument], width: int) -> Lines:
     """Return one row for each exclusive resource."""
     rows = [
         (

@@ -3,83 +3,85 @@
 from collections import Counter
 from datetime import UTC, datetime
 
-from clusterd.cli.durations import short_text
-from clusterd.cli.picture import (
-    EMPTY,
+from clusterd.cli.durations import format_seconds
+from clusterd.cli.layout import (
+    BLANK_LINE,
     Cell,
-    Ink,
     Line,
-    Picture,
+    Lines,
     Span,
-    hung,
+    Style,
     line,
     table,
+    wrap_line,
 )
-from clusterd.cli.render.outlook import BreakDocument
-from clusterd.cli.simulated_steps import StepDocument
 from clusterd.cli.simulation import (
     NodeStateDocument,
     PlaceDocument,
     SimulationDocument,
 )
+from clusterd.cli.simulation_steps import StepDocument
+from clusterd.preview_documents import BreakDocument
 
 
-def simulation_picture(document: SimulationDocument, width: int | None) -> Picture:
+def render_simulation(document: SimulationDocument, width: int | None) -> Lines:
     """Render one simulation. With `width` None, rows do not wrap."""
-    lines: list[Line] = [_head(document), EMPTY]
+    lines: list[Line] = [_header(document), BLANK_LINE]
     if document["events"]:
-        lines += [line(Span("EVENT  ", Ink.BOLD), each) for each in document["events"]]
-        lines += [EMPTY]
+        lines += [
+            line(Span("EVENT  ", Style.BOLD), each) for each in document["events"]
+        ]
+        lines += [BLANK_LINE]
     lines += table(
         ("NODE", "STATE", "AFTER", "KIND"), map(_node, document["nodes"]), width
     )
     if document["summary"]:
-        lines += [EMPTY, line(Span("CHANGES", Ink.BOLD))]
+        lines += [BLANK_LINE, line(Span("CHANGES", Style.BOLD))]
         lines += [line("  ", each) for each in document["summary"]]
     if document["steps"]:
-        lines += [EMPTY, *_steps(document["steps"], width)]
+        lines += [BLANK_LINE, *_steps(document["steps"], width)]
     if document["interruptions"]:
         rows = map(_interruption, document["interruptions"])
-        lines += [EMPTY, *table(("INTERRUPTED", "FOR"), rows, width)]
+        lines += [BLANK_LINE, *table(("INTERRUPTED", "FOR"), rows, width)]
     if document["stuck"]:
         has_failure = any(each["fails"] is not None for each in document["steps"])
         why = "skipped because of the failure" if has_failure else "blocked"
-        lines += [EMPTY, line(Span("NOT DONE", Ink.BAD), f"  {why}")]
+        lines += [BLANK_LINE, line(Span("NOT DONE", Style.BAD), f"  {why}")]
         lines += [line("  ", each) for each in document["stuck"]]
     if document["resources"]:
-        rows = map(_place, document["resources"])
-        lines += [EMPTY, *table(("RESOURCE", "NOW", "AFTER", "NOTE"), rows, width)]
-    lines += [EMPTY, *_after(document), _foot(document)]
+        rows = map(_placement_row, document["resources"])
+        lines += [BLANK_LINE, *table(("RESOURCE", "NOW", "AFTER", "NOTE"), rows, width)]
+    lines += [BLANK_LINE, *_final_state(document), _footer(document)]
     if width is None:
         return tuple(lines)
-    return tuple(part for each in lines for part in hung(each, width))
+    return tuple(part for each in lines for part in wrap_line(each, width))
 
 
-def _head(found: SimulationDocument) -> Line:
-    quorum = Span("quorum") if found["quorate"] else Span("NO QUORUM", Ink.BAD)
-    title = Span(found["file"], Ink.BOLD)
-    return line(title, f"   at {_moment(found['at'])}   ", quorum)
+def _header(found: SimulationDocument) -> Line:
+    quorum = Span("quorum") if found["quorate"] else Span("NO QUORUM", Style.BAD)
+    title = Span(found["file"], Style.BOLD)
+    return line(title, f"   at {_format_utc(found['at'])}   ", quorum)
 
 
-def _moment(seconds: float) -> str:
+def _format_utc(seconds: float) -> str:
     return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
 
 
 def _node(node: NodeStateDocument) -> tuple[Cell, ...]:
-    style = Ink.GOOD if node["state"] == "online" else Ink.BAD
+    style = Style.GOOD if node["state"] == "online" else Style.BAD
     after = node["after"] if node["after"] != node["state"] else ""
     kind = node["kind"] if node["kind"] != "cluster" else ""
     return node["name"], Span(node["state"], style), after, kind
 
 
-def _steps(steps: list[StepDocument], width: int | None) -> Picture:
+def _steps(steps: list[StepDocument], width: int | None) -> Lines:
     """Render the steps; parallel steps share a number."""
     rows: list[tuple[Cell, ...]] = []
     previous = 0
     for step in steps:
         number = str(step["wave"]) if step["wave"] != previous else ""
         previous = step["wave"]
-        why = Span(step["reason"], Ink.DIM)
+        why = Span(step["reason"], Style.DIM)
         where = step["node"] or ""
         rows.append((Span(number.rjust(2)), _when(step), _what(step), where, why))
     return table((" #", "WHEN", "STEP", "ON", "REASON"), rows, width)
@@ -88,14 +90,14 @@ def _steps(steps: list[StepDocument], width: int | None) -> Picture:
 def _what(step: StepDocument) -> Cell:
     if step["fails"] is None:
         return step["what"]
-    return Span(f"{step['what']} FAILS ({step['fails']})", Ink.BAD)
+    return Span(f"{step['what']} FAILS ({step['fails']})", Style.BAD)
 
 
 def _when(step: StepDocument) -> Cell:
     """Return the step's start time, or "" if it is zero or unknown."""
     if not step["begins"]:
         return ""
-    return short_text(step["begins"])
+    return format_seconds(step["begins"])
 
 
 def _interruption(interruption: BreakDocument) -> tuple[Cell, ...]:
@@ -104,49 +106,51 @@ def _interruption(interruption: BreakDocument) -> tuple[Cell, ...]:
             f"{interruption['staying']} of {interruption['copies']} instances keep"
             " running"
         )
-        complete = Span(f"completely: {share}", Ink.BAD)
+        complete = Span(f"completely: {share}", Style.BAD)
         cell = complete if not interruption["staying"] else Span(f"partly: {share}")
         return interruption["resource"], cell
     if interruption["seconds"] is None:
-        return interruption["resource"], Span("not restarted", Ink.BAD)
+        return interruption["resource"], Span("not restarted", Style.BAD)
     if not interruption["measured"]:
-        least = f"at least {short_text(interruption['seconds'])}"
+        least = f"at least {format_seconds(interruption['seconds'])}"
         text = least if interruption["seconds"] else "unknown duration"
         return interruption["resource"], text
-    return interruption["resource"], short_text(interruption["seconds"])
+    return interruption["resource"], format_seconds(interruption["seconds"])
 
 
-def _after(document: SimulationDocument) -> Picture:
+def _final_state(document: SimulationDocument) -> Lines:
     """Render the final resource count per node, and any quorum warning."""
     counts = Counter(where[1] for p in document["resources"] for where in p["after"])
     shares = [f"{n['name']} {counts[n['name']]}" for n in document["nodes"]]
     votes = document["votes"]
     if votes is None or not document["events"]:
         return ()
-    lines = [line(Span("AFTER  ", Ink.BOLD), f"{' · '.join(shares)} resources")]
+    lines = [line(Span("AFTER  ", Style.BOLD), f"{' · '.join(shares)} resources")]
     quorum = f"{votes['present']} of {votes['expected']} votes"
     if not document["quorate"]:
-        lines.append(line(Span("WARN   ", Ink.BAD), f"NO QUORUM: {quorum}"))
+        lines.append(line(Span("WARN   ", Style.BAD), f"NO QUORUM: {quorum}"))
     elif not votes["to_spare"]:
         warning = f"quorum {quorum}: ONE MORE FAILURE LOSES QUORUM"
-        lines.append(line(Span("WARN   ", Ink.WARN), warning))
+        lines.append(line(Span("WARN   ", Style.WARN), warning))
     return tuple(lines)
 
 
-def _place(place: PlaceDocument) -> tuple[Cell, ...]:
+def _placement_row(place: PlaceDocument) -> tuple[Cell, ...]:
     now, after = _where(place["now"]), _where(place["after"])
-    after_cell = Span(after, Ink.BOLD) if after != now else Span("")
-    return place["resource"], now, after_cell, Span(place["note"], Ink.WARN)
+    after_cell = Span(after, Style.BOLD) if after != now else Span("")
+    return place["resource"], now, after_cell, Span(place["note"], Style.WARN)
 
 
 def _where(entries: list[list[str]]) -> str:
     return ", ".join(" ".join(entry) for entry in entries) or "Stopped"
 
 
-def _foot(found: SimulationDocument) -> Line:
+def _footer(found: SimulationDocument) -> Line:
     text = _count(found["steps"])
     recheck = found["recheck_at"]
-    later = f" A time-based recheck is due at {_moment(recheck)}." if recheck else ""
+    later = (
+        f" A time-based recheck is due at {_format_utc(recheck)}." if recheck else ""
+    )
     return line(text + later)
 
 

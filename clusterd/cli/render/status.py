@@ -3,21 +3,21 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from clusterd.cli.durations import Calendar, clock_text, span_text
-from clusterd.cli.picture import (
-    EMPTY,
-    Ink,
+from clusterd.cli.durations import Calendar, format_clock, format_span
+from clusterd.cli.layout import (
+    BLANK_LINE,
     Line,
-    Picture,
+    Lines,
     Span,
-    flowing,
-    folded,
+    Style,
+    flow_parts,
     line,
+    wrap_text,
 )
 from clusterd.cli.render.inventory import (
     Grouping,
-    nodes_picture,
-    resources_picture,
+    render_nodes,
+    render_resources,
     state_span,
 )
 from clusterd.cli.render.protection import protection_summary, protection_table
@@ -31,17 +31,17 @@ from clusterd.state.documents import (
 FRESH_WITHIN = 2.0
 """Seconds without leader contact before the status is marked as stale."""
 
-_HEALTH_INK = {
-    "OK": Ink.GOOD,
-    "DEGRADED": Ink.WARN,
-    "FAILED": Ink.BAD,
-    "UNKNOWN": Ink.WARN,
+_HEALTH_STYLES = {
+    "OK": Style.GOOD,
+    "DEGRADED": Style.WARN,
+    "FAILED": Style.BAD,
+    "UNKNOWN": Style.WARN,
 }
-_PAIR_WORDS = {"ban": "banned from", "pin": "pinned to", "wait": "waits for"}
+_HOLD_PHRASES = {"ban": "banned from", "pin": "pinned to", "wait": "waits for"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Look:
+class StatusLayout:
     """Display options for the status. `width` is in columns."""
 
     calendar: Calendar
@@ -51,9 +51,9 @@ class Look:
     only_problems: bool = False
 
 
-def status_picture(document: StatusDocument, layout: Look) -> Picture:
+def render_status(document: StatusDocument, layout: StatusLayout) -> Lines:
     """Render the header, problems, holds, nodes and resources."""
-    parts: list[Picture] = [_head(document, layout)]
+    parts: list[Lines] = [_header(document, layout)]
     if document["problems"]:
         notes = [_problem(each, document["now_wall"]) for each in document["problems"]]
         parts.append(_notes("PROBLEMS", notes, layout.width))
@@ -65,7 +65,7 @@ def status_picture(document: StatusDocument, layout: Look) -> Picture:
             parts.append(_nodes(document, layout))
         if document["resources"] or layout.by == "node":
             parts.append(
-                resources_picture(
+                render_resources(
                     document, layout.width, by=layout.by, is_wide=layout.is_wide
                 )
             )
@@ -74,42 +74,42 @@ def status_picture(document: StatusDocument, layout: Look) -> Picture:
             parts.append(protection_summary(protection, layout.width))
     lines = parts[0]
     for part in parts[1:]:
-        lines = (*lines, EMPTY, *part)
+        lines = (*lines, BLANK_LINE, *part)
     return lines
 
 
-def _head(document: StatusDocument, layout: Look) -> Picture:
+def _header(document: StatusDocument, layout: StatusLayout) -> Lines:
     quorum, config = document["quorum"], document["config"]
     has = "quorum" if quorum["has"] else "NO QUORUM"
     facts = [
         f"{has} {quorum['votes']}/{quorum['expected']}",
         f"coordinator {document['coordinator'] or 'none'}",
         _activity(document, layout.calendar),
-        f"config v{config['version']}{_changed(document)}",
+        f"config v{config['version']}{_config_age(document)}",
     ]
-    health = Span(document["health"], _HEALTH_INK[document["health"]])
-    name = Span(document["cluster"], Ink.BOLD)
+    health = Span(document["health"], _HEALTH_STYLES[document["health"]])
+    name = Span(document["cluster"], Style.BOLD)
     title = line(name, "  ", health)
-    if _is_left_alone(document):
-        title = (*title, Span("  MAINTENANCE", Ink.WARN))
+    if _is_all_unmanaged(document):
+        title = (*title, Span("  MAINTENANCE", Style.WARN))
     indent = sum(len(each.text) for each in title) + 3
-    head = flowing(
+    head = flow_parts(
         [title, *(line(each) for each in facts if each)], layout.width, indent, gap=3
     )
-    staleness = _freshness(document)
-    return (*head, line(Span(staleness, Ink.DIM))) if staleness else head
+    staleness = _staleness_note(document)
+    return (*head, line(Span(staleness, Style.DIM))) if staleness else head
 
 
-def _is_left_alone(document: StatusDocument) -> bool:
+def _is_all_unmanaged(document: StatusDocument) -> bool:
     resources = document["resources"]
     return bool(resources) and all(e["state"] == "unmanaged" for e in resources)
 
 
-def _changed(document: StatusDocument) -> str:
+def _config_age(document: StatusDocument) -> str:
     config = document["config"]
     if config["wall"] is None:
         return ""
-    ago = span_text(document["now_wall"] - config["wall"])
+    ago = format_span(document["now_wall"] - config["wall"])
     by = f", {config['author']}" if config["author"] else ""
     return f" ({ago} ago{by})"
 
@@ -118,14 +118,14 @@ def _activity(document: StatusDocument, calendar: Calendar) -> str:
     if not document["quorum"]["has"]:
         return ""  # Unknown without quorum.
     if document["activity"] == "recovering":
-        return f"recovering{_under_way(document)}"
+        return f"recovering{_running_operations(document)}"
     since = document["stable_since_wall"]
     if since is None:
         return "stable"
-    return f"stable since {clock_text(since, document['now_wall'], calendar)}"
+    return f"stable since {format_clock(since, document['now_wall'], calendar)}"
 
 
-def _under_way(document: StatusDocument) -> str:
+def _running_operations(document: StatusDocument) -> str:
     """Describe the first running operation and count the others."""
     operations = document.get("operations", [])
     if not operations:
@@ -135,12 +135,12 @@ def _under_way(document: StatusDocument) -> str:
     return f": {first['operation']} {first['resource']} on {first['node']}{others}"
 
 
-def _freshness(document: StatusDocument) -> str:
+def _staleness_note(document: StatusDocument) -> str:
     age = document["freshness"]["age"]
     if document["quorum"]["has"] and age is not None and age <= FRESH_WITHIN:
         return ""
     node = document["node"]
-    known = "no contact with a leader" if age is None else f"{span_text(age)} old"
+    known = "no contact with a leader" if age is None else f"{format_span(age)} old"
     return f"local view of {node} ({known}); other nodes may have newer data"
 
 
@@ -153,7 +153,7 @@ class _Note:
     hint: str
 
 
-def _notes(title: str, notes: Sequence[_Note], width: int) -> Picture:
+def _notes(title: str, notes: Sequence[_Note], width: int) -> Lines:
     """Render the notes, each with its command beside it or, if too long, below.
 
     The commands are aligned in one column if there is room.
@@ -161,14 +161,14 @@ def _notes(title: str, notes: Sequence[_Note], width: int) -> Picture:
     widest = max(len(each.text) for each in notes)
     hints = max(len(each.hint) for each in notes)
     column = widest if 3 + widest + 4 + hints <= width else 0
-    lines: list[Line] = [line(Span(title, Ink.BOLD))]
+    lines: list[Line] = [line(Span(title, Style.BOLD))]
     for each in notes:
-        first, *rest = folded(each.text, width - 3)
+        first, *rest = wrap_text(each.text, width - 3)
         lines.append(line(" ", each.sign, " ", first))
         lines += [line("   ", more) for more in rest]
         if not each.hint:
             continue
-        hint = Span(f"→ {each.hint}", Ink.DIM)
+        hint = Span(f"→ {each.hint}", Style.DIM)
         gap = " " * (max(column - len(each.text), 0) + 2)
         if not rest and 3 + len(first + gap + hint.text) <= width:
             lines[-1] = (*lines[-1], Span(gap), hint)
@@ -179,43 +179,45 @@ def _notes(title: str, notes: Sequence[_Note], width: int) -> Picture:
 
 def _problem(problem: ProblemDocument, now: float) -> _Note:
     is_error = problem["severity"] == "error"
-    sign = Span("✖", Ink.BAD) if is_error else Span("⚠", Ink.WARN)
+    sign = Span("✖", Style.BAD) if is_error else Span("⚠", Style.WARN)
     cause = f": {problem['cause']}" if problem["cause"] else ""
     since = problem.get("since_wall")  # Absent from older daemons.
-    ago = "" if since is None or now - since < 1 else f", {span_text(now - since)} ago"
+    ago = (
+        "" if since is None or now - since < 1 else f", {format_span(now - since)} ago"
+    )
     return _Note(sign, f"{problem['text']}{cause}{ago}", problem["next"])
 
 
-def _hold(hold: HoldDocument, now: float, layout: Look) -> _Note:
+def _hold(hold: HoldDocument, now: float, layout: StatusLayout) -> _Note:
     kind = hold["kind"]
     if hold["node"] and hold["resource"]:
-        what = f"{hold['resource']} {_PAIR_WORDS.get(kind, kind)} {hold['node']}"
+        what = f"{hold['resource']} {_HOLD_PHRASES.get(kind, kind)} {hold['node']}"
     elif hold["node"]:
         what = f"node {hold['node']} {kind}"
     else:
         what = f"{hold['resource'] or 'cluster'} {kind}"
-    words = [what, f"since {clock_text(hold['since_wall'], now, layout.calendar)}"]
+    words = [what, f"since {format_clock(hold['since_wall'], now, layout.calendar)}"]
     if hold["author"]:
         words.append(f"by {hold['author']}")
     if hold["message"]:
         words.append(f'"{hold["message"]}"')
     until = hold["until_wall"]
     if until is not None:
-        words.append(f"(ends {clock_text(until, now, layout.calendar)})")
+        words.append(f"(ends {format_clock(until, now, layout.calendar)})")
     elif hold.get("until_reboot"):  # Absent from older daemons.
         words.append("(ends after the reboot)")
     return _Note(Span("•"), " ".join(words), hold["undo"])
 
 
-def _nodes(document: StatusDocument, layout: Look) -> Picture:
+def _nodes(document: StatusDocument, layout: StatusLayout) -> Lines:
     if layout.is_wide or len(document["nodes"]) > 6:
-        return nodes_picture(document["nodes"], document["now_wall"], layout.width)
-    title = Span("NODES     ", Ink.BOLD)
+        return render_nodes(document["nodes"], document["now_wall"], layout.width)
+    title = Span("NODES     ", Style.BOLD)
     first, *others = [_node(each) for each in document["nodes"]]
-    lines = flowing([(title, *first), *others], layout.width, len(title.text))
+    lines = flow_parts([(title, *first), *others], layout.width, len(title.text))
     if document["holds"]:
         return lines
-    return (*lines, line(Span("HOLDS", Ink.BOLD), "     none"))
+    return (*lines, line(Span("HOLDS", Style.BOLD), "     none"))
 
 
 def _node(node: NodeDocument) -> Line:

@@ -2,38 +2,49 @@
 
 from collections.abc import Iterator
 
-from clusterd.cli.picture import EMPTY, Ink, Line, Picture, Span, flowing, hung, line
+from clusterd.cli.layout import (
+    BLANK_LINE,
+    Line,
+    Lines,
+    Span,
+    Style,
+    flow_parts,
+    line,
+    wrap_line,
+)
 from clusterd.policy.explain.findings import Check, Subject, WhyNot
 
-_TEXT = 20
+_TEXT_COLUMN = 20
 """The column at which a check's description starts."""
 
 
-def why_not_picture(
-    results: tuple[WhyNot, ...], width: int, *, is_live: bool
-) -> Picture:
+def render_why_not(results: tuple[WhyNot, ...], width: int, *, is_live: bool) -> Lines:
     """Render the checks of each instance; `is_live` adds suggested commands."""
     lines: list[Line] = []
     for each in results:
-        lines += [*_one(each, width, is_live=is_live), EMPTY]
-    return tuple(part for each in lines[:-1] for part in hung(each, width, _TEXT))
+        lines += [*_render_instance(each, width, is_live=is_live), BLANK_LINE]
+    return tuple(
+        part for each in lines[:-1] for part in wrap_line(each, width, _TEXT_COLUMN)
+    )
 
 
-def _one(result: WhyNot, width: int, *, is_live: bool) -> Iterator[Line]:
+def _render_instance(result: WhyNot, width: int, *, is_live: bool) -> Iterator[Line]:
     blocking = result.blocking
-    yield line(Span(result.instance, Ink.BOLD), f" {_verdict(result)} Checks in order:")
+    yield line(
+        Span(result.instance, Style.BOLD), f" {_summary(result)} Checks in order:"
+    )
     for place, check in enumerate(result.checks):
         if check is blocking:
-            yield _check(check, "✖", Ink.BAD, "  ← blocking")
-            yield from _behind(check)
-            yield from _rest(result.checks[place + 1 :], width)
+            yield _check(check, "✖", Style.BAD, "  ← blocking")
+            yield from _underlying_causes(check)
+            yield from _remaining_checks(result.checks[place + 1 :], width)
             break
-        yield _check(check, "✔", Ink.GOOD, "")
+        yield _check(check, "✔", Style.GOOD, "")
     if blocking is not None and is_live:
         yield from _advice(result, blocking)
 
 
-def _verdict(result: WhyNot) -> str:
+def _summary(result: WhyNot) -> str:
     name, blocked = result.node, result.blocking is not None
     match (result.is_there, result.shall_be_there):
         case (True, True):
@@ -48,22 +59,22 @@ def _verdict(result: WhyNot) -> str:
             return f"will not run on {name} now."
 
 
-def _check(check: Check, sign: str, style: Ink, tail: str) -> Line:
+def _check(check: Check, sign: str, style: Style, tail: str) -> Line:
     is_redundant = not check.source or check.source in check.text
     source = "" if is_redundant else f" ({check.source})"
-    rule = Span(f"  [{check.rule}]", Ink.DIM) if check.rule else ""
+    rule = Span(f"  [{check.rule}]", Style.DIM) if check.rule else ""
     name = f" {check.subject.value:<15} "
     return line("  ", Span(sign, style), name, f"{check.text}{source}", rule, tail)
 
 
-def _behind(check: Check) -> Iterator[Line]:
+def _underlying_causes(check: Check) -> Iterator[Line]:
     behind = check.behind
     while behind is not None:
-        yield line(" " * _TEXT, "└ ", f"{behind.subject.value}: {behind.text}")
+        yield line(" " * _TEXT_COLUMN, "└ ", f"{behind.subject.value}: {behind.text}")
         behind = behind.behind
 
 
-def _rest(checks: tuple[Check, ...], width: int) -> Picture:
+def _remaining_checks(checks: tuple[Check, ...], width: int) -> Lines:
     """Summarize the checks after the blocking one."""
     labels = [
         f"{check.subject.value} ({'ok' if check.passed else check.text})"
@@ -74,7 +85,7 @@ def _rest(checks: tuple[Check, ...], width: int) -> Picture:
         return ()
     first, *others = labels
     parts = (line(f"  · not yet checked: {first}"), *(line(f"· {e}") for e in others))
-    return flowing(parts, width, indent=4, gap=1)
+    return flow_parts(parts, width, indent=4, gap=1)
 
 
 def _advice(result: WhyNot, blocking: Check) -> Iterator[Line]:

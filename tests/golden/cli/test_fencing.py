@@ -11,15 +11,15 @@ from clusterd.api.config_checks import check_fencing
 from clusterd.api.context import RequestContext
 from clusterd.api.handlers import METHODS
 from clusterd.api.protocol import Request
-from clusterd.cli.picture import text_of
-from clusterd.cli.render.fencing import fencing_picture
+from clusterd.cli.layout import plain_text
+from clusterd.cli.render.fencing import render_fencing_status
 from clusterd.config.loader import load
 from clusterd.model.fencing import FenceAction, Fencing, FencingState
 from clusterd.model.names import NodeName
 from clusterd.model.user import Role
 from clusterd.state.fencing_documents import FencingDocument
 from tests.fakes.backend import FakeBackend
-from tests.golden.cli.test_pictures import CASES, _is_golden
+from tests.golden.cli.test_status import CASES, _is_golden
 
 PAGE = Path(__file__).parents[3] / "docs/howto/fence-with-ipmi.md"
 SITE = """\
@@ -53,7 +53,7 @@ def _render(door: FakeBackend) -> str:
         )
         return cast("FencingDocument", await METHODS["fencing"].run(asked, None))
 
-    return text_of(fencing_picture(asyncio.run(ask()), 100))
+    return plain_text(render_fencing_status(asyncio.run(ask()), 100))
 
 
 def _fencing(number: int, ended: float, door: FakeBackend) -> Fencing:

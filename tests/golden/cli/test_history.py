@@ -8,8 +8,8 @@ import os
 import time
 from pathlib import Path
 
-from clusterd.cli.picture import EMPTY, text_of
-from clusterd.cli.render.history import incident_picture, incidents_picture
+from clusterd.cli.layout import BLANK_LINE, plain_text
+from clusterd.cli.render.history import render_incident, render_incidents
 from clusterd.state.views.incidents import incident_concerns, incidents
 
 CASES = Path(__file__).parent / "cases" / "history"
@@ -20,14 +20,14 @@ def test_incident_list_and_detail_match_golden() -> None:
     found = incidents(entries)
     now = found[-1]["at_wall"] + 60
 
-    listed = incidents_picture(found, frozenset(), now, time.gmtime, 80)
+    listed = render_incidents(found, frozenset(), now, time.gmtime, 80)
     vip = frozenset({"vip"})
     concerned = [each for each in found if incident_concerns(each, vip)]
-    of_vip = incidents_picture(concerned, vip, now, time.gmtime, 80)
+    of_vip = render_incidents(concerned, vip, now, time.gmtime, 80)
     lost = next(each for each in found if "n2 is lost" in each["what"])
-    whole = incident_picture(lost, time.gmtime, 80)
+    whole = render_incident(lost, time.gmtime, 80)
 
-    output = text_of((*listed, EMPTY, *of_vip, EMPTY, *whole)) + "\n"
+    output = plain_text((*listed, BLANK_LINE, *of_vip, BLANK_LINE, *whole)) + "\n"
     golden = CASES / "failover.txt"
     if os.environ.get("CLUSTERD_ACCEPT"):
         golden.write_text(output)

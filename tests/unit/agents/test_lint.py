@@ -3,11 +3,11 @@
 import pytest
 
 from clusterd.agents.lint import Weight, lint_metadata
-from clusterd.cli.skeletons import skeleton
+from clusterd.cli.agent_templates import agent_template
 from clusterd.model.agent import AgentName
 
 SHOP = AgentName("ocf", "acme", "Shop")
-GOOD = skeleton("shell", "Shop").partition("<<END\n")[2].partition("END\n")[0]
+GOOD = agent_template("shell", "Shop").partition("<<END\n")[2].partition("END\n")[0]
 
 
 def errors(xml: str) -> list[str]:

@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 from jsonschema import Draft202012Validator
 
+from clusterd.cli.document_kinds import wrap_document, wrap_list
 from clusterd.cli.documents_schema import documents_schema
-from clusterd.cli.kinds import listed, versioned
 from clusterd.state.documents import NodeDocument, StatusDocument
 from clusterd.state.views.status import status_document
 from tests.fakes.backend import FakeBackend
@@ -29,8 +29,8 @@ def _status() -> StatusDocument:
 def test_document_and_list_match_schema() -> None:
     status = _status()
 
-    assert _fits(versioned(StatusDocument, status))
-    assert _fits(listed(NodeDocument, status["nodes"]))
+    assert _fits(wrap_document(StatusDocument, status))
+    assert _fits(wrap_list(NodeDocument, status["nodes"]))
 
 
 @pytest.mark.parametrize(
@@ -44,7 +44,7 @@ def test_document_and_list_match_schema() -> None:
     ],
 )
 def test_invalid_document_fails_schema(change: dict[str, object]) -> None:
-    assert not _fits({**versioned(StatusDocument, _status()), **change})
+    assert not _fits({**wrap_document(StatusDocument, _status()), **change})
 
 
 def test_no_top_level_document_shadows_kind_or_api_version() -> None:

@@ -5,11 +5,11 @@ import time
 import pytest
 
 from clusterd.cli.durations import (
-    clock_text,
+    format_clock,
+    format_seconds,
+    format_span,
     parse_duration,
-    parse_instant,
-    short_text,
-    span_text,
+    parse_future,
 )
 
 NOON = 1_700_049_600.0  # 2023-11-15 12:00:00 UTC
@@ -51,7 +51,7 @@ def test_invalid_duration_raises_value_error(text: str) -> None:
     ],
 )
 def test_time_of_day_resolves_to_next_occurrence(text: str, ahead: float) -> None:
-    assert parse_instant(text, NOON, time.gmtime) == NOON + ahead
+    assert parse_future(text, NOON, time.gmtime) == NOON + ahead
 
 
 @pytest.mark.parametrize(
@@ -65,11 +65,11 @@ def test_time_of_day_resolves_to_next_occurrence(text: str, ahead: float) -> Non
     ],
 )
 def test_span_has_at_most_two_units(seconds: float, text: str) -> None:
-    assert span_text(seconds) == text
+    assert format_span(seconds) == text
 
 
 def test_short_durations_keep_tenths_of_a_second() -> None:
-    assert [short_text(each) for each in (0.21, 9.94, 12.3, 600)] == [
+    assert [format_seconds(each) for each in (0.21, 9.94, 12.3, 600)] == [
         "0.2 s",
         "9.9 s",
         "12 s",
@@ -78,5 +78,5 @@ def test_short_durations_keep_tenths_of_a_second() -> None:
 
 
 def test_clock_includes_date_only_when_far_from_now() -> None:
-    assert clock_text(NOON, NOON + 60, time.gmtime) == "12:00"
-    assert clock_text(NOON, NOON + 90_000, time.gmtime) == "2023-11-15 12:00"
+    assert format_clock(NOON, NOON + 60, time.gmtime) == "12:00"
+    assert format_clock(NOON, NOON + 90_000, time.gmtime) == "2023-11-15 12:00"

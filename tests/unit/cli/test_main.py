@@ -9,11 +9,11 @@ from click.testing import CliRunner
 
 from clusterd.api.error_codes import ERROR_CODES
 from clusterd.api.protocol import Exit
-from clusterd.cli.catalog import ALL
+from clusterd.cli.catalog import ALL_COMMANDS
+from clusterd.cli.click_types import Command, OptionalValueOption, subcommands
+from clusterd.cli.command_hints import EQUIVALENTS
 from clusterd.cli.main import clusterctl
-from clusterd.cli.reference import EXIT_MEANINGS
-from clusterd.cli.tongues import WORDS
-from clusterd.cli.verb import Optional, Verb, verbs_of
+from clusterd.errors import EXIT_MEANINGS
 from clusterd.state.reply import Refusal
 from tests.fakes.console import console
 
@@ -23,12 +23,12 @@ PACKAGE = Path(__file__).parents[3] / "clusterd"
 def _commands() -> list[tuple[str, click.Command]]:
     found: list[tuple[str, click.Command]] = []
     context = click.Context(clusterctl, info_name="clusterctl")
-    for name in ALL:
+    for name in ALL_COMMANDS:
         command = clusterctl.get_command(context, name)
         assert command is not None
         found.append((name, command))
         if isinstance(command, click.Group):
-            found += [(f"{name} {n}", each) for n, each in verbs_of(command)]
+            found += [(f"{name} {n}", each) for n, each in subcommands(command)]
     return found
 
 
@@ -57,9 +57,9 @@ def test_every_exit_code_is_documented() -> None:
     assert set(EXIT_MEANINGS) == set(Exit)
 
 
-@click.command(cls=Verb)
+@click.command(cls=Command)
 @click.argument("names", nargs=-1)
-@click.option("-w", "--wait", cls=Optional, bare="10")
+@click.option("-w", "--wait", cls=OptionalValueOption, bare="10")
 def _sample(names: tuple[str, ...], wait: str | None) -> None:
     click.echo(f"{names} {wait}")
 
@@ -99,9 +99,9 @@ def test_help_explains_commands_error_codes_and_exit_codes(tmp_path: Path) -> No
 
 def test_unknown_command_suggests_equivalent_or_closest_name(tmp_path: Path) -> None:
     ours = {name for name, _ in _commands()}
-    leads = {" ".join(each.split()[:2]) for each in WORDS.values()}
+    leads = {" ".join(each.split()[:2]) for each in EQUIVALENTS.values()}
 
-    assert ours.isdisjoint(WORDS)
+    assert ours.isdisjoint(EQUIVALENTS)
     assert {each for each in leads if not {each, each.split()[0]} & ours} == set()
 
     back, device, typo, near, topic = console(

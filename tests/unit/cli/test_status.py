@@ -5,9 +5,9 @@ import time
 import pytest
 
 from clusterd.api.client import ApiError
-from clusterd.cli.commands.status import narrowed
-from clusterd.cli.picture import text_of
-from clusterd.cli.render.status import Look, status_picture
+from clusterd.cli.commands.status import filter_status
+from clusterd.cli.layout import plain_text
+from clusterd.cli.render.status import StatusLayout, render_status
 from clusterd.state.documents import StatusDocument
 from clusterd.state.views.status import status_document
 from tests.fakes.backend import FakeBackend
@@ -20,7 +20,7 @@ def _document() -> StatusDocument:
 
 
 def test_node_filter_keeps_only_that_node_and_its_problems() -> None:
-    document = narrowed(_document(), ["n3"])
+    document = filter_status(_document(), ["n3"])
 
     assert [each["name"] for each in document["nodes"]] == ["n3"]
     assert document["resources"] == []
@@ -29,7 +29,7 @@ def test_node_filter_keeps_only_that_node_and_its_problems() -> None:
 
 @pytest.mark.parametrize("name", ["haproxy", "haproxy:*"])
 def test_filter_matches_clone_instances(name: str) -> None:
-    document = narrowed(_document(), [name])
+    document = filter_status(_document(), [name])
 
     assert {each["name"] for each in document["resources"]} == {
         "haproxy:0",
@@ -40,13 +40,13 @@ def test_filter_matches_clone_instances(name: str) -> None:
 
 def test_unknown_name_suggests_closest() -> None:
     with pytest.raises(ApiError, match=r"Did you mean vip\?"):
-        narrowed(_document(), ["vpi"])
+        filter_status(_document(), ["vpi"])
 
 
 def test_resource_filter_renders_without_nodes() -> None:
-    document = narrowed(_document(), ["vip"])
+    document = filter_status(_document(), ["vip"])
 
-    shown = text_of(status_picture(document, Look(calendar=time.gmtime)))
+    shown = plain_text(render_status(document, StatusLayout(calendar=time.gmtime)))
 
     assert "vip" in shown
     assert "NODES" not in shown

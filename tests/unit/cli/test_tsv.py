@@ -1,6 +1,6 @@
 """Tab-separated output."""
 
-from clusterd.cli.tsv import tsv
+from clusterd.cli.tsv import format_tsv
 
 
 def test_header_comes_first_and_lists_are_joined() -> None:
@@ -9,7 +9,7 @@ def test_header_comes_first_and_lists_are_joined() -> None:
         {"name": "web"},
     ]
 
-    assert tsv(rows) == "name\tnodes\tup\nvip\tn1,n2\ttrue\nweb\t\t"
+    assert format_tsv(rows) == "name\tnodes\tup\nvip\tn1,n2\ttrue\nweb\t\t"
 
 
 def test_nested_values_are_omitted_and_whitespace_is_collapsed() -> None:
@@ -17,4 +17,4 @@ def test_nested_values_are_omitted_and_whitespace_is_collapsed() -> None:
         {"members": [{"name": "a"}], "lease": {"valid": True}, "note": "a\tb\nc"}
     ]
 
-    assert tsv(rows) == "note\na b c"
+    assert format_tsv(rows) == "note\na b c"

@@ -1,0 +1,178 @@
+"""The flow of commands that change state: preview, confirm, commit and wait."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import NotRequired, TypedDict, cast
+
+import click
+
+from clusterd.api.protocol import Exit, Json
+from clusterd.api.responses import ChangeAnswer
+from clusterd.cli.render.interruptions import render_interruptions
+from clusterd.cli.session import Session
+from clusterd.cli.waiting import WaitResult, report_interrupt, should_wait, wait_settled
+from clusterd.preview_documents import OutlookDocument
+from clusterd.state.documents import Health, HistoryDocument
+
+
+class ChangeOptions(TypedDict):
+    """The options added by `change_options`, as click passes them."""
+
+    dry_run: bool
+    yes: bool
+    wait_for: float | None
+    no_wait: bool
+    request_id: str | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ChangeMode:
+    """How to make a change: dry run, confirmation, waiting and idempotency key."""
+
+    dry_run: bool
+    yes: bool
+    wait_for: float | None
+    no_wait: bool
+    request_id: str | None
+
+
+def change_mode(options: ChangeOptions) -> ChangeMode:
+    """Extract the ChangeMode from options that may contain other keys."""
+    return ChangeMode(
+        dry_run=options["dry_run"],
+        yes=options["yes"],
+        wait_for=options["wait_for"],
+        no_wait=options["no_wait"],
+        request_id=options["request_id"],
+    )
+
+
+class ChangeDocument(ChangeAnswer):
+    """The result of a change, or its preview (`foreseen`).
+
+    `settled` is null if the command did not wait. Otherwise `events` lists what
+    happened while it waited for `seconds`.
+    """
+
+    foreseen: NotRequired[OutlookDocument]
+    settled: NotRequired[bool | None]
+    health: NotRequired[Health]
+    events: NotRequired[list[HistoryDocument]]
+    seconds: NotRequired[float]
+
+
+class DryRunResponse(ChangeDocument):
+    """A dry-run response, with the state from which the preview is computed."""
+
+    state: NotRequired[Json]
+
+
+_DISRUPTIVE_METHODS = frozenset(
+    {"standby", "move", "ban", "pin", "restart", "attribute-set"}
+)
+"""On a terminal these are previewed, and confirmed if they interrupt a resource."""
+_EMPTY_PREVIEW = OutlookDocument(steps=0, interruptions=[])
+
+
+def run_change(
+    session: Session,
+    method: str,
+    args: Mapping[str, Json],
+    mode: ChangeMode,
+    undo: str = "",
+    summarize: Callable[[], str] = str,
+) -> int:
+    """Request a change and return the exit code. Raises AnswerFault, click.Abort.
+
+    `undo` is the command that reverts it. `summarize` returns a final message, which is
+    printed once the cluster has settled.
+    """
+    args = {**args, "request_id": mode.request_id}
+    if mode.dry_run:
+        return _dry_run(session, method, args)
+    must_confirm = (
+        method in _DISRUPTIVE_METHODS and session.is_interactive and not mode.yes
+    )
+    if must_confirm:
+        preview = _request_preview(session, method, args)
+        _print_plan(session, preview)
+        if preview.get("foreseen", _EMPTY_PREVIEW)["interruptions"]:
+            click.confirm("Proceed?", abort=True, err=True)
+    response = cast("ChangeAnswer", session.change(method, args))
+    if not session.is_data_output and not must_confirm:
+        _print_plan(session, response)
+    waited: WaitResult | None = None
+    if response["changed"] and should_wait(
+        session, mode.wait_for, no_wait=mode.no_wait
+    ):
+        try:
+            waited = wait_settled(session, response["index"], mode.wait_for)
+        except KeyboardInterrupt:
+            return report_interrupt()
+    code = _report_result(session, response, waited, undo)
+    if waited is not None and not session.is_data_output:
+        summary = summarize()
+        if summary:
+            session.inform(summary)
+    return code
+
+
+def _request_preview(
+    session: Session, method: str, args: Mapping[str, Json]
+) -> DryRunResponse:
+    request = {**args, "dry_run": True, "with_state": True}
+    preview = cast("Seen", session.change(method, request))
+    if "state" in preview:
+        # Deferred: the preview loads the scheduler.
+        from clusterd.cli.preview import preview_state  # noqa: PLC0415
+
+        preview["foreseen"] = preview_state(session, preview.pop("state"))
+    return preview
+
+
+def _dry_run(session: Session, method: str, args: Mapping[str, Json]) -> int:
+    preview = _request_preview(session, method, args)
+    if session.is_data_output:
+        session.print_document(ChangeDocument, preview)
+    else:
+        _print_plan(session, preview)
+        session.inform("Nothing was changed.")
+    return int(Exit.DIFFERS if preview["would_change"] else Exit.DONE)
+
+
+def _print_plan(session: Session, response: ChangeAnswer | DryRunResponse) -> None:
+    for change in response["summary"]:
+        session.write(change)
+    for planned in response["plan"] or ():
+        session.write(f"  {planned}")
+    interruptions = render_interruptions(cast("Seen", response).get("foreseen"))
+    if interruptions:
+        session.print_lines(interruptions)
+
+
+def _report_result(
+    session: Session, response: ChangeAnswer, waited: WaitResult | None, undo: str
+) -> int:
+    if session.is_data_output:
+        session.print_document(ChangeDocument, _result_document(response, waited))
+    elif waited is not None:
+        session.write(waited.summary())
+    if undo and response["changed"] and not session.is_data_output:
+        session.inform(f"To undo: {undo}")
+    failed = waited is not None and bool(waited.failures())
+    return int(Exit.REFUSED if failed else Exit.DONE)
+
+
+def _result_document(
+    response: ChangeAnswer, waited: WaitResult | None
+) -> ChangeDocument:
+    document = cast("ChangeDocument", response)
+    if waited is None:
+        return {**document, "settled": None}
+    return {
+        **document,
+        "settled": True,
+        "health": waited.answer["health"],
+        "events": waited.events,
+        "seconds": round(waited.seconds, 3),
+    }

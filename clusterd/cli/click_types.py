@@ -1,0 +1,196 @@
+"""click command and group classes with examples in help and lazy subcommands."""
+
+import importlib
+from collections.abc import Iterator
+from inspect import cleandoc
+from textwrap import dedent
+from typing import Any
+
+import click
+
+EXAMPLES = "Examples:\n"
+SUMMARY_LIMIT = 200
+"""A length that no summary reaches, so that click never truncates one."""
+
+
+class OptionalValueOption(click.Option):
+    """An option with an optional value: `--wait`, `--wait=30s`, `-w5`.
+
+    The value must be attached, so that `node1` in `standby --wait node1` is an
+    argument. `bare` is the value used when none is given.
+    """
+
+    def __init__(self, *args: Any, bare: str, **attributes: Any) -> None:
+        super().__init__(*args, **attributes)
+        self.bare = bare
+
+    def attach_default(self, arg: str) -> str:
+        """Append the default value if `arg` is this option without a value."""
+        if arg not in self.opts:
+            return arg
+        return f"{arg}={self.bare}" if arg.startswith("--") else f"{arg}{self.bare}"
+
+    def get_help_record(self, ctx: click.Context) -> tuple[str, str] | None:
+        """Show the value as optional."""
+        record = super().get_help_record(ctx)
+        if record is None:
+            return None
+        names, _, value = record[0].rpartition(" ")
+        return f"{names}[={value}]", record[1]
+
+
+class Command(click.Command):
+    """A command whose help prints the docstring's `Examples:` section verbatim."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Fill in omitted optional values, then parse as usual."""
+        optional = [
+            each for each in self.params if isinstance(each, OptionalValueOption)
+        ]
+        end = args.index("--") if "--" in args else len(args)
+        for each in optional:
+            args[:end] = [each.attach_default(arg) for arg in args[:end]]
+        return super().parse_args(ctx, args)
+
+    def format_help_text(
+        self, ctx: click.Context, formatter: click.HelpFormatter
+    ) -> None:
+        """Write the wrapped description, then the examples verbatim."""
+        write_help(self.help or "", formatter)
+
+
+def load_command(location: str) -> click.Command:
+    """Import and return the command at `MODULE:NAME`."""
+    module, _, name = location.partition(":")
+    command = getattr(importlib.import_module(module), name)
+    assert isinstance(command, click.Command), location
+    return command
+
+
+def subcommands(group: click.Group) -> Iterator[tuple[str, click.Command]]:
+    """Yield the name and command of each subcommand of a group."""
+    context = click.Context(group)
+    for name in group.list_commands(context):
+        command = group.get_command(context, name)
+        assert command is not None, name
+        yield name, command
+
+
+def equivalent_command(typed: str) -> str:
+    """Return the equivalent of another tool's command, or "" if none is known."""
+    from clusterd.cli.command_hints import (  # noqa: PLC0415  # Only on errors.
+        EQUIVALENTS,
+    )
+
+    return EQUIVALENTS.get(typed, "")
+
+
+class UnknownCommandError(click.UsageError):
+    """An unknown subcommand; `hint` is the command to type instead."""
+
+    def __init__(self, text: str, ctx: click.Context, hint: str) -> None:
+        super().__init__(text, ctx)
+        self.hint = hint
+
+
+class Group(click.Group):
+    """A command group with lazily imported subcommands and typo suggestions."""
+
+    command_class: type[click.Command] | None = Command
+
+    def __init__(self, *args: Any, **attributes: Any) -> None:
+        super().__init__(*args, **attributes)
+        self._lazy_commands: dict[str, str] = {}
+
+    def add_lazy_commands(self, module: str, *names: str, **functions: str) -> None:
+        """Register subcommands from a module that is imported on first use.
+
+        `functions` maps a command name to its function where the two differ.
+        """
+        functions |= {each: each.replace("-", "_") for each in names}
+        self._lazy_commands |= {k: f"{module}:{name}" for k, name in functions.items()}
+
+    def list_commands(self, ctx: click.Context) -> list[str]:
+        """Return the names of all subcommands."""
+        return sorted({*super().list_commands(ctx), *self._lazy_commands})
+
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        """Return the subcommand, importing it if necessary, or None."""
+        location = self._lazy_commands.get(cmd_name)
+        return (
+            load_command(location) if location else super().get_command(ctx, cmd_name)
+        )
+
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        """Find the subcommand; for an unknown one, raise an error with a suggestion."""
+        if args[0] not in self.list_commands(ctx) and not args[0].startswith("-"):
+            raise self.unknown_command(ctx, args[0])
+        return super().resolve_command(ctx, args)
+
+    def unknown_command(self, ctx: click.Context, word: str) -> "UnknownCommandError":
+        """Return the error for an unknown subcommand."""
+        from clusterd.api.close_match import (  # noqa: PLC0415  # Only on errors.
+            closest_match,
+        )
+
+        typed = f"{ctx.command_path.partition(' ')[2]} {word}".strip()
+        text = f'unknown command "{typed}"'
+        equivalent = equivalent_command(typed)
+        if equivalent:
+            return UnknownCommandError(text, ctx, f"clusterctl {equivalent}")
+        near = closest_match(word, self.list_commands(ctx))
+        tail = f". Did you mean {near}?" if near else ""
+        return UnknownCommandError(f"{text}{tail}", ctx, f"{ctx.command_path} --help")
+
+    def format_help_text(
+        self, ctx: click.Context, formatter: click.HelpFormatter
+    ) -> None:
+        """Write the wrapped description, then the examples verbatim."""
+        write_help(self.help or "", formatter)
+
+    def format_commands(
+        self, ctx: click.Context, formatter: click.HelpFormatter
+    ) -> None:
+        """List the subcommands with untruncated summaries."""
+        with formatter.section("Commands"):
+            formatter.write_dl(
+                [
+                    (name, each.get_short_help_str(SUMMARY_LIMIT))
+                    for name, each in subcommands(self)
+                ]
+            )
+
+
+class DefaultGroup(Group):
+    """A group whose first subcommand is the default.
+
+    For example, `history vip` means `history list vip`.
+    """
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Insert the default subcommand unless one is given."""
+        default = next(iter(self.commands.values()))
+        takes_names = any(isinstance(each, click.Argument) for each in default.params)
+        is_word = bool(args) and args[0] not in self.commands and args[0][:1] != "-"
+        if is_word and (
+            not takes_names or equivalent_command(f"{self.name} {args[0]}")
+        ):
+            raise self.unknown_command(ctx, args[0])
+        if not args or args[0] not in (*self.commands, *ctx.help_option_names):
+            args = [next(iter(self.commands)), *args]
+        return super().parse_args(ctx, args)
+
+
+def write_help(text: str, formatter: click.HelpFormatter) -> None:
+    """Write a docstring: wrapped text, then its examples line by line."""
+    # Python 3.13 dedents docstrings itself; earlier ones leave that to us.
+    description, _, examples = cleandoc(text).partition(EXAMPLES)
+    formatter.write_paragraph()
+    with formatter.indentation():
+        formatter.write_text(description.strip())
+    if examples:
+        with formatter.section("Examples"):
+            for each in dedent(examples).rstrip().splitlines():
+                formatter.write(f"  {each}".rstrip() + "\n")

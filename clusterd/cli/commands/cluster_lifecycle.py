@@ -1,0 +1,185 @@
+"""`clusterctl cluster stop`, `start`, `rename`, `hand-over`, `recover`, `destroy`."""
+
+from typing import TypedDict, Unpack, cast
+
+import click
+
+from clusterd.api.protocol import Exit
+from clusterd.cli.click_types import Command
+from clusterd.cli.config_changes import (
+    ConfigEditOptions,
+    config_edit_options,
+    edit_config,
+)
+from clusterd.cli.options import complete_nodes, session_options
+from clusterd.cli.session import Session
+from clusterd.config.editing.assignments import Drop, Put
+from clusterd.config.editing.document import Path
+from clusterd.config.emitter import quoted
+from clusterd.errors import CommandLineError
+from clusterd.state.documents import StatusDocument
+
+DESTROY_TIMEOUT = 20.0
+_STOP_ALL: Path = ("cluster", "properties", "stop-all")
+
+
+class HandOverDocument(TypedDict):
+    """The current coordinator and the previous one (`before`)."""
+
+    index: int
+    changed: bool
+    coordinator: str
+    before: str | None
+
+
+class DestructionDocument(TypedDict):
+    """The destroyed cluster, and the members that were unreachable (`missed`)."""
+
+    cluster: str
+    missed: list[str]
+
+
+class RecoveryDocument(TypedDict):
+    """The node that continues alone, and the members it removed."""
+
+    index: int
+    node: str
+    removed: list[str]
+
+
+@click.command(cls=Command)
+@config_edit_options
+@session_options()
+def stop(session: Session, **options: Unpack[ConfigEditOptions]) -> int:
+    """Stop all resources on all nodes, in order. The nodes remain members.
+
+    Use this before a planned power cut, for example. It sets the property `stop-all`,
+    so it stays in effect across reboots until `cluster start`.
+
+    Examples:
+      clusterctl cluster stop --dry-run
+      clusterctl cluster stop --wait -m "power cut in hall 2"
+    """
+    return edit_config(session, lambda _: [Put(_STOP_ALL, "true")], options)
+
+
+@click.command(cls=Command)
+@config_edit_options
+@session_options()
+def start(session: Session, **options: Unpack[ConfigEditOptions]) -> int:
+    """Start the resources again after `cluster stop`.
+
+    Examples:
+      clusterctl cluster start --wait
+    """
+    return edit_config(session, lambda _: [Drop(_STOP_ALL)], options)
+
+
+@click.command(cls=Command)
+@click.argument("name")
+@config_edit_options
+@session_options()
+def rename(session: Session, name: str, **options: Unpack[ConfigEditOptions]) -> int:
+    """Rename the cluster; nothing else changes.
+
+    Examples:
+      clusterctl cluster rename prod
+    """
+    return edit_config(
+        session, lambda _: [Put(("cluster", "name"), quoted(name))], options
+    )
+
+
+@click.command(cls=Command)
+@click.argument("node", required=False, shell_complete=complete_nodes)
+@session_options()
+def hand_over(session: Session, node: str | None) -> int:
+    """Transfer the coordinator role to NODE, or to any eligible node.
+
+    No resource moves. This is not needed before a reboot: another node takes over
+    automatically.
+
+    Examples:
+      clusterctl cluster hand-over
+      clusterctl cluster hand-over node2
+    """
+    response = cast("HandOverDocument", session.change("hand-over", {"node": node}))
+    if session.is_data_output:
+        session.print_document(HandOverDocument, response)
+    else:
+        already = "" if response["changed"] else " already"
+        session.write(f"{response['coordinator']} is{already} the coordinator")
+    return int(Exit.DONE)
+
+
+@click.command(cls=Command)
+@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+@session_options()
+def recover(session: Session, *, yes: bool) -> int:
+    """Continue with this node alone after a majority is permanently lost.
+
+    The configuration, users and holds are kept. Recent changes that had not reached
+    this node are lost. The other nodes are removed and must never return with their old
+    state: two of them could form a majority and start every resource a second time.
+
+    Examples:
+      clusterctl cluster recover
+    """
+    status = cast("StatusDocument", session.query("status"))
+    own = status["node"]
+    others = [each["name"] for each in status["nodes"] if each["name"] != own]
+    if not yes:
+        if not session.is_interactive:
+            text = f"pass --yes to confirm that {', '.join(others)} are permanently off"
+            raise CommandLineError(text)
+        session.inform(
+            f"{', '.join(others)} must be off and must never return with their old"
+            " state."
+        )
+        question = f"Type {own} to continue with this node alone"
+        if click.prompt(question, err=True) != own:
+            raise click.Abort
+    response = session.change("cluster-recover", {})
+    if session.is_data_output:
+        session.print_document(RecoveryDocument, cast("RecoveryDocument", response))
+    else:
+        session.write(f"{own} continues alone; removed: {', '.join(others)}")
+        session.inform("To add another node: clusterctl cluster token")
+    return int(Exit.DONE)
+
+
+@click.command(cls=Command)
+@click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+@session_options()
+def destroy(session: Session, *, yes: bool) -> int:
+    """Delete the cluster and its configuration on all nodes.
+
+    Requires quorum, and all resources must be stopped. Each node also deletes its
+    secrets and saved transitions. To keep the configuration, run `config export` first.
+
+    Examples:
+      clusterctl cluster stop --wait
+      clusterctl cluster destroy
+    """
+    name = cast("StatusDocument", session.query("status"))["cluster"]
+    if not yes:
+        if not session.is_interactive:
+            raise CommandLineError(
+                f"cluster {name} would be deleted on all nodes; pass --yes to confirm"
+            )
+        question = f"The cluster will be deleted on all nodes. Type {name} to confirm"
+        if click.prompt(question, err=True) != name:
+            raise click.Abort
+    limit = session.timeout or DESTROY_TIMEOUT
+    response = session.client().request("cluster-destroy", {}, limit)
+    document = cast("DestructionDocument", response)
+    if session.is_data_output:
+        session.print_document(DestructionDocument, document)
+    else:
+        session.write(f"cluster {name} destroyed")
+        for each in document["missed"]:
+            hint = "clusterctl cluster leave --override quorum"
+            session.inform(f"{each} was unreachable; run there: {hint}")
+        if document["missed"]:
+            session.inform("Then delete the secrets there (/etc/clusterd/secrets).")
+    return int(Exit.DONE)

@@ -1,0 +1,75 @@
+"""`clusterctl log` and `clusterctl metrics`."""
+
+import os
+import shutil
+from typing import TypedDict, cast
+
+import click
+
+from clusterd.api.client import ApiError
+from clusterd.api.protocol import Exit, Fault
+from clusterd.cli.click_types import Command
+from clusterd.cli.options import session_options
+from clusterd.cli.session import Session
+
+UNIT = "clusterd.service"
+
+
+class MetricsDocument(TypedDict):
+    """Metrics in the Prometheus text format."""
+
+    text: str
+
+
+@click.command(cls=Command)
+@session_options("table", "json")
+def metrics(session: Session) -> int:
+    """Print this node's metrics in the Prometheus text format.
+
+    To serve them for scraping, start the daemon with `--metrics HOST:PORT`.
+
+    Examples:
+      clusterctl metrics | grep resource_state
+    """
+    response = cast("MetricsDocument", session.query("metrics"))
+    if session.is_data_output:
+        session.print_document(MetricsDocument, response)
+    else:
+        session.write(response["text"].rstrip("\n"))
+    return int(Exit.DONE)
+
+
+@click.command(cls=Command)
+@click.option(
+    "-f", "--follow", is_flag=True, help="Keep printing new lines until Ctrl-C."
+)
+@click.option(
+    "--since",
+    metavar="TIME",
+    help='Only lines since this time, such as "1 hour ago" or 06:00.',
+)
+@click.option("--grep", "pattern", metavar="PATTERN", help="Only lines that match.")
+@click.option(
+    "-n", "--lines", type=int, default=100, show_default=True, help="Number of lines."
+)
+def log(since: str | None, pattern: str | None, lines: int, *, follow: bool) -> int:
+    """Show the local daemon's log from the systemd journal.
+
+    Examples:
+      clusterctl log -f
+      clusterctl log --grep vip --since "1 hour ago"
+    """
+    program = shutil.which("journalctl")
+    if program is None:
+        raise ApiError(
+            Fault(
+                code="E-NO-JOURNAL",
+                text="this machine has no systemd journal",
+                hint="the daemon logs to stderr; check where that is redirected",
+            )
+        )
+    command = [program, "--unit", UNIT, "--output", "short-iso", "--lines", str(lines)]
+    command += ["--follow"] if follow else ["--no-pager"]
+    command += [f"--since={since}"] if since else []
+    command += [f"--grep={pattern}"] if pattern else []
+    os.execv(program, command)  # noqa: S606  # Replaces this process.

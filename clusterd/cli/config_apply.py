@@ -1,0 +1,199 @@
+"""Apply a configuration text: preview it, confirm, commit and wait."""
+
+from collections.abc import Callable
+from typing import NotRequired, TypeAlias, cast
+
+import click
+
+from clusterd.api.client import ApiError
+from clusterd.api.protocol import Exit, Json
+from clusterd.cli.changes import ChangeMode
+from clusterd.cli.config_rebase import CONFLICT, rebase_request
+from clusterd.cli.durations import format_seconds
+from clusterd.cli.layout import plain_text
+from clusterd.cli.render.config import format_diagnostics, render_comparison
+from clusterd.cli.render.protection import protection_summary
+from clusterd.cli.session import Session
+from clusterd.cli.waiting import WaitResult, report_interrupt, should_wait, wait_settled
+from clusterd.preview_documents import ComparisonDocument
+from clusterd.state.documents import StatusDocument
+
+PreviewCheck: TypeAlias = Callable[[ComparisonDocument], None]
+"""Inspects the preview of a change; raises AnswerFault to reject it."""
+
+
+class ApplyAnswer(ComparisonDocument):
+    """The result of applying a configuration, or of a dry run.
+
+    `settled` is true if the command waited for the cluster to settle.
+    """
+
+    version: int
+    index: int
+    changed: bool
+    settled: NotRequired[bool | None]
+
+
+REBASES_MAX = 5
+"""How often a change is rebased onto concurrent changes before giving up."""
+
+
+def add_preview(session: Session, response: ComparisonDocument) -> None:
+    """Replace `configuration` in the response with a preview of its effects."""
+    if "configuration" in response:
+        # Deferred: the preview loads the scheduler.
+        from clusterd.cli.preview import preview_configuration  # noqa: PLC0415
+
+        response["foreseen"] = preview_configuration(
+            session, response.pop("configuration")
+        )
+
+
+class _ApplyRequest:
+    """A `config-apply` request that is rebased when it hits a version conflict."""
+
+    def __init__(self, session: Session, args: dict[str, Json]) -> None:
+        self._session = session
+        self._args = args
+
+    def submit(self, *, dry_run: bool = False) -> ApplyAnswer:
+        """Apply the text, or only validate and plan it. Raises AnswerFault."""
+        for _ in range(REBASES_MAX):
+            try:
+                return self._send(dry_run=dry_run)
+            except ApiError as error:
+                if error.fault.code != CONFLICT:
+                    raise
+                self._args = rebase_request(self._session, self._args, error)
+        return self._send(dry_run=dry_run)
+
+    def _send(self, *, dry_run: bool) -> ApplyAnswer:
+        args = {**self._args, "dry_run": dry_run, "with_configuration": dry_run}
+        response = cast("ApplyAnswer", self._session.change("config-apply", args))
+        add_preview(self._session, response)
+        return response
+
+
+def apply_text(
+    session: Session,
+    args: dict[str, Json],
+    mode: ChangeMode,
+    check: PreviewCheck | None = None,
+    *,
+    is_whole_file: bool = False,
+) -> int:
+    """Apply a configuration and return the exit code. Raises AnswerFault.
+
+    With `if_version` in `args`, the text is based on that version, and later changes to
+    other settings are merged in. `check` sees the preview before anything is committed.
+    `is_whole_file`: report the protection of all resources, not only where it changes.
+    """
+    request = _ApplyRequest(session, {**args, "request_id": mode.request_id})
+    must_confirm = session.is_interactive and not mode.yes
+    if mode.dry_run or must_confirm or check is not None:
+        preview = request.submit(dry_run=True)
+        if not preview["ok"]:
+            return _report_invalid(session, preview)
+        if check is not None:
+            check(preview)
+        if mode.dry_run:
+            return _report_dry_run(session, preview, is_whole_file=is_whole_file)
+        if must_confirm:
+            _confirm(session, preview)
+    response = request.submit()
+    if not response["ok"]:
+        return _report_invalid(session, response)
+    if not must_confirm:
+        show_comparison(session, response)
+    return _wait_and_report(session, response, mode, is_whole_file=is_whole_file)
+
+
+def _confirm(session: Session, preview: ApplyAnswer) -> None:
+    show_comparison(session, preview)
+    if preview["changes"]:
+        click.confirm("Proceed?", abort=True, err=True)
+
+
+def _wait_and_report(
+    session: Session, response: ApplyAnswer, mode: ChangeMode, *, is_whole_file: bool
+) -> int:
+    waited: WaitResult | None = None
+    if response["changed"] and should_wait(
+        session, mode.wait_for, no_wait=mode.no_wait
+    ):
+        try:
+            waited = wait_settled(session, response["index"], mode.wait_for)
+        except KeyboardInterrupt:
+            return report_interrupt()
+        # The nodes have inspected what they started: no forecast is needed now.
+        status = cast("StatusDocument", session.query("status"))
+        if "protection" in status:
+            response["protection"] = status["protection"]
+    _show_protection(session, response, is_whole_file=is_whole_file)
+    return _report_result(session, response, waited)
+
+
+def _report_invalid(session: Session, response: ApplyAnswer) -> int:
+    if session.is_data_output:
+        session.print_document(ApplyAnswer, response)
+    session.inform(format_diagnostics(response["diagnostics"]))
+    session.inform("nothing was changed")
+    return int(Exit.USAGE)
+
+
+def _report_dry_run(
+    session: Session, response: ApplyAnswer, *, is_whole_file: bool
+) -> int:
+    if session.is_data_output:
+        session.print_document(ApplyAnswer, response)
+    else:
+        show_comparison(session, response)
+        _show_protection(session, response, is_whole_file=is_whole_file)
+        if response["changes"]:
+            session.inform(
+                f"Nothing was changed. Apply with: --if-version {response['base']}"
+            )
+    return int(Exit.DIFFERS if response["changes"] else Exit.DONE)
+
+
+def show_comparison(session: Session, response: ComparisonDocument) -> None:
+    """Print the diagnostics and the differences, unless the output is for programs."""
+    if session.is_data_output:
+        return
+    diagnostics = format_diagnostics(response["diagnostics"])
+    if diagnostics:
+        session.inform(diagnostics)
+    if response["ok"]:
+        session.print_lines(render_comparison(response, session.table_width))
+
+
+def _show_protection(
+    session: Session, response: ApplyAnswer, *, is_whole_file: bool
+) -> None:
+    changed = set(response.get("protection_changed", ()))
+    found = [
+        each
+        for each in response.get("protection", ())
+        if is_whole_file or each["resource"] in changed
+    ]
+    if found and not session.is_data_output:
+        session.inform(
+            plain_text(protection_summary(found, session.table_width or 120))
+        )
+
+
+def _report_result(
+    session: Session, response: ApplyAnswer, waited: WaitResult | None
+) -> int:
+    if session.is_data_output:
+        settled = None if waited is None else True
+        session.print_document(ApplyAnswer, {**response, "settled": settled})
+    elif response["changed"]:
+        tail = f"; settled after {format_seconds(waited.seconds)}" if waited else ""
+        session.write(f"Configuration v{response['version']} applied{tail}.")
+        if response["base"]:
+            session.inform(f"To undo: clusterctl config rollback {response['base']}")
+    else:
+        session.write(f"Configuration v{response['version']} is unchanged.")
+    failed = waited is not None and bool(waited.failures())
+    return int(Exit.REFUSED if failed else Exit.DONE)

@@ -1,0 +1,165 @@
+"""Support for commands that edit the configuration text and then apply it."""
+
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from typing import TypeVar, cast
+
+import click
+
+from clusterd.api.client import ApiError
+from clusterd.api.close_match import closest_match
+from clusterd.api.protocol import Exit, Fault, Json
+from clusterd.cli.changes import ChangeOptions, change_mode
+from clusterd.cli.config_apply import (
+    PreviewCheck,
+    add_preview,
+    apply_text,
+    show_comparison,
+)
+from clusterd.cli.config_rebase import fetch_config
+from clusterd.cli.drafts import Draft, active_draft, load_draft, save_draft
+from clusterd.cli.options import change_options, message_option
+from clusterd.cli.session import Session
+from clusterd.config.editing.assignments import Edit, Put, apply_edits
+from clusterd.config.editing.document import EditError, YamlDocument
+from clusterd.config.editing.objects import ObjectExistsError, UnknownObjectError
+from clusterd.config.emitter import Block
+from clusterd.preview_documents import ComparisonDocument
+
+T = TypeVar("T")
+
+
+class ConfigEditOptions(ChangeOptions):
+    """The options added by `config_edit_options`, as click passes them."""
+
+    message: str
+    if_version: int | None
+
+
+def config_edit_options(function: Callable[..., T]) -> Callable[..., T]:
+    """Add the options of every command that edits the configuration."""
+    function = click.option(
+        "--if-version",
+        type=int,
+        metavar="N",
+        help="Base the change on version N; exit 6 if it conflicts with a later"
+        " change.",
+    )(function)
+    return message_option(change_options(function))
+
+
+def edit_config(
+    session: Session,
+    edit: Callable[[str], str | Iterable[Edit]],
+    options: ConfigEditOptions,
+    check: PreviewCheck | None = None,
+) -> int:
+    """Edit the configuration, apply it and return the exit code. Raises AnswerFault.
+
+    `edit` takes the text and returns the new text or a list of edits. `check` sees the
+    preview and may reject it. If a draft is active, the draft is edited instead.
+    """
+    name = active_draft()
+    if name is not None:
+        draft = load_draft(name)
+        return update_draft(session, draft, edit_text(draft.text, edit), options)
+    current = fetch_config(session, options["if_version"])
+    text = edit_text(current["text"], edit)
+    return submit_config(session, text, current["version"], options, check)
+
+
+def declare_nodes(session: Session, text: str) -> Iterator[Edit]:
+    """Yield edits that list all members under `nodes`, so that they can be named."""
+    response = session.query("names")
+    names = response.get("nodes") if isinstance(response, dict) else []
+    sheet = YamlDocument.of(text)
+    for each in names if isinstance(names, list) else ():
+        if sheet.find(("nodes", str(each))) is None:
+            yield Put(("nodes", str(each)), Block(()))
+
+
+def submit_config(
+    session: Session,
+    text: str,
+    base: int,
+    options: ConfigEditOptions,
+    check: PreviewCheck | None = None,
+) -> int:
+    """Apply a text that is based on version `base`. Raises AnswerFault."""
+    args: dict[str, Json] = {
+        "text": text,
+        "file": "configuration",
+        "if_version": base,
+        "message": options["message"] or _command_summary(),
+    }
+    return apply_text(session, args, change_mode(options), check)
+
+
+def _command_summary() -> str:
+    """Return the command line for the log, without values, which may be secrets."""
+    context = click.get_current_context()
+    words = [context.command_path.partition(" ")[2]]
+    for each in context.command.params:
+        given = context.params.get(each.name or "")
+        if isinstance(each, click.Argument) and given:
+            values = given if isinstance(given, tuple) else (given,)
+            words += [str(word).partition("=")[0] for word in values]
+    return " ".join(words)
+
+
+def update_draft(
+    session: Session, draft: Draft, text: str, options: ConfigEditOptions
+) -> int:
+    """Save a draft's new text and show how it differs from the cluster's."""
+    response = diff_config(session, text, f"draft {draft.name}")
+    if response["ok"] and not options["dry_run"]:
+        save_draft(replace(draft, text=text))
+        session.inform(
+            f"Only draft {draft.name} was changed. To apply it: clusterctl config"
+            " draft commit"
+        )
+    return int(Exit.DONE if response["ok"] else Exit.USAGE)
+
+
+def diff_config(session: Session, text: str, name: str) -> ComparisonDocument:
+    """Print a text's diagnostics and differences. Raises AnswerFault."""
+    args: dict[str, Json] = {"text": text, "file": name, "with_configuration": True}
+    response = cast("ComparisonDocument", session.change("config-diff", args))
+    add_preview(session, response)
+    show_comparison(session, response)
+    return response
+
+
+def edit_text(text: str, edit: Callable[[str], str | Iterable[Edit]]) -> str:
+    """Return the edited text. Raises AnswerFault."""
+    with translate_edit_errors():
+        result = edit(text)
+        return result if isinstance(result, str) else apply_edits(text, result)
+
+
+@contextmanager
+def translate_edit_errors() -> Iterator[None]:
+    """Convert exceptions from `config.editing` to AnswerFault."""
+    try:
+        yield
+    except UnknownObjectError as error:
+        raise ApiError(_not_found_error(error)) from None
+    except ObjectExistsError as error:
+        hint = f"to change it: clusterctl {error.noun} update {error.name}"
+        raise ApiError(
+            Fault(code="E-EXISTS", text=str(error), hint=hint, exit=Exit.CONFLICT)
+        ) from None
+    except EditError as error:
+        hint = "clusterctl config edit"
+        raise ApiError(Fault(code="E-EDIT", text=str(error), hint=hint)) from None
+
+
+def _not_found_error(error: UnknownObjectError) -> Fault:
+    near = closest_match(error.name, error.known)
+    text = f"{error}. Did you mean {near}?" if near else str(error)
+    listed = ", ".join(error.known[:12])
+    hint = f"available: {listed}" if listed and not near else ""
+    codes = {"resource": "E-UNKNOWN-RES", "node": "E-UNKNOWN-NODE"}
+    code = codes.get(error.noun, "E-UNKNOWN")
+    return Fault(code=code, text=text, hint=hint, exit=Exit.NOT_FOUND)

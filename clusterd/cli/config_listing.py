@@ -1,0 +1,65 @@
+"""List a section of the configuration, such as `groups`, as a table or as JSON."""
+
+import re
+from typing import TypedDict
+
+from clusterd.api.protocol import Exit, Json
+from clusterd.cli.config_rebase import fetch_config
+from clusterd.cli.drafts import active_draft, load_draft
+from clusterd.cli.session import Session
+from clusterd.config.editing.document import Form, Node, Path, YamlDocument
+from clusterd.config.editing.merging import tree_of
+from clusterd.config.emitter import inline
+
+
+class EntryDocument(TypedDict):
+    """One entry of a section of the configuration, such as a group."""
+
+    name: str
+    settings: Json
+
+
+def working_text(session: Session) -> str:
+    """Return the text of the active draft, or else of the cluster's configuration."""
+    name = active_draft()
+    return load_draft(name).text if name is not None else fetch_config(session)["text"]
+
+
+def node_to_json(sheet: YamlDocument, node: Node | None) -> Json:
+    """Convert a YAML node; scalars other than booleans and integers stay strings."""
+    if node is None or node.is_null:
+        return None
+    if node.form is Form.MAPPING:
+        return {each.key: node_to_json(sheet, each.value) for each in node.entries}
+    if node.form is Form.SEQUENCE:
+        return [node_to_json(sheet, each.value) for each in node.entries]
+    is_plain = sheet.text[node.begin : node.end] == node.text
+    if is_plain and node.text in ("true", "false"):
+        return node.text == "true"
+    is_number = re.fullmatch("0|-?[1-9][0-9]{0,14}", node.text) is not None
+    return int(node.text) if is_plain and is_number else node.text
+
+
+def _format_inline(sheet: YamlDocument, node: Node) -> str:
+    """Format a value on one line, without its outer brackets."""
+    text = inline(tree_of(sheet, node))
+    return text[1:-1] if text[:1] in ("{", "[") else text
+
+
+def list_section(session: Session, path: Path, noun: str) -> int:
+    """Print the name and settings of each entry in a section."""
+    sheet = YamlDocument.of(working_text(session))
+    node = sheet.find(path)
+    entries = node.entries if node is not None else ()
+    if session.is_data_output:
+        found = [
+            EntryDocument(name=each.key, settings=node_to_json(sheet, each.value))
+            for each in entries
+        ]
+        session.print_list(EntryDocument, found)
+    elif entries:
+        rows = [(each.key, _format_inline(sheet, each.value)) for each in entries]
+        session.print_table((noun.upper(), "SETTINGS"), rows)
+    else:
+        session.inform(f"no {noun}s are configured")
+    return int(Exit.DONE)

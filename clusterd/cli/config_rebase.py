@@ -1,0 +1,83 @@
+"""Rebase a configuration change onto concurrent changes, or report the conflict."""
+
+from collections.abc import Iterator
+from typing import TypedDict, cast
+
+from clusterd.api.client import ApiError
+from clusterd.api.protocol import Exit, Fault, Json
+from clusterd.api.responses import ConfigVersionDocument, DifferenceDocument
+from clusterd.cli.session import Session
+from clusterd.preview_documents import ComparisonDocument
+
+CONFLICT = "E-CONFLICT"
+SHOWN_MAX = 20
+
+
+class TextDocument(TypedDict):
+    """The response to `config-show`."""
+
+    version: int
+    text: str
+    author: str
+    message: str
+    wall: float | None
+
+
+def fetch_config(session: Session, version: int | None = None) -> TextDocument:
+    """Fetch a configuration version, by default the newest. Raises AnswerFault."""
+    return cast("TextDocument", session.query("config-show", {"version": version}))
+
+
+def rebase_request(
+    session: Session, args: dict[str, Json], conflict: ApiError
+) -> dict[str, Json]:
+    """Return the request arguments with the concurrent changes merged in.
+
+    Raises AnswerFault if both sides changed the same setting or if the base version is
+    no longer stored.
+    """
+    # Deferred: these load yaml, which is needed only after a conflict.
+    from clusterd.config.editing.document import EditError  # noqa: PLC0415
+    from clusterd.config.editing.merging import merge  # noqa: PLC0415
+
+    base = cast("int", args["if_version"])
+    newest = fetch_config(session)
+    try:
+        old = fetch_config(session, base)["text"] if base else ""
+        merged = merge(old, str(args["text"]), newest["text"])
+    except (ApiError, EditError):
+        raise conflict from None
+    if merged.conflicts:
+        raise ApiError(_conflict_error(session, conflict.fault, base, merged.conflicts))
+    kept = ", ".join(merged.kept) or "no settings"
+    session.inform(
+        f"merged concurrent change v{newest['version']} by {newest['author']}: {kept}"
+    )
+    return {**args, "text": merged.text, "if_version": newest["version"]}
+
+
+def _versions_since(session: Session, base: int) -> Iterator[str]:
+    """Yield the author and message of each version after `base`."""
+    response = session.query("config-log")
+    versions = response.get("versions") if isinstance(response, dict) else []
+    for each in reversed(cast("list[ConfigVersionDocument]", versions)):
+        if each["version"] > base:
+            message = f": {each['message']}" if each["message"] else ""
+            yield f"  v{each['version']} by {each['author']}{message}"
+
+
+def _conflict_error(
+    session: Session, error: Fault, base: int, conflicts: tuple[str, ...]
+) -> Fault:
+    response = session.query("config-diff", {"version": base})
+    changes: list[DifferenceDocument] = cast("ComparisonDocument", response)["changes"]
+    lines = [f"  {each['rendered']}" for each in changes[:SHOWN_MAX]]
+    if len(changes) > SHOWN_MAX:
+        lines.append(f"  and {len(changes) - SHOWN_MAX} more")
+    text = f"{error.text}; both changed {', '.join(conflicts)}. Since v{base}:"
+    return Fault(
+        code=CONFLICT,
+        text="\n".join([text, *_versions_since(session, base), *lines]),
+        hint=error.hint,
+        exit=Exit.CONFLICT,
+    )

@@ -1,0 +1,135 @@
+"""Find the resource agents installed on this machine and read their metadata."""
+
+import os
+import tempfile
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from dataclasses import dataclass
+from difflib import get_close_matches
+from pathlib import Path
+
+from clusterd.agents.metadata import MetadataError
+from clusterd.api.client import ApiError
+from clusterd.api.protocol import Exit, Fault
+from clusterd.host.agent_files import (
+    BUILTIN_AGENT_DIRECTORY,
+    AgentUnreadableError,
+    find_agent,
+)
+from clusterd.host.agent_metadata import list_all_agents, load_agent_metadata
+from clusterd.model.agent import AgentMetadata, AgentName
+
+_METADATA_WORKERS = 4
+_LIST_TIMEOUT = 10.0
+"""Seconds allowed for each `meta-data` call when listing agents."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LocalAgent:
+    """An agent file and the OCF search path under which it is found."""
+
+    name: AgentName
+    file: Path
+    directories: tuple[Path, ...]
+
+
+@contextmanager
+def resolve_agent(text: str, directories: Sequence[Path]) -> Iterator[LocalAgent]:
+    """Resolve a full agent name, a bare agent type or a file path.
+
+    A file need not be installed: inside the context it is available as
+    `ocf:local:FILE`. Raises AnswerFault.
+    """
+    if "/" not in text:
+        yield _find_installed(text, tuple(directories))
+        return
+    file = Path(text).absolute()
+    if not file.is_file():
+        raise ApiError(
+            _agent_error("E-UNKNOWN-AGENT", f"agent file {file} does not exist")
+        )
+    with tempfile.TemporaryDirectory(prefix="clusterd-agent-") as directory:
+        provider = Path(directory, "local")
+        provider.mkdir()
+        (provider / file.name).symlink_to(file)
+        name = AgentName("ocf", "local", file.name)
+        yield LocalAgent(name=name, file=file, directories=(Path(directory),))
+
+
+def read_metadata(agent: LocalAgent) -> AgentMetadata:
+    """Run the agent's `meta-data` action and parse it. Raises AnswerFault."""
+    try:
+        return load_agent_metadata(agent.name, agent.directories)
+    except (AgentUnreadableError, MetadataError) as error:
+        raise ApiError(_agent_error("E-AGENT", str(error), Exit.REFUSED)) from error
+
+
+def read_all_metadata(
+    names: Sequence[AgentName], directories: Sequence[Path]
+) -> list[AgentMetadata]:
+    """Read metadata in parallel; for a broken agent the summary is the error."""
+
+    def read(name: AgentName) -> AgentMetadata:
+        try:
+            return load_agent_metadata(name, directories, _LIST_TIMEOUT)
+        except (AgentUnreadableError, MetadataError) as error:
+            return AgentMetadata(name=name, summary=f"unusable: {error}")
+
+    with ThreadPoolExecutor(_METADATA_WORKERS) as pool:
+        return list(pool.map(read, names))
+
+
+def _find_installed(text: str, directories: tuple[Path, ...]) -> LocalAgent:
+    name = _resolve_name(text, directories)
+    file = find_agent(name, directories)
+    if file is None:
+        raise ApiError(
+            _unknown_agent_error(text, map(str, list_all_agents(directories)))
+        )
+    return LocalAgent(name=name, file=file, directories=directories)
+
+
+def _resolve_name(text: str, directories: Sequence[Path]) -> AgentName:
+    """Parse an agent name; a bare type must match exactly one agent."""
+    try:
+        return AgentName.parse(text)
+    except ValueError:
+        pass
+    matches = [each for each in list_all_agents(directories) if each.type == text]
+    preferred = [
+        each for each in matches if each.standard in ("ocf", "fence")
+    ] or matches
+    if len(preferred) == 1:
+        return preferred[0]
+    if not preferred:
+        raise ApiError(
+            _unknown_agent_error(text, map(str, list_all_agents(directories)))
+        )
+    names = ", ".join(map(str, preferred))
+    raise ApiError(
+        _agent_error(
+            "E-AGENT", f"agent `{text}` is ambiguous; it matches {names}", Exit.USAGE
+        )
+    )
+
+
+def _unknown_agent_error(name: str, known: Iterator[str]) -> Fault:
+    """Return the error for an unknown agent, with the closest name."""
+    names = list(known)
+    near = get_close_matches(name, names, n=1, cutoff=0.4)
+    tail = f" Did you mean {near[0]}?" if near else ""
+    return _agent_error("E-UNKNOWN-AGENT", f'no agent "{name}" on this node.{tail}')
+
+
+def search_path(given: Sequence[str]) -> tuple[Path, ...]:
+    """Return the given directories, or else the shipped agents and $OCF_ROOT."""
+    path = os.environ.get("OCF_ROOT", "/usr/lib/ocf")
+    return tuple(map(Path, given)) or (
+        BUILTIN_AGENT_DIRECTORY,
+        Path(path, "resource.d"),
+    )
+
+
+def _agent_error(code: str, text: str, exit_code: Exit = Exit.NOT_FOUND) -> Fault:
+    return Fault(code=code, text=text, hint="clusterctl agent list", exit=exit_code)

@@ -1,0 +1,18 @@
+"""Create the API client for a remote cluster from its context's access file."""
+
+from clusterd.api.access_file import AccessFileError, parse_access_file
+from clusterd.api.remote_client import RemoteClient
+from clusterd.cli import contexts
+from clusterd.errors import CommandLineError
+
+
+def connect_context(name: str, grace: float) -> RemoteClient:
+    """Return a client. Raises CommandLineError if the context is missing or invalid."""
+    file = contexts.access_file(name)
+    try:
+        return RemoteClient(parse_access_file(file.read_text()), file, grace)
+    except FileNotFoundError:
+        known = ", ".join(contexts.list_names()) or "none"
+        raise CommandLineError(f'no context "{name}"; available: {known}') from None
+    except (OSError, AccessFileError) as error:
+        raise CommandLineError(f"{file}: {error}") from None

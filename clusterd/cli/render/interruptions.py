@@ -1,0 +1,28 @@
+"""Render the service interruptions that a change would cause."""
+
+from clusterd.cli.durations import format_seconds
+from clusterd.cli.layout import Lines, Span, Style, line
+from clusterd.preview_documents import BreakDocument, OutlookDocument
+
+
+def render_interruptions(document: OutlookDocument | None) -> Lines:
+    """Render one line per interrupted resource."""
+    found = document["interruptions"] if document is not None else []
+    return tuple(
+        line("  ", Span(_format_interruption(each), Style.WARN)) for each in found
+    )
+
+
+def _format_interruption(interruption: BreakDocument) -> str:
+    name, seconds = interruption["resource"], interruption["seconds"]
+    if interruption["copies"]:
+        return (
+            f"{name}: {interruption['staying']} of {interruption['copies']} instances"
+            " keep running"
+        )
+    if seconds is None:
+        return f"{name} stops and is not restarted"
+    if not interruption["measured"]:
+        least = f"at least {format_seconds(seconds)}" if seconds else "duration unknown"
+        return f"{name} is interrupted ({least})"
+    return f"{name} is interrupted for {format_seconds(seconds)}"

@@ -1,0 +1,168 @@
+"""Scheduler input for `simulate` and `explain`: live, saved, or from a CIB file."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import cast
+
+from clusterd.cli.session import Session
+from clusterd.config.cib.reader import read
+from clusterd.model.cib import Cib
+from clusterd.model.cluster import ClusterState
+from clusterd.model.fencing import FencingState
+from clusterd.model.history import HistoryEntry
+from clusterd.model.names import NodeName
+from clusterd.policy.decide import Decision, decide, execution_date
+from clusterd.policy.events import Event
+from clusterd.policy.explain.describer import CibDescriber
+from clusterd.policy.explain.durations import (
+    Durations,
+    durations_of_cib,
+    durations_of_state,
+)
+from clusterd.policy.explain.hypothetical import Votes, apply_events, votes_of
+from clusterd.policy.explain.live_describer import LiveDescriber
+from clusterd.policy.explain.what_if import HypotheticalDecision
+from clusterd.policy.inject import inject
+from clusterd.policy.live.cib import to_cib
+from clusterd.safety.lease import takeover_wait
+from clusterd.safety.timing import parse_timing
+from clusterd.state.documents import StatusDocument
+from clusterd.state.held_resources import leased_resources, release_bound
+from clusterd.state.replicated import Replicated
+from clusterd.wire.codec import from_data
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ScenarioResult:
+    """The scheduler's decision after some events. `votes` is None for a CIB file."""
+
+    imagined: HypotheticalDecision
+    votes: Votes | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CibScenario:
+    """A CIB file, evaluated at the Unix timestamp `at`."""
+
+    title: str
+    cib: Cib
+    at: float
+    warnings: tuple[str, ...] = ()
+
+    @property
+    def durations(self) -> Durations:
+        """The operation durations recorded in the CIB's history."""
+        return durations_of_cib(self.cib)
+
+    def run_scheduler(
+        self, events: Sequence[Event], *, scores: bool = False
+    ) -> ScenarioResult:
+        """Inject `events` and run the scheduler. Raises NoSuchThing."""
+        cib = inject(self.cib, events, self.at)
+        # Saved CIBs often have their passwords removed.
+        decision = decide(cib, self.at, scores=scores, sanitized=True)
+        found = HypotheticalDecision(decision=decision, describer=CibDescriber())
+        return ScenarioResult(imagined=found, votes=None)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LiveScenario:
+    """The state of a clusterd cluster, either current or saved."""
+
+    title: str
+    state: ClusterState
+    history: tuple[HistoryEntry, ...] = ()
+    warnings: tuple[str, ...] = ()
+    waits: Mapping[tuple[str, str], float | None] = field(default_factory=dict)
+    """See `lease_waits`."""
+
+    @property
+    def durations(self) -> Durations:
+        """The measured operation durations and the lease waits."""
+        return replace(durations_of_state(self.state, self.history), waits=self.waits)
+
+    def run_scheduler(
+        self, events: Sequence[Event], *, scores: bool = False
+    ) -> ScenarioResult:
+        """Inject `events` and run the scheduler. Raises NoSuchThing."""
+        state, cib = apply_events(self.state, events)
+        decision = self._decide(cib, scores=scores)
+        words = LiveDescriber(state, decision)
+        found = HypotheticalDecision(decision=decision, describer=words)
+        return ScenarioResult(imagined=found, votes=votes_of(state))
+
+    def decide_unchanged(self) -> Decision:
+        """Run the scheduler on the unmodified state, as the coordinator does."""
+        return self._decide(to_cib(self.state), scores=False)
+
+    def _decide(self, cib: Cib, *, scores: bool) -> Decision:
+        return decide(cib, self.state.now_wall, scores=scores)
+
+
+Scenario = CibScenario | LiveScenario
+
+
+def cib_scenario(text: bytes, file: str, at: float | None, clock: float) -> CibScenario:
+    """Parse a CIB. `at` defaults to its execution date, then to `clock`.
+
+    Raises CibError.
+    """
+    parsed = read(text, file=file)
+    if at is None:
+        written = execution_date(parsed.cib)
+        at = clock if written is None else written
+    warnings = tuple(each.render() for each in parsed.warnings)
+    return CibScenario(title=file, cib=parsed.cib, at=at, warnings=warnings)
+
+
+def live_scenario(session: Session, at: float | None = None) -> LiveScenario:
+    """Fetch the cluster's state; `at` overrides the time. Raises AnswerFault."""
+    status = cast("StatusDocument", session.query("status"))
+    replicated = from_data(Replicated, session.query("state"))
+    state = replicated.view(
+        has_quorum=status["quorum"]["has"],
+        now_wall=status["now_wall"] if at is None else at,
+    )
+    cluster, version = replicated.cluster or "cluster", replicated.version
+    return LiveScenario(
+        title=f"{cluster}, live state (config v{version})",
+        state=state,
+        history=replicated.history,
+        # An older daemon does not report its timing profile.
+        waits=lease_waits(replicated, status.get("timing", "")),
+    )
+
+
+def lease_waits(state: Replicated, timing: str) -> dict[tuple[str, str], float | None]:
+    """Return the failover delay in seconds for each (node, resource).
+
+    It is the time from the loss of the node until the lease has expired, or until the
+    node is fenced if its last fencing was faster. None: only fencing releases the
+    resource, and it has never been timed. The result is empty without a timing profile.
+    """
+    if not timing:
+        return {}
+    profile = parse_timing(timing)
+    waits: dict[tuple[str, str], float | None] = {}
+    for member in state.members:
+        fenced = _last_fencing_duration(state, member.name)
+        by_fencing = [] if fenced is None else [profile.loss + fenced]
+        for name, release in leased_resources(state, member.name).items():
+            bound = release_bound(state, member, release)
+            by_lease = [] if bound is None else [takeover_wait(profile, bound)]
+            waits[member.name, name] = min((*by_fencing, *by_lease), default=None)
+    return waits
+
+
+def _last_fencing_duration(state: Replicated, node: NodeName) -> float | None:
+    """Return how long the node's last fencing took, if fencing is configured."""
+    if not state.configuration.has_fencing:
+        return None
+    times = (
+        each.ended_wall - each.began_wall
+        for each in reversed(state.fencings)
+        if each.target == node
+        and each.stops_resources
+        and each.state is FencingState.SUCCEEDED
+    )
+    return next(times, None)

@@ -1,0 +1,51 @@
+"""Add the daemon's systemd state to an "unreachable" error."""
+
+import dataclasses
+import shutil
+import subprocess
+
+from clusterd.api.protocol import Fault
+
+_UNIT = "clusterd.service"
+_COMMAND_TIMEOUT = 0.5
+_PROPERTIES = ("LoadState", "ActiveState", "SubState", "Result")
+
+
+def add_service_state(error: Fault) -> Fault:
+    """Return the error with the unit's state and its last logged error, if any."""
+    output = _command_output(
+        "systemctl", "show", _UNIT, "--property", ",".join(_PROPERTIES)
+    )
+    pairs = (each.partition("=") for each in output.splitlines())
+    properties = {key: value for key, _, value in pairs}
+    if properties.get("LoadState") != "loaded":
+        return error
+    state = f"{_UNIT} is {properties.get('ActiveState')} ({properties.get('SubState')})"
+    if properties.get("ActiveState") in ("active", "activating"):
+        return dataclasses.replace(error, text=f"{error.text}; {state}")
+    if properties.get("Result") not in (None, "", "success"):
+        state = f"{state}, last result: {properties['Result']}"
+    errors = ("--priority=err", "--lines=1", "--output=cat", "--no-pager")
+    last_error = _command_output("journalctl", f"--unit={_UNIT}", *errors).strip()
+    state = f'{state}: "{last_error}"' if last_error else state
+    text = f"{error.text}; {state}"
+    return dataclasses.replace(error, text=text, hint=f"systemctl start {_UNIT}")
+
+
+def _command_output(name: str, *args: str) -> str:
+    """Return a program's stdout, or "" if it is missing, too slow or fails."""
+    program = shutil.which(name)
+    if program is None:
+        return ""
+    try:
+        process = subprocess.run(  # noqa: S603  # Fixed arguments.
+            [program, *args],
+            capture_output=True,
+            text=True,
+            errors="replace",
+            timeout=_COMMAND_TIMEOUT,
+            check=True,
+        )
+    except (OSError, subprocess.SubprocessError):
+        return ""
+    return process.stdout

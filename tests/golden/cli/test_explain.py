@@ -1,0 +1,102 @@
+"""Golden tests for `explain` and `simulate`.
+
+`CLUSTERD_ACCEPT=1 pytest tests/golden/cli` updates the expected output.
+"""
+
+import os
+import time
+from pathlib import Path
+
+import pytest
+
+from clusterd.cli.explanation import explain_resource
+from clusterd.cli.layout import plain_text
+from clusterd.cli.render.explain import render_explanation
+from clusterd.cli.render.simulation import render_simulation
+from clusterd.cli.render.why_not import render_why_not
+from clusterd.cli.scenario import LiveScenario
+from clusterd.cli.simulation import run_simulation, simulation_document
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.status import Hold, HoldKind
+from clusterd.policy.events import NodeChange, NodeEvent
+from clusterd.state.command import SetHold
+from tests.fakes.backend import FakeBackend
+
+CASES = Path(__file__).parent / "cases"
+
+
+def _is_golden(output: str, name: str) -> bool:
+    golden = CASES / f"{name}.txt"
+    if os.environ.get("CLUSTERD_ACCEPT"):
+        golden.write_text(f"{output}\n")
+    return golden.read_text() == f"{output}\n"
+
+
+def _door() -> FakeBackend:
+    return FakeBackend.with_nodes("n1", "n2", "n3")
+
+
+def _scenario(door: FakeBackend) -> LiveScenario:
+    state = door.state().view(has_quorum=door.has_quorum, now_wall=door.now_wall())
+    return LiveScenario(title="prod", state=state, history=door.state().history)
+
+
+def _banned(door: FakeBackend) -> None:
+    ban = Hold(
+        kind=HoldKind.BAN,
+        resource=ResourceName("vip"),
+        node=NodeName("n2"),
+        author="bob",
+        message="bad cable",
+        since_wall=door.wall,
+    )
+    door.commit(SetHold(hold=ban))
+
+
+def _lost(door: FakeBackend) -> None:
+    door.lose("n1")
+
+
+def _failed(door: FakeBackend) -> None:
+    door.failing = {("n2", "vip", "start")}
+    door.lose("n1")
+    door.settle()
+
+
+def _healthy(_: FakeBackend) -> None:
+    pass
+
+
+SCENARIOS = {"well": _healthy, "banned": _banned, "lost": _lost, "failed": _failed}
+
+
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_explain_matches_golden(name: str) -> None:
+    door = _door()
+    SCENARIOS[name](door)
+
+    found = explain_resource(_scenario(door), "vip", None, with_what_if=True)
+
+    output = plain_text(render_explanation(found, None, time.gmtime, 80))
+    assert _is_golden(output, f"explain_{name}")
+
+
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_why_not_matches_golden(name: str) -> None:
+    door = _door()
+    SCENARIOS[name](door)
+
+    found = explain_resource(_scenario(door), "vip", "n2", with_what_if=False)
+
+    output = plain_text(render_why_not(found.why_not, 80, is_live=True))
+    assert _is_golden(output, f"why_not_{name}")
+
+
+@pytest.mark.parametrize("lost", [["n1"], ["n1", "n2"], ["n3"], []])
+def test_simulate_matches_golden(lost: list[str]) -> None:
+    events = [NodeEvent(change=NodeChange.FAIL, node=each) for each in lost]
+
+    found = simulation_document(run_simulation(_scenario(_door()), events))
+
+    name = "_".join(["simulate", *lost])
+    assert _is_golden(plain_text(render_simulation(found, 80)), name)

@@ -1,0 +1,177 @@
+"""Golden tests for `status`, `cluster health` and the reference page.
+
+The `*.json` cases are fixed documents that cover the whole layout; the scenarios below
+go through the real state and views. `CLUSTERD_ACCEPT=1 pytest tests/golden/cli` updates
+the expected output.
+"""
+
+import asyncio
+import json
+import os
+import time
+from dataclasses import replace
+from pathlib import Path
+from typing import cast
+
+import pytest
+
+from clusterd.cli.layout import BLANK_LINE, plain_text
+from clusterd.cli.reference import reference_page
+from clusterd.cli.render.health import render_health
+from clusterd.cli.render.history import render_history
+from clusterd.cli.render.inventory import GROUPINGS, Grouping
+from clusterd.cli.render.nagios import nagios_result
+from clusterd.cli.render.status import StatusLayout, render_status
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.status import Hold, HoldKind
+from clusterd.state.command import SetHold
+from clusterd.state.documents import StatusDocument
+from clusterd.state.views.health import health_document
+from clusterd.state.views.status import history_since, status_document
+from tests.fakes.backend import FakeBackend
+
+CASES = Path(__file__).parent / "cases"
+PAGE = Path(__file__).parents[3] / "docs" / "reference" / "cli.md"
+
+
+def _is_golden(output: str, golden: Path) -> bool:
+    if os.environ.get("CLUSTERD_ACCEPT"):
+        golden.write_text(f"{output}\n")
+    return golden.read_text() == f"{output}\n"
+
+
+def _render(document: StatusDocument) -> str:
+    nagios, code = nagios_result(document)
+    lines = render_status(document, StatusLayout(calendar=time.gmtime))
+    return f"{plain_text(lines)}\n\n{nagios}  (exit {code})"
+
+
+@pytest.mark.parametrize("case", sorted(CASES.glob("*.json")), ids=lambda c: c.stem)
+def test_fixed_document_matches_golden(case: Path) -> None:
+    document = cast("StatusDocument", json.loads(case.read_text()))
+
+    output = _render(document)
+
+    assert _is_golden(output, case.with_suffix(".txt"))
+
+
+def _all_well(door: FakeBackend) -> None:
+    door.wall += 3600
+
+
+def _node_lost(door: FakeBackend) -> None:
+    door.wall += 60
+    door.lose("n2")
+    door.wall += 3
+
+
+def _recovered_elsewhere(door: FakeBackend) -> None:
+    door.lose("n1")
+    door.settle()
+    door.wall += 30
+
+
+def _held(door: FakeBackend) -> None:
+    standby = Hold(
+        kind=HoldKind.STANDBY,
+        node=NodeName("n3"),
+        author="alice",
+        message="kernel update",
+        since_wall=door.wall,
+        until_wall=door.wall + 7200,
+    )
+    maintenance = Hold(
+        kind=HoldKind.MAINTENANCE,
+        resource=ResourceName("vip"),
+        author="bob",
+        since_wall=door.wall,
+    )
+    door.commit(SetHold(hold=standby))
+    door.commit(SetHold(hold=maintenance))
+    door.settle()
+    door.wall += 600
+
+
+def _start_failed_everywhere(door: FakeBackend) -> None:
+    names = [each.name for each in door.replicated.members]
+    door.failing = {(name, "vip", "start") for name in names}
+    door.lose("n1")
+    door.settle()
+    door.wall += 5
+
+
+def _no_quorum(door: FakeBackend) -> None:
+    door.has_quorum = False
+    door.freshness = 71.0
+    door.wall += 71
+
+
+SCENARIOS = {
+    "all_well": _all_well,
+    "node_lost": _node_lost,
+    "recovered_elsewhere": _recovered_elsewhere,
+    "held": _held,
+    "start_failed_everywhere": _start_failed_everywhere,
+    "no_quorum": _no_quorum,
+}
+
+
+@pytest.mark.parametrize("name", SCENARIOS)
+def test_scenario_status_matches_golden(name: str) -> None:
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
+    SCENARIOS[name](door)
+
+    document = status_document(door.state(), door.live(), door.now_wall())
+
+    assert _is_golden(_render(document), CASES / f"story_{name}.txt")
+
+
+@pytest.mark.parametrize("name", SCENARIOS)
+@pytest.mark.parametrize("by", GROUPINGS)
+def test_status_fits_80_columns(name: str, by: Grouping) -> None:
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
+    SCENARIOS[name](door)
+    document = status_document(door.state(), door.live(), door.now_wall())
+
+    output = plain_text(
+        render_status(document, StatusLayout(calendar=time.gmtime, by=by))
+    )
+
+    assert max(map(len, output.splitlines())) <= 80
+
+
+def test_wide_status_and_history_match_golden() -> None:
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
+    document = status_document(door.state(), door.live(), door.now_wall() + 90)
+
+    wide = render_status(
+        document, StatusLayout(calendar=time.gmtime, width=120, is_wide=True)
+    )
+    by_node = render_status(document, StatusLayout(calendar=time.gmtime, by="node"))
+    history = render_history(history_since(door.state()), time.gmtime)
+
+    output = plain_text((*wide, BLANK_LINE, *by_node, BLANK_LINE, *history))
+    assert _is_golden(output, CASES / "wide_and_history.txt")
+
+
+def test_health_matches_golden() -> None:
+    door = FakeBackend.with_nodes("n1", "n2", "n3")
+    well = asyncio.run(door.collect_vitals())
+    sick = door.vitals(NodeName("n2"))
+    assert sick is not None
+    door.unfit["n2"] = replace(
+        sick, links={NodeName("n1"): "connection refused"}, is_synchronised=False
+    )
+    door.unfit["n3"] = None
+    found = [well, asyncio.run(door.collect_vitals())]
+
+    outputs = [
+        plain_text(render_health(health_document(door.state(), each), 80))
+        for each in found
+    ]
+
+    assert _is_golden("\n\n".join(outputs), CASES / "health.txt")
+
+
+def test_reference_page_is_up_to_date() -> None:
+    assert _is_golden(reference_page().rstrip("\n"), PAGE)

@@ -1,1 +1,1 @@
-"""Plans, gives orders, watches, plans again: the work of the elected node."""
+"""The leader's role: manage membership, request plans and dispatch their operations."""

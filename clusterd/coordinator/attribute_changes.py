@@ -1,4 +1,4 @@
-"""What agents say by attributes: when that is news for the scheduler."""
+"""Decide when attribute changes trigger a new plan, debouncing promotion scores."""
 
 from clusterd.model.attribute import NodeAttribute
 from clusterd.model.membership import MemberState
@@ -8,25 +8,25 @@ from clusterd.state.attributes import with_attributes
 from clusterd.state.replicated import Replicated
 
 DEBOUNCE = 1.0
-"""Seconds without another word after which an agent has said all."""
+"""Seconds without further changes after which an agent's updates are planned."""
 
 
 class AttributeDebouncer:
-    """The attributes the last plan knew, and the patience with who changes them.
+    """Delays replanning while the agent of a promoted resource updates attributes.
 
-    The agent of a promoted copy rates all copies, one after the other. Half of that is
-    no reason to promote another, and while one is promoted there is no hurry.
+    Such an agent sets the promotion scores of all instances one after another. A
+    partial update must not cause a switchover, and there is no hurry while an instance
+    is promoted.
     """
 
     def __init__(self) -> None:
-        """Nothing is known yet."""
         self._known: tuple[NodeAttribute, ...] = ()
         self._changing: set[str] = set()
         self.due_at: float | None = None
-        """When what was said last counts."""
+        """When the delayed changes take effect."""
 
     def state_for_planning(self, state: Replicated) -> Replicated:
-        """Return the state to plan with: without what agents are still saying."""
+        """Return the state to plan with, without the changes that are still delayed."""
         if self.due_at is not None and self._may_wait(state):
             return with_attributes(state, self._known)
         self._reset()
@@ -34,7 +34,7 @@ class AttributeDebouncer:
         return state
 
     def needs_plan(self, state: Replicated, agent: str, now: float) -> bool:
-        """Tell whether what `agent` has set (empty: a person) needs a new plan now."""
+        """Tell whether a change by `agent` (empty: a user) needs a new plan now."""
         if _scheduler_attributes(state) == self._known:
             return False
         if not agent or not _has_promoted(state, agent):
@@ -44,7 +44,7 @@ class AttributeDebouncer:
         return False
 
     def is_due(self, state: Replicated, now: float) -> bool:
-        """Tell whether what was waited for has been said, and needs a new plan."""
+        """Tell whether the delay has ended and the changes need a new plan."""
         if self.due_at is None or now < self.due_at:
             return False
         self._reset()

@@ -1,4 +1,4 @@
-"""The closed list of what a coordinator can want."""
+"""The effects that the coordinator returns for the node to carry out."""
 
 from dataclasses import dataclass
 from typing import TypeAlias
@@ -10,16 +10,16 @@ from clusterd.state.command import Command
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Propose:
-    """Put this command into the log."""
+    """Append this command to the replicated log."""
 
     command: Command
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Plan:
-    """Plan this state; the answer carries the ticket.
+    """Run the planner on this state; the response carries `correlation_id`.
 
-    `transition`: the id the plan will have in history and logs.
+    `transition` is the id that the plan will have in the history and the logs.
     """
 
     correlation_id: int
@@ -29,7 +29,7 @@ class Plan:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogNote:
-    """A fact for the journal."""
+    """Write a note to the daemon's log."""
 
     note: Note
 

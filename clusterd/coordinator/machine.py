@@ -1,7 +1,8 @@
-"""CoordinatorMachine: from the replicated state to orders, without a barrier.
+"""The coordinator state machine: plan on every change and dispatch operations.
 
-It keeps nothing that a successor could not find in the log: a new coordinator
-plans from the state alone (D1), and what is in flight is a fact for the plan.
+It keeps no state that a successor needs. A new coordinator plans from the replicated
+state alone, and plans take pending operations into account instead of waiting for the
+previous transition to finish.
 """
 
 from dataclasses import replace
@@ -43,22 +44,20 @@ from clusterd.state.protection import verifications
 from clusterd.state.replicated import Replicated
 
 PROPOSAL_RETRY = 1.0
-"""Seconds after which a duty that is still due is proposed again."""
+"""Seconds after which an uncommitted membership command is proposed again."""
 REFUSED_MAX = 3
-"""Orders refused in a row before the next plan waits."""
+"""Consecutive dispatches with rejected operations before planning backs off."""
 REFUSED_BACKOFF = 1.0
-"""Seconds to wait then: a plan that the last check does not let through would
-otherwise be made again at once, for ever."""
+"""Seconds to back off; a rejected plan would otherwise repeat in a busy loop."""
 
 
 class CoordinatorMachine:
-    """Drives the cluster while this node leads.
+    """Manages the cluster while this node is the Raft leader.
 
-    Doors: lead, follow, applied, planned, tick.
+    The inputs are `lead`, `follow`, `applied`, `planned`, `plan_failed` and `tick`.
     """
 
     def __init__(self, node: NodeName, timing: Timing) -> None:
-        """Begin as a follower."""
         self._node = node
         self._timing = timing
         self._term: int | None = None
@@ -84,7 +83,7 @@ class CoordinatorMachine:
 
     @property
     def is_settled(self) -> bool:
-        """Tell whether the last plan of the present state had nothing to do."""
+        """Tell whether the cluster has converged: the latest plan was empty."""
         return (
             self._in_charge
             and not self._dirty
@@ -93,13 +92,13 @@ class CoordinatorMachine:
         )
 
     def lead(self, term: int, wall: float) -> list[Effect]:
-        """Begin a term as leader: take over as soon as that is committed."""
+        """Start a term as leader; coordination begins once `TakeOver` is committed."""
         self.follow()
         self._term = term
         return [Propose(command=TakeOver(node=self._node, term=term, wall=wall))]
 
     def follow(self) -> None:
-        """Stop coordinating; orders in flight belong to the next coordinator."""
+        """Stop coordinating; the next coordinator takes over pending operations."""
         self._term = None
         self._in_charge = False
         self._planning = None
@@ -113,7 +112,7 @@ class CoordinatorMachine:
         self._refused = 0
 
     def deadline(self) -> float | None:
-        """Return when `tick` has something to do that no input announces."""
+        """Return when `tick` must be called next, or None."""
         if not self._in_charge or self._wake is None:
             return None
         dues = [self._wake, self._attributes.due_at]
@@ -122,7 +121,7 @@ class CoordinatorMachine:
         return min(each for each in dues if each is not None)
 
     def applied(self, command: Command, context: Context) -> list[Effect]:
-        """Take in a committed command and the state it led to."""
+        """Handle a committed command and the resulting state."""
         if isinstance(command, TakeOver) and command.term == self._term:
             self._in_charge = True
             self._dirty = True
@@ -149,14 +148,16 @@ class CoordinatorMachine:
             return []
         self._not_before = context.now + REFUSED_BACKOFF
         first = refused[0]
-        why = rejection_reason(context.state, first) or "the state had changed"
-        text = f"{first.operation} of {first.instance} on {first.node}: {why}"
+        why = (
+            rejection_reason(context.state, first) or "the state changed after planning"
+        )
+        text = f"{first.operation} of {first.instance} on {first.node} rejected: {why}"
         return [LogNote(note=Note(name="refused", level=Level.WARNING, text=text))]
 
     def planned(
         self, correlation_id: int, transition: Transition, context: Context
     ) -> list[Effect]:
-        """Take in a plan, unless the state has moved on since."""
+        """Start executing a plan, unless the state has changed meanwhile."""
         if correlation_id != self._planning:
             return []
         self._planning = None
@@ -184,7 +185,7 @@ class CoordinatorMachine:
         ]
 
     def _verify(self, context: Context) -> list[Effect]:
-        """Order probes for resources whose release protection is out of date."""
+        """Dispatch probes for resources whose release protection is out of date."""
         probes = tuple(
             self._assign_id(each, context) for each in verifications(context.state)
         )
@@ -193,7 +194,7 @@ class CoordinatorMachine:
         return [Propose(command=Intend(operations=probes, wall=context.wall))]
 
     def plan_failed(self, correlation_id: int, error: str) -> list[Effect]:
-        """Note that the planner failed: the next tick plans what is true then."""
+        """Log a planner failure; the next tick requests a new plan."""
         if correlation_id != self._planning:
             return []
         self._planning = None
@@ -203,7 +204,7 @@ class CoordinatorMachine:
         return [LogNote(note=note)]
 
     def tick(self, context: Context) -> list[Effect]:
-        """Do what time asks for: duties towards members, expiries."""
+        """Propose due membership commands, and replan when something expires."""
         if not self._in_charge:
             return []
         effects: list[Effect] = []
@@ -248,7 +249,7 @@ class CoordinatorMachine:
                 return True
 
     def _is_unexpected_release(self, command: Release | EndFencing) -> bool:
-        """Tell whether a node is free now and no action waited for that."""
+        """Tell whether a node was released although no action was waiting for it."""
         if isinstance(command, Release):
             node = command.node
         elif command.proves:
@@ -258,23 +259,23 @@ class CoordinatorMachine:
         return self._progress is None or not self._progress.fenced(node)
 
     def _has_unexpected_result(self, results: tuple[OperationResult, ...]) -> bool:
-        """Tell whether an answer is not what the present plan counted on."""
+        """Record the results; tell whether any differs from what the plan expected."""
         progress = self._progress
         if progress is None:
             return any(each.is_failure or not each.interval for each in results)
         taken = [
             progress.record_result(each) for each in results
-        ]  # Each must be taken.
+        ]  # No short circuit: record them all.
         return not all(taken)
 
     def _advance(self, context: Context) -> list[Effect]:
-        """Go on with the transition, or plan anew when it no longer fits."""
+        """Continue the transition, or request a new plan if it is out of date."""
         self._dirty |= self._attributes.is_due(context.state, context.now)
         if self._dirty:
             if self._planning is not None or self._is_backing_off(context):
                 return []
             if self._progress is not None and self._progress.awaits_commit(context.now):
-                return []  # Else each change while the disks are slow orders it again.
+                return []  # Otherwise slow commits would cause duplicate dispatches.
             effects = self._carry_over_notifications(context)
             self._progress = None
             self._dirty = False
@@ -283,13 +284,13 @@ class CoordinatorMachine:
             return []
         effects = self._dispatch_ready(self._progress, context)
         if self._progress.is_finished:
-            # Plan once more: an empty plan is the proof that all is well.
+            # Plan once more: an empty plan confirms convergence.
             self._progress = None
             effects.append(self._plan(context))
         return effects
 
     def _carry_over_notifications(self, context: Context) -> list[Effect]:
-        """Tell copies what has happened, although the plan that said so is over."""
+        """Keep the post-notifications of the aborted transition, and send due ones."""
         if self._progress is not None:
             self._post_notifications.adopt(self._progress)
         return self._send_post_notifications(context)
@@ -373,12 +374,12 @@ class CoordinatorMachine:
         return Propose(command=gone)
 
     def _end_moves_and_holds(self, context: Context) -> list[Effect]:
-        """End what the empty plan shows to be over: moves and expired holds."""
+        """After an empty plan, abandon the remaining moves and clear expired holds."""
         effects: list[Effect] = []
         for move in context.state.status.moves:
             end = EndMove(
                 resource=move.resource,
-                cause="nothing is left to be done for it",
+                cause="no further action is possible or needed",
                 wall=context.wall,
             )
             effects.append(Propose(command=end))
@@ -393,7 +394,7 @@ class CoordinatorMachine:
                 )
                 effects.append(Propose(command=clear))
         if not effects:
-            note = Note(name="settled", text="nothing is left to be done")
+            note = Note(name="settled", text="the cluster has converged")
             effects.append(LogNote(note=note))
         return effects
 
@@ -409,7 +410,7 @@ class CoordinatorMachine:
 
 
 def _has_pending_operations(state: Replicated) -> bool:
-    """Tell whether a node that answers is still busy: then a plan may come to more."""
+    """Tell whether an online node has pending operations."""
     return any(
         history.pending
         for history in state.status.history.values()
@@ -419,7 +420,7 @@ def _has_pending_operations(state: Replicated) -> bool:
 
 
 def _was_accepted(state: Replicated, operation: Operation) -> bool:
-    """Tell whether an ordered operation was admitted when it was applied."""
+    """Tell whether an operation passed the safety check when it was applied."""
     history = state.status.of(operation.node, history_name(operation.instance))
     if history is None:
         return False
@@ -428,5 +429,5 @@ def _was_accepted(state: Replicated, operation: Operation) -> bool:
 
 
 def _proposal_key(command: Command) -> tuple[str, str]:
-    """Return what makes two proposals the same duty, whenever they were made."""
+    """Return the key that identifies repeated proposals of the same command."""
     return type(command).__name__, str(getattr(command, "node", ""))

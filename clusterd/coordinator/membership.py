@@ -1,7 +1,7 @@
-"""What the coordinator owes the members: evict, release, admit.
+"""Decide when to evict, release and admit members.
 
-Pure questions about one moment: the machine asks them at every heartbeat and
-proposes what they answer.
+These are pure functions of the current state and time. The coordinator evaluates them
+at every heartbeat and proposes the commands that they return.
 """
 
 from collections.abc import Iterator
@@ -25,7 +25,7 @@ from clusterd.state.replicated import Replicated
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Context:
-    """All that the duties look at. `voters` are raft ids; `now` this node's clock."""
+    """The coordinator's inputs. `voters` are Raft ids; `now` is this node's clock."""
 
     node: NodeName
     state: Replicated
@@ -35,11 +35,11 @@ class Context:
     now: float
     wall: float
     awaiting_unfencing: frozenset[NodeName] = frozenset()
-    """Nodes that a fence device keeps from something: not admitted before it ends."""
+    """Nodes that cannot be admitted until they have been unfenced."""
 
 
 def due_commands(situation: Context) -> Iterator[Command]:
-    """Yield what must be proposed now."""
+    """Yield the membership commands that should be proposed now."""
     for member in situation.state.members:
         command = _due_command(situation, member)
         if command is not None:
@@ -59,11 +59,11 @@ def _due_command(situation: Context, member: Member) -> Command | None:
 
 
 def check_eviction(context: Context, member: Member) -> Evict | None:
-    """Evict a member that a majority of the voters has not heard for `loss`.
+    """Evict a member that has been silent towards a majority of voters for `loss`.
 
-    The coordinator's own silence is not enough: then the path is broken, not
-    the node (CONSENSUS 2.4.3). A member that had to release everything asks for
-    it, since only a new session lets it hold anything again.
+    Silence towards the coordinator alone indicates a broken link, not a failed node. A
+    member whose lease ended asks to be evicted, because it needs a new session before
+    it can run anything again.
     """
     if _forfeited_session(context, member) >= member.session:
         return Evict(
@@ -78,13 +78,13 @@ def check_eviction(context: Context, member: Member) -> Evict | None:
     return Evict(
         node=member.name,
         session=member.session,
-        reason=f"silent for {age:.1f} s",
+        reason=f"no heartbeat for {age:.1f} s",
         wall=context.wall,
     )
 
 
 def _is_silent_for_majority(context: Context, member: Member) -> bool:
-    """Tell whether a majority of the voters has not heard a member for `loss`."""
+    """Tell whether a majority of the voters has had no heartbeat for `loss`."""
     ids = {each.name: each.raft_id for each in context.state.members}
     silence = context.membership.silence(member.name, context.now)
     silent = [
@@ -94,15 +94,18 @@ def _is_silent_for_majority(context: Context, member: Member) -> bool:
 
 
 def check_release(context: Context, member: Member) -> Release | Clear | Admit | None:
-    """Release a lost node when it says so or when its lease is certainly over.
+    """Release a lost node when it reports the release or its lease has expired.
 
-    Class by class: what the kernel takes away is free before what the guard
-    has to kill. Of class `fence` a guard knows nothing, so its word is not enough,
-    unless the machine was started anew since: it comes back with what it runs. A
-    watchdog would end that first; if it has not by its time, there was nothing.
+    Release classes are cleared one by one, so an address is free before the guard has
+    killed the processes.
 
-    Class `stop` is treated alike on a node without a watchdog, where the guard reports
-    the release even if a stop failed: the node is admitted again, and probes tell.
+    The guard cannot stop resources of class `fence`, so its report is not enough unless
+    the machine has rebooted. Otherwise the node is admitted again with its resources.
+    If it has a watchdog, the coordinator waits for the reset instead; a node that is
+    still up by then was running nothing.
+
+    Class `stop` is treated the same way on a node without a watchdog, because there the
+    guard reports the release even if a stop failed. The node is admitted and probed.
     """
     ends = release_times(context, member)
     if _released_session(context, member) >= member.session:
@@ -149,16 +152,16 @@ def is_reachable(context: Context, member: Member) -> bool:
 
 
 def _released_session(context: Context, member: Member) -> int:
-    """Return the newest session `member` says it holds nothing of; 0 for none."""
+    """Return the newest session that `member` reports as released; 0 for none."""
     if member.is_witness:
-        return member.session  # It has no guard to ask, and nothing to let go.
+        return member.session  # A witness has no guard and no resources.
     if member.name == context.node:
         return context.membership.released
     return context.membership.peers.get(member.name).released
 
 
 def has_rebooted(context: Context, member: Member) -> bool:
-    """Tell whether the machine of `member` started anew since its admission."""
+    """Tell whether `member` has rebooted since its admission."""
     own = member.name == context.node
     peer = context.membership.peers.get(member.name)
     boot = context.membership.boot if own else peer.boot
@@ -166,7 +169,7 @@ def has_rebooted(context: Context, member: Member) -> bool:
 
 
 def _forfeited_session(context: Context, member: Member) -> int:
-    """Return the newest session that `member` says it does not use any more."""
+    """Return the newest session that `member` reports as given up."""
     if member.name == context.node:
         return context.membership.forfeited
     return context.membership.peers.get(member.name).forfeited
@@ -175,11 +178,11 @@ def _forfeited_session(context: Context, member: Member) -> int:
 def release_times(
     context: Context, member: Member
 ) -> dict[ReleaseClass, float | None] | None:
-    """Return when the lost `member` certainly holds nothing, for each class.
+    """Return, for each release class, when the lost `member` has released it.
 
-    On this node's clock; only the classes of what may be active there, none if
-    nothing exclusive can be. A class that no lease takes away has None. None as a
-    whole: not enough voters have reported yet.
+    Times are on this node's clock. Only the classes of resources that may be active
+    there appear; a class that lease expiry does not release maps to None. The result is
+    None until a majority of the voters has reported.
     """
     ids = {each.name: each.raft_id for each in context.state.members}
     acks = context.membership.last_acks(member, context.now)
@@ -200,20 +203,19 @@ def release_times(
 
 
 def next_release_time(context: Context, member: Member) -> float | None:
-    """Return the next instant at which `releasing` has something to say, or None."""
+    """Return the next time at which `check_release` may return a command."""
     ends = release_times(context, member) or {}
     coming = [end for end in ends.values() if end is not None and end > context.now]
     return min(coming, default=None)
 
 
 def check_admission(context: Context, member: Member) -> Admit | None:
-    """Admit a member that is heard steadily; one that was lost after a while.
+    """Admit a reachable member; one that was lost must stay reachable for `loss`.
 
-    The while keeps a flapping link from admitting and evicting in turn. What its
-    last session held must be gone by its own word: the log may have been content
-    with less (a lease that ran out, an operator), and a new session would hide it.
-    One that is being fenced has to wait for the end of that, and then for its access
-    to whatever a fence device guards.
+    The delay keeps a flapping link from causing repeated admissions and evictions. The
+    member must itself report its last session as released: the log may have accepted
+    weaker proof (lease expiry, manual confirmation), and a new session would hide any
+    leftover resources. A member that is being fenced waits for that, and for unfencing.
     """
     if (
         context.state.fencing_of(member.name) is not None
@@ -233,15 +235,15 @@ def check_admission(context: Context, member: Member) -> Admit | None:
     if not is_reachable(context, member) or context.now - peer.heard_since < steady:
         return None
     if _is_silent_for_majority(context, member):
-        return None  # It would be evicted at once: the others have yet to hear it.
+        return None  # The other voters cannot reach it yet, and would evict it.
     return _admit(context, member, peer.boot)
 
 
 def check_runner_restart(context: Context, member: Member) -> Admit | None:
-    """Have a node probed whose runner began anew before the node was missed.
+    """Readmit an online member whose runner restarted, so that it is probed.
 
-    And note a watchdog that it had yet to hear of when it was admitted: else it would
-    be let in again after the end of its lease, just before that resets it.
+    Also record a watchdog that was not yet known at admission. Otherwise the node could
+    be admitted after its lease ended, just before the watchdog resets it.
     """
     if member.name == context.node:
         boot = context.membership.boot
@@ -259,7 +261,7 @@ def check_runner_restart(context: Context, member: Member) -> Admit | None:
 
 
 def fence_online_node(context: Context, action: Action) -> StartFencing | None:
-    """Have a node fenced that answers; a lost one is seen to without a plan."""
+    """Request fencing of an online node; lost nodes are fenced without a plan."""
     member = context.state.member(action.node)
     if member is None or member.state is not MemberState.ONLINE:
         return None

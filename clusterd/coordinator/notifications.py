@@ -1,9 +1,7 @@
-"""What copies of clones were told already of a change that is to come (ACT-100).
+"""Track clone notifications across replanning (ACT-100, ACT-104).
 
-Anything new makes a new plan at once, and each plan tells the copies before it
-changes one of them. Told again for every plan, slow ones would never come to the
-change itself. So who was told the very same thing is not told again until a copy
-has changed.
+Any change replaces the current plan. Without this tracking, every new plan would repeat
+the pre-notifications, and the post-notifications of the old plan would be lost.
 """
 
 from collections.abc import Iterable
@@ -19,15 +17,18 @@ _Instance = tuple[NodeName, InstanceName]
 
 
 class PreNotifications:
-    """The last announcement that each copy was given, and has answered."""
+    """The last pre-notification that each clone instance has completed.
+
+    An identical one is not sent again until an instance of that clone changes.
+    Otherwise slow notifications could delay the change itself indefinitely.
+    """
 
     def __init__(self) -> None:
-        """Begin: nobody was told anything."""
         self._dispatched: dict[_Instance, Operation] = {}
         self._delivered: dict[_Instance, Operation] = {}
 
     def record_dispatch(self, operation: Operation) -> None:
-        """Take in what a node is told to do."""
+        """Record an operation that was dispatched to a node."""
         if operation.operation == "notify":
             if operation.meta.get("notify_type") == "pre":
                 self._dispatched[operation.node, operation.instance] = operation
@@ -35,7 +36,7 @@ class PreNotifications:
             self._forget_all(operation.instance)
 
     def record_results(self, results: Iterable[OperationResult]) -> None:
-        """Take in answers; an agent that refuses to listen was told all the same."""
+        """Record results; a failed notification also counts as delivered."""
         for each in results:
             key = (each.node, each.instance)
             notification = self._dispatched.get(key)
@@ -49,7 +50,7 @@ class PreNotifications:
                 )
 
     def already_delivered(self, transition: Transition) -> list[Action]:
-        """Return the actions that would say nothing new; forget all other news."""
+        """Return the repeated notify actions, and forget all other deliveries."""
         found = {
             (each.node, each.instance): each
             for each in transition.actions
@@ -61,7 +62,7 @@ class PreNotifications:
         return list(found.values())
 
     def _forget_all(self, instance: InstanceName) -> None:
-        """Forget what copies of the same primitive were told."""
+        """Forget the notifications of all instances of the same primitive."""
         name = history_name(instance)
         for notification in (self._dispatched, self._delivered):
             for key in [each for each in notification if history_name(each[1]) == name]:
@@ -69,18 +70,20 @@ class PreNotifications:
 
 
 class PostNotifications:
-    """Notifications that wait for operations under way."""
+    """Post-notifications of superseded plans that wait for pending operations.
+
+    As in Pacemaker, they are sent even though their transition was aborted.
+    """
 
     def __init__(self) -> None:
-        """Begin: nobody is owed anything."""
         self._waiting: list[tuple[Operation, frozenset[str]]] = []
 
     def adopt(self, progress: TransitionProgress) -> None:
-        """Keep what a transition that ends now still has to tell."""
+        """Keep the unsent post-notifications of a transition that is being aborted."""
         self._waiting += progress.unsent_post_notifications()
 
     def record_results(self, results: Iterable[OperationResult]) -> None:
-        """Take in answers: of what has failed nobody is told."""
+        """Record results, and drop the notifications of failed operations."""
         failed = {each.operation_id for each in results if each.is_failure}
         ended = {each.operation_id for each in results}
         self._waiting = [
@@ -90,7 +93,7 @@ class PostNotifications:
         ]
 
     def pop_due(self) -> list[Operation]:
-        """Return, and let go, what can be told now."""
+        """Remove and return the notifications whose operations have all succeeded."""
         due = [operation for operation, waits in self._waiting if not waits]
         self._waiting = [each for each in self._waiting if each[1]]
         return due

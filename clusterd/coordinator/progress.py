@@ -1,4 +1,4 @@
-"""Which actions of one transition are ready, ordered, done."""
+"""Track the actions of one transition, and batch the ready ones for dispatch."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -11,27 +11,27 @@ from clusterd.model.status import Operation
 from clusterd.model.transition import Action, ActionKind, Transition
 
 IN_FLIGHT_PER_NODE = 200
-"""Operations a node is given where the configuration sets no limit; how many of them it
-carries out at once it sees to itself. It gets more when half of them are done: orders
-one by one would cost more than they do."""
+"""The default for `node-action-limit`.
+
+The executor has its own concurrency limit. A node gets more operations once half of
+them are done, because dispatching them one by one would cost more than running them.
+"""
 FEW_IN_FLIGHT = 16
-"""With so many under way, or fewer, whatever gets ready is ordered at once."""
+"""With at most this many operations in flight, ready actions are not delayed."""
 BATCH_DELAY_PER_OPERATION = 0.004
-"""Seconds that an order waits for others to go with it, for each operation under way:
-about what that costs its node."""
+"""Seconds of batching delay per operation in flight: about its cost on a node."""
 COMMIT_TIMEOUT = 10.0
-"""Seconds after which orders that the log does not have are taken for lost."""
+"""Seconds after which an uncommitted dispatch is considered lost."""
 BATCH_DELAY_RANGE = (0.05, 0.25)
-"""Seconds that it waits at least and at most."""
+"""The minimum and maximum batching delay, in seconds."""
 OPERATIONS_PER_ENTRY = 200
-"""Operations of one order: a larger entry of the log would hold up heartbeats."""
+"""Operations per log entry; a larger entry would delay heartbeats."""
 
 
 class TransitionProgress:
-    """One transition on its way. `name` is its id in history and logs."""
+    """The execution state of one transition; `name` is its id in the history."""
 
     def __init__(self, name: str, transition: Transition) -> None:
-        """Begin: nothing is ordered yet."""
         self.name = name
         self.transition = transition
         self._waiting = {each.number: each for each in transition.actions}
@@ -40,28 +40,28 @@ class TransitionProgress:
         self._done: set[int] = set()
         self._failed: set[int] = set()
         self.has_begun = False
-        """Its first orders are proposed, and with them what it is about."""
+        """The first dispatch, which carries the summary, has been proposed."""
         self._uncommitted = 0
-        """Proposals on their way into the log."""
+        """The number of proposed dispatches that are not yet committed."""
         self._proposed_at = 0.0
         self.due_at: float | None = None
-        """Until when something that is ready waits for more to go with it."""
+        """When the current batching delay ends."""
 
     @property
     def is_finished(self) -> bool:
-        """Tell whether every action is done, and the log has all that was ordered.
+        """Tell whether every action is done and every dispatch is committed.
 
-        Before, another plan would order it once more.
+        A plan made before the commit would dispatch the same operations again.
         """
         return not self._uncommitted and len(self._done) == len(self.transition.actions)
 
     def ready(self, now: float, *, per_node: int = 0, batch: int = 0) -> list[Action]:
         """Return the actions whose predecessors are done, within the limits.
 
-        0 is "no limit" for `batch` and the built-in one for `per_node`. What gets
-        ready while orders are on their way into the log is ordered together, and so is
-        what gets ready little by little while much is under way; monitors go with the
-        next change. That ends at `due_at`.
+        0 means no limit for `batch`, and the default for `per_node`. Actions are held
+        back for batching while a dispatch is uncommitted. They are also held back,
+        until `due_at`, if they are all monitors or are few compared with those in
+        flight.
         """
         due_at, self.due_at = self.due_at, None
         if self._uncommitted:
@@ -94,7 +94,7 @@ class TransitionProgress:
             yield action
 
     def _should_batch(self, chosen: list[Action]) -> bool:
-        """Tell whether more will be ready before anybody misses these orders."""
+        """Tell whether to wait briefly for more actions to become ready."""
         if not self._dispatched or not chosen:
             return False
         if all(each.kind is ActionKind.MONITOR for each in chosen):
@@ -104,7 +104,7 @@ class TransitionProgress:
         return in_flight > FEW_IN_FLIGHT and is_little
 
     def dispatch(self, action: Action, operation_id: str, session: int) -> Operation:
-        """Note that `action` is ordered; return its operation, complete."""
+        """Mark `action` as dispatched and return its completed operation."""
         operation = action.operation
         assert operation is not None, "only actions with an operation are ordered"
         del self._waiting[action.number]
@@ -115,44 +115,44 @@ class TransitionProgress:
             transition=self.name,
         )
         if operation.interval:
-            self._done.add(action.number)  # It recurs; nobody waits for it.
+            self._done.add(action.number)  # Nothing waits for a recurring operation.
         else:
             self._dispatched[operation_id] = action
         return operation
 
     def proposed(self, now: float) -> None:
-        """Note that orders are on their way into the log."""
+        """Record that a dispatch was proposed."""
         self.has_begun = True
         self._uncommitted += 1
         self._proposed_at = now
 
     def awaits_commit(self, now: float) -> bool:
-        """Tell whether orders may still come into the log that no plan knows of."""
+        """Tell whether a proposed dispatch may still be committed."""
         return self._uncommitted > 0 and now - self._proposed_at < COMMIT_TIMEOUT
 
     def committed(self, transition: str) -> None:
-        """Note that orders of this transition stand in the log."""
+        """Record that a dispatch of the named transition was committed."""
         if transition == self.name:
             self._uncommitted = max(0, self._uncommitted - 1)
 
     def cancel(self, action: Action) -> Operation:
-        """Note that a recurring operation is ended; return it."""
+        """Mark a cancel action as done, and return the operation to cancel."""
         assert action.operation is not None
         self.finish(action)
         return replace(action.operation, transition=self.name)
 
     def await_fencing(self, action: Action) -> None:
-        """Note that `action` is done as soon as its node is released."""
+        """Record that `action` completes when its node is released."""
         del self._waiting[action.number]
         self._fencing[action.node] = action
 
     def finish(self, action: Action) -> None:
-        """Note that `action` is done without an answer from a node."""
+        """Mark `action` as done without a result from a node."""
         self._waiting.pop(action.number, None)
         self._done.add(action.number)
 
     def fenced(self, node: NodeName) -> bool:
-        """Note that `node` is released; tell whether an action waited for that."""
+        """Record that `node` is released; tell whether an action was waiting for it."""
         action = self._fencing.pop(node, None)
         if action is None:
             return False
@@ -160,10 +160,9 @@ class TransitionProgress:
         return True
 
     def unsent_post_notifications(self) -> list[tuple[Operation, frozenset[str]]]:
-        """Return what copies must still be told of changes that are ordered.
+        """Return the unsent post-notifications of changes that were dispatched.
 
-        Each with the ids of the operations that have to succeed before. What was
-        not ordered will not happen: nobody needs to hear of that.
+        Each comes with the ids of the operations that must succeed first.
         """
         in_flight = {each.number: key for key, each in self._dispatched.items()}
         found: list[tuple[Operation, frozenset[str]]] = []
@@ -181,7 +180,7 @@ class TransitionProgress:
         return found
 
     def record_result(self, result: OperationResult) -> bool:
-        """Note an answer; tell whether it is what the plan counted on."""
+        """Record a result; tell whether the plan expected it."""
         action = self._dispatched.pop(result.operation_id, None)
         if action is None:
             return not result.is_failure and bool(result.interval)
@@ -193,13 +192,13 @@ class TransitionProgress:
 
 
 def _is_expected(action: Action, result: OperationResult) -> bool:
-    """Tell whether an answer is what the plan counted on."""
+    """Tell whether a result lets the plan continue."""
     if action.kind is ActionKind.NOTIFY:
-        return True  # Nobody waits for more than that it was told.
+        return True  # The exit code of a notification is ignored.
     if result.outcome is not Outcome.DONE:
         return False
     if action.kind is ActionKind.PROBE:
-        # A probe finds what it finds; only "as expected" fits the plan.
+        # A probe that finds the resource active invalidates the plan.
         return not result.is_failure and result.code.value != 0
     return not result.is_failure
 
@@ -214,10 +213,9 @@ def _counts_toward_limit(action: Action) -> bool:
 
 
 def summary_lines(transition: Transition) -> Iterable[str]:
-    """Yield the plan in words, one line for each thing that happens now.
+    """Yield one line for each change that this transition carries out.
 
-    What only waits for something else, or for a look at what is there, is told
-    when its turn comes.
+    Changes that are waiting, for example for a probe, appear in a later transition.
     """
     looked_at = {
         each.instance for each in transition.actions if each.kind is ActionKind.PROBE

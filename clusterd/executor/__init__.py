@@ -1,1 +1,1 @@
-"""Runs operations on this node: one at a time per resource, with deadlines."""
+"""Run this node's resource operations: one at a time per resource, with timeouts."""

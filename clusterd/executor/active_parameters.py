@@ -1,9 +1,8 @@
-"""What was brought up here, and with which parameters.
+"""Remember the agent and parameters with which each local resource is running.
 
-A stop must address what is running, not what the configuration says by now: after
-a change of the address, the old one has to go. That includes the number of a copy:
-what was a clone may be none by now. Source: OCF.md section 4 ("stop
-uses the parameters of the last start, reload or monitor").
+A stop must use those rather than the current configuration: after an address change, it
+is the old address that must be removed. The same applies to the instance number,
+because the resource may no longer be cloned.
 """
 
 from dataclasses import replace
@@ -20,21 +19,21 @@ _SETS_PARAMETERS = (
     "monitor",
 )
 _PROMOTED = 8
-"""What the monitor of a promoted resource exits with."""
+"""The exit code of a monitor that finds the resource promoted."""
 EVENT_MONITOR_TIMEOUT = 20.0
-"""Seconds for a monitor nobody configured; Pacemaker's default for operations."""
+"""Timeout of a monitor that is not configured; Pacemaker's default, in seconds."""
 
 
 class ActiveParameters:
-    """Remembers, per instance, the last operation that was meant to find it up."""
+    """The last start, reload, promote or recurring monitor of each resource."""
 
     def __init__(self) -> None:
         self._last: dict[ResourceName, Operation] = {}
 
     def record(self, operation: Operation) -> None:
-        """Take note of an operation that is carried out now, whatever comes of it.
+        """Record an operation that is being run.
 
-        A failed start counts as well: what it left behind has its parameters.
+        A failed start counts too: whatever it left behind has its parameters.
         """
         is_probe = operation.operation == "monitor" and not operation.interval
         if operation.operation in _SETS_PARAMETERS and not is_probe:
@@ -43,7 +42,7 @@ class ActiveParameters:
             self._demote(operation.instance)
 
     def _demote(self, instance: InstanceName) -> None:
-        """Take note that it runs as before, but is promoted no more."""
+        """Keep the parameters, but no longer expect the promoted role."""
         last = self._last.get(history_name(instance))
         if last is not None:
             self._last[history_name(instance)] = replace(
@@ -51,11 +50,11 @@ class ActiveParameters:
             )
 
     def forget(self, instance: InstanceName) -> None:
-        """Take note that nothing of it is left here."""
+        """Forget a resource that has stopped."""
         self._last.pop(history_name(instance), None)
 
     def apply_to(self, operation: Operation) -> Operation:
-        """Return the operation with the name, agent and parameters it has to use."""
+        """Give a stop the instance name, agent and parameters that are in use."""
         last = self._last.get(history_name(operation.instance))
         if operation.operation != "stop" or last is None:
             return operation
@@ -64,7 +63,7 @@ class ActiveParameters:
         )
 
     def event_monitor(self, instance: InstanceName) -> Operation | None:
-        """Return a one-off monitor for what runs here; None if nothing is known."""
+        """Return a one-off monitor for a running resource; None if it is unknown."""
         last = self._last.get(history_name(instance))
         if last is None:
             return None

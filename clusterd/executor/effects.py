@@ -1,4 +1,4 @@
-"""The closed list of what the executor can want."""
+"""The effects that the executor returns for the node to carry out."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -11,11 +11,11 @@ from clusterd.model.result import OperationResult
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunAgent:
-    """Run the agent of this operation; `AgentExited(run)` tells how it went.
+    """Run an agent; the outcome arrives as `AgentExited` with the same `run`.
 
-    The runner is asked at most once for a `run`; asking again for one that it
-    knows gives the first answer. `action` is the agent's argument, `environment`
-    complete but for what the host adds (PATH, directories, CLUSTERD_*).
+    The runner executes each `run` id at most once, and answers a repeated request with
+    the first result. `action` is the agent's argument. The host adds PATH, directories
+    and CLUSTERD_* to `environment`.
     """
 
     run: str
@@ -25,19 +25,20 @@ class RunAgent:
     environment: Mapping[str, str]
     timeout: float
     watch: bool = False
-    """After success, tell by `Noticed` when the resource's process exits or
-    its address vanishes."""
+    """After success, send `Noticed` if its process exits or its address vanishes."""
     exclusive: bool = False
-    """It brings up what must exist only once: not to be begun without a lease."""
+    """The run activates an exclusive resource, so it needs a valid lease."""
     not_after: float | None = None
-    """Boot-time second from which on it must not be begun any more; then it
-    ends with `AgentExited(too_late=True)`. None: whenever."""
+    """The boot-time second after which the agent must not be started.
+
+    The run then ends with `AgentExited(too_late=True)`. None: no limit.
+    """
     leased: bool = False
-    """Give the agent the guard's socket: what it brings up lives by the lease."""
+    """Give the agent the guard's socket, to bind its resource to the lease."""
     forced: bool = False
-    """Before it begins, every process of the resource is killed."""
+    """Kill every process of the resource before running the agent."""
     stdin: str = field(default="", repr=False)
-    """What the agent reads there; fence agents take their parameters so."""
+    """The agent's standard input; fence agents read their parameters from it."""
     inspect: bool = False
     """If the resource runs afterwards, report what the node can enforce for it."""
 
@@ -51,24 +52,23 @@ class KillAgent:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CollectedAgent:
-    """The result of this run is safe; the runner may forget it."""
+    """This run's result is no longer needed; the runner may discard it."""
 
     run: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Unwatch:
-    """The resource was stopped on purpose: no more `Noticed` for it."""
+    """Stop sending `Noticed` for a resource that is being stopped on purpose."""
 
     instance: InstanceName
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Report:
-    """A result worth a place in the log.
+    """Report a result for the replicated log.
 
-    One-off operations always, recurring ones when they differ from the last one
-    reported.
+    Recurring operations are reported only when their result changes.
     """
 
     result: OperationResult
@@ -76,7 +76,7 @@ class Report:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogNote:
-    """A fact for the journal."""
+    """Write a note to the daemon's log."""
 
     note: Note
 

@@ -1,4 +1,4 @@
-"""The closed list of what can happen to the executor."""
+"""The inputs of the executor state machine."""
 
 from dataclasses import dataclass
 from typing import TypeAlias
@@ -11,10 +11,7 @@ from clusterd.model.status import Operation
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Begin:
-    """Carry out this operation; a recurring one begins to recur.
-
-    Ordered twice (same operation_id) it runs once.
-    """
+    """Run an operation, or start a recurring one. A repeated id is ignored."""
 
     operation: Operation
 
@@ -28,12 +25,12 @@ class Cancel:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Adopt:
-    """After a restart of the daemon: this is what the log says of this node.
+    """Resume this node's operations from the log after a daemon restart.
 
-    `pending`: ordered, no result recorded; `recurring`: monitors in force;
-    `results`: the last recorded result of each of them (so that only changes are
-    reported). `boot`: the runner's, as this node told the cluster when these were
-    ordered; empty if it is not known, then what the runner does not know is lost.
+    `pending`: dispatched, with no recorded result. `recurring`: the active monitors.
+    `results`: their last recorded results, so that only changes are reported. `boot`:
+    the runner's boot id when these were dispatched; if it is empty, operations that the
+    runner does not know are lost.
     """
 
     pending: tuple[Operation, ...]
@@ -44,10 +41,10 @@ class Adopt:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Recorded:
-    """The result of this operation is committed: no need to report it again.
+    """A result is committed and need not be reported again.
 
-    A recurring operation reports more than once under one id: `finished_wall` of
-    the committed result says which one it was; None: all reported so far.
+    A recurring operation reports several results under one id; `finished_wall` selects
+    one of them, and None selects all.
     """
 
     operation_id: str
@@ -56,16 +53,16 @@ class Recorded:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Wake:
-    """Time passed: `ExecutorMachine.deadline` said when to look again."""
+    """The time given by `ExecutorMachine.deadline` has come."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AgentExited:
-    """An agent that `RunAgent` started has ended, in whatever way.
+    """An agent run that was requested by `RunAgent` has ended.
 
-    `status` is the raw exit status; None when it was killed by `signal`, timed
-    out, or could not be executed (`error`). `output` is bounded and decoded.
-    `duration` in seconds; `wall` when it ended (seconds since 1970).
+    `status` is the raw exit status; None if the agent was killed by `signal`, timed
+    out, or could not be executed (`error`). Its output is truncated and decoded.
+    `duration` is in seconds; `wall` is the Unix time of the exit.
     """
 
     run: str
@@ -73,7 +70,7 @@ class AgentExited:
     signal: int | None = None
     timed_out: bool = False
     too_late: bool = False
-    """The lease it needed had ended: it was not begun, or killed at once (`signal`)."""
+    """The lease had ended: the agent was not started, or was killed (`signal`)."""
     error: str = ""
     errno: int | None = None
     stdout: str = ""
@@ -92,7 +89,7 @@ class AgentExited:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Noticed:
-    """An event says that a resource may have failed (D7): look at once."""
+    """An event suggests that a resource has failed: run its monitor now."""
 
     instance: InstanceName
     what: str
@@ -100,11 +97,11 @@ class Noticed:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunnerAttached:
-    """(Again) connected to the runner, which tells what it knows.
+    """The daemon has connected, or reconnected, to the runner.
 
-    `boot` is the runner's own start: a new value means that everything it ran
-    before is gone. `running`: run ids in flight; `finished`: results not yet
-    collected, which follow as AgentExited.
+    `boot` identifies the runner process; a new value means that its earlier runs are
+    gone. `running`: the run ids in progress. `finished`: uncollected results, which
+    follow as `AgentExited`.
     """
 
     boot: str

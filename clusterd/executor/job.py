@@ -1,4 +1,4 @@
-"""One run of an agent that is to come, and what kinds of operations there are."""
+"""`Job`, one queued or running agent call, and the categories of operations."""
 
 from dataclasses import dataclass, replace
 
@@ -14,37 +14,43 @@ CHANGES = frozenset(
         *("reload", "reload-agent", "migrate_to", "migrate_from"),
     }
 )
-"""Operations that change the resource: its monitors end before them."""
+"""Operations that change the resource; its monitors are cancelled first."""
 
 ACTIVATING = frozenset({"start", "promote", "migrate_from"})
-"""Operations after which the resource is active where it was not before."""
+"""Operations that start or promote the resource on this node."""
 
 ON_FAIL_WITHOUT_KILL = frozenset({"ignore", "block"})
-"""What `on-fail` of a stop may say against more than asking the agent."""
+"""`on-fail` values that forbid killing the resource after a failed stop."""
 
 DEACTIVATING = frozenset({"stop", "migrate_to"})
-"""Operations after which it is no failure that the resource is gone."""
+"""Operations after which the resource is expected to be gone."""
 
 DELAYS_MAX = 5
-"""A busy runner comes to an order later than it may be begun, although the lease is
-renewed all the time. So often it is given anew; without a lease that costs nothing."""
+"""Retries of a run that missed its `not_after` time.
+
+A busy runner can miss it although the lease is being renewed. Without a lease, retries
+are harmless.
+"""
+
+RUNNER_GRACE = 10.0
+"""Seconds after an agent's timeout for the runner to report that it killed it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Job:
-    """One run to come or under way.
+    """One agent run, queued or in progress.
 
-    `recurrence` None: ordered once. `boot` is set for what an earlier start of
-    the daemon may have begun with the runner of that boot.
+    `recurrence` is None for a one-off operation. `boot` is set for a job adopted after
+    a daemon restart: it may have been started by the runner with that boot id.
     """
 
     run: str
     operation: Operation
     recurrence: Recurrence | None = None
     forced_by: str = ""
-    """Why a stop is called once more after its resource was killed."""
+    """Why the first stop failed, if this is the retry after killing the resource."""
     delays: int = 0
-    """How often it was not begun because its order had waited too long."""
+    """How many times the run missed its `not_after` time."""
     ready_at: float = 0.0
     boot: str | None = None
 
@@ -56,12 +62,12 @@ class Job:
 
     @property
     def runs(self) -> tuple[str, ...]:
-        """Return all runs of a job that is done once, the last one at the end."""
+        """The run ids of a one-off job, oldest first."""
         first = self.operation.operation_id
         return (first, self.run) if self.forced_by else (self.run,)
 
     def run_effect(self, operation: Operation, node: NodeName) -> RunAgent:
-        """Return what the runner is asked for; `operation` has agent and parameters."""
+        """Return the runner request, with the agent and parameters of `operation`."""
         invocation = agent_input(operation, node)
         return RunAgent(
             run=self.run,
@@ -81,18 +87,14 @@ class Job:
         )
 
 
-RUNNER_GRACE = 10.0
-"""Seconds the runner has, after an agent's own limit, to tell that it killed it."""
-
-
 @dataclass(frozen=True, slots=True)
 class RunningJob:
-    """An agent under way; without an answer by `overdue_at` it is given up."""
+    """A job that was sent to the runner; without a result by `overdue_at` it fails."""
 
     job: Job
     overdue_at: float
 
     @classmethod
     def started(cls, job: Job, now: float) -> "RunningJob":
-        """Return the flight of a job that the runner is asked for at `now`."""
+        """Return the record of a job that is sent to the runner at `now`."""
         return cls(job, now + job.operation.timeout + RUNNER_GRACE)

@@ -1,12 +1,11 @@
-"""The executor of one node: operations in, agents out, results back.
+"""The executor state machine: turn operations into agent runs and report results.
 
-Everyday picture: a start is ordered, its agent runs, its result is reported until
-the log has it; then a monitor begins and recurs, and nobody hears of it until its
-answer changes. A stop ends the monitors first.
+A result is reported until the log has recorded it. A recurring monitor is reported only
+when its result changes. Monitors are cancelled before any change to their resource.
 
-The runner is asked for a run under an id that never changes. It runs each id once
-and repeats its answer, so after any loss of the connection it is simply asked
-again; only if the runner itself started anew is what it ran before lost.
+Each run has a stable id. The runner executes an id once and repeats its result, so
+after a lost connection the request is simply sent again. Runs are lost only if the
+runner itself restarts.
 """
 
 from dataclasses import replace
@@ -50,34 +49,14 @@ from clusterd.model.note import Level, Note
 from clusterd.model.result import OperationResult, Outcome
 from clusterd.model.status import Operation, monitor_key
 
-
-class BoundedSet:
-    """A bounded set: the oldest names go first."""
-
-    def __init__(self, count_max: int) -> None:
-        self._count_max = count_max
-        self._names: dict[str, None] = {}
-
-    def __contains__(self, name: str) -> bool:
-        """Tell whether the name is remembered."""
-        return name in self._names
-
-    def add(self, name: str) -> None:
-        """Remember a name; one that is known becomes the newest."""
-        self._names.pop(name, None)
-        self._names[name] = None
-        if len(self._names) > self._count_max:
-            del self._names[next(iter(self._names))]
-
-
 _KNOWN_MAX = 8192
-"""Operation ids remembered, so that one ordered twice runs once."""
+"""Operation ids to remember for ignoring duplicates."""
 
 
 class ExecutorMachine:
-    """Runs what this node is told to run; `now` is boot-time seconds.
+    """Runs the operations dispatched to this node; `now` is boot-time seconds.
 
-    `insists`: what does not stop is killed, and its stop is called once more.
+    `force_stops`: after a failed stop, kill the resource and retry the stop once.
     """
 
     def __init__(self, node: NodeName, *, force_stops: bool = True) -> None:
@@ -89,7 +68,7 @@ class ExecutorMachine:
         self._alive: frozenset[str] = frozenset()
         self._queues: dict[ResourceName, ResourceQueue] = {}
         self._touched: dict[ResourceQueue, None] = {}
-        """What the present input may have changed, in order."""
+        """The queues that the current input may have changed, in order."""
         self._timers = QueueTimers()
         self._running: dict[str, ResourceQueue] = {}
         self._limit = ConcurrencyLimit()
@@ -102,16 +81,16 @@ class ExecutorMachine:
 
     @property
     def under_way(self) -> int:
-        """How many agents run, or will as soon as there is room."""
+        """The number of agents that are running or waiting for a slot."""
         return len(self._running) + len(self._limit)
 
     def deadline(self) -> float | None:
-        """Return when `Wake` is wanted; None: not before something else happens."""
+        """Return when the next `Wake` is needed, or None."""
         times = (self._timers.next(), self._reports.deadline())
         return min((each for each in times if each is not None), default=None)
 
     def handle(self, what: Input, now: float) -> list[Effect]:
-        """Take one input in; return what is to be done, in this order."""
+        """Process one input and return the effects, to be carried out in order."""
         self._start = self._start or f"{round(now * 1000):x}"
         self._effects = []
         self._dispatch(what, now)
@@ -138,13 +117,17 @@ class ExecutorMachine:
             case RunnerLost():
                 self._is_attached = False
                 self._touch(*self._queues.values())
-                self._log("runner-lost", Level.WARNING, "agents cannot be run")
+                self._log(
+                    "runner-lost",
+                    Level.WARNING,
+                    "lost the connection to the runner; agents cannot run",
+                )
             case Wake():
-                pass  # `_look` does it.
+                pass  # Handled by `_process_queues`.
             case _:
                 assert_never(what)
 
-    # Orders.
+    # Operations.
 
     def _begin(self, operation: Operation, now: float) -> None:
         if operation.operation_id in self._known:
@@ -199,7 +182,7 @@ class ExecutorMachine:
         self._abandoned.add(job.run)
         self._effects.append(KillAgent(run=job.run))
 
-    # The daemon started anew.
+    # Daemon restart.
 
     def _adopt(self, log: Adopt, now: float) -> None:
         reported = {each.operation_id: each for each in log.results}
@@ -249,7 +232,7 @@ class ExecutorMachine:
         self._report_lost(job, now)
 
     def _report_lost(self, job: Job, now: float) -> None:
-        why = "the runner started anew meanwhile"
+        why = "the runner restarted during the operation"
         result = result_without_exit(
             job.operation, self._node, Outcome.LOST, why, self._wall(now)
         )
@@ -259,12 +242,12 @@ class ExecutorMachine:
         self._wall_offset = exited.wall - now
         queue = self._finish_run(exited.run)
         if queue is None:
-            # A one-off run may still be ordered (the log is read from its start
-            # after a restart), and then its result is asked for again.
+            # Leave an unknown one-off result with the runner: its operation may still
+            # arrive while the log is replayed after a restart.
             if "@" in exited.run or exited.run in self._abandoned:
                 self._effects.append(CollectedAgent(run=exited.run))
             return
-        assert queue.running is not None, "what flies has a lane that knows it"
+        assert queue.running is not None, "a running job is recorded in its queue"
         self._touch(queue)
         job = queue.running.job
         queue.running = None
@@ -286,9 +269,9 @@ class ExecutorMachine:
     def _force_stop(
         self, queue: ResourceQueue, job: Job, failed: OperationResult
     ) -> None:
-        """Kill the resource and call its stop once more: it may have a rest to do."""
+        """Kill the resource and retry its stop, which may still have to clean up."""
         why = failed.reason or f"exit code {failed.code.value}"
-        text = f"stop of {job.operation.instance} failed, so it is killed: {why}"
+        text = f"stop of {job.operation.instance} failed ({why}); killing its processes"
         self._log("stop-forced", Level.WARNING, text)
         queue.add_first(replace(job, run=f"{job.run}!", forced_by=why))
 
@@ -361,7 +344,7 @@ class ExecutorMachine:
         self._request_run(job)
 
     def _finish_run(self, run: str) -> ResourceQueue | None:
-        """Forget that an agent is under way; return where it was."""
+        """Remove a run from the running set, and return its queue."""
         self._limit.end(run)
         return self._running.pop(run, None)
 
@@ -373,7 +356,7 @@ class ExecutorMachine:
         queue.running = None
         self._abandon(job)
         outcome = Outcome.TIMEOUT if self._is_attached else Outcome.LOST
-        why = f"no answer from the runner about a limit of {job.operation.timeout:g} s"
+        why = f"no result from the runner (timeout {job.operation.timeout:g} s)"
         self._log("operation-overdue", Level.ERROR, f"`{job.run}`: {why}")
         result = result_without_exit(
             job.operation, self._node, outcome, why, self._wall(now)
@@ -393,32 +376,51 @@ class ExecutorMachine:
         self._effects.append(Report(result=result))
         dropped = self._reports.add(result, runs, now)
         if dropped is not None:
-            text = f"result of `{dropped.operation_id}` given up: nobody records it"
+            text = f"too many uncommitted results; dropped `{dropped.operation_id}`"
             self._log("result-dropped", Level.ERROR, text)
 
     def _log(self, name: str, level: Level, text: str) -> None:
         self._effects.append(LogNote(note=Note(name=name, level=level, text=text)))
 
     def _run_name(self, operation_id: str) -> str:
-        """Return the id of one more run of a recurring operation.
+        """Return a fresh run id for a recurring operation.
 
-        The runner may still know runs of an earlier start of the daemon. That start
-        was at another instant of the same clock: a name nobody has to supply.
+        It includes the daemon's start time, because the runner may still know runs from
+        before a daemon restart.
         """
         self._run_count += 1
         return f"{operation_id}@{self._start}.{self._run_count}"
 
     def _queue_for(self, instance: InstanceName) -> ResourceQueue:
-        """Return the lane of a resource, whatever number its copy has by now."""
+        """Return the queue of a resource, whatever its instance number."""
         name = history_name(instance)
         queue = self._queues.setdefault(name, ResourceQueue(name))
         self._touch(queue)
         return queue
 
     def _touch(self, *queues: ResourceQueue) -> None:
-        """Look at these lanes before this input is dealt with."""
+        """Mark queues for processing at the end of the current input."""
         self._touched.update(dict.fromkeys(queues))
 
     def _wall(self, now: float) -> float:
-        """Return the wall clock as the last agent's end told it; 0 before any."""
+        """Estimate the wall clock from the last agent exit; 0 before the first."""
         return 0.0 if self._wall_offset is None else now + self._wall_offset
+
+
+class BoundedSet:
+    """A set of limited size that evicts its oldest members."""
+
+    def __init__(self, count_max: int) -> None:
+        self._count_max = count_max
+        self._names: dict[str, None] = {}
+
+    def __contains__(self, name: str) -> bool:
+        """Tell whether the name is in the set."""
+        return name in self._names
+
+    def add(self, name: str) -> None:
+        """Add a name, or make an existing one the newest."""
+        self._names.pop(name, None)
+        self._names[name] = None
+        if len(self._names) > self._count_max:
+            del self._names[next(iter(self._names))]

@@ -1,4 +1,4 @@
-"""One operation at a time per resource, in order of arrival."""
+"""Per-resource job queues, their timers, and the node's concurrency limit."""
 
 import heapq
 import itertools
@@ -10,9 +10,12 @@ from clusterd.executor.job import CHANGES, DEACTIVATING, Job, RunningJob
 from clusterd.executor.recurring import EVENT_SPACING, Recurrence
 from clusterd.model.names import ResourceName
 
+CONCURRENT_AGENTS_MAX = 32
+"""Agents that may run at once, not counting recurring monitors and stops."""
+
 
 class ResourceQueue:
-    """All about one resource on this node: what waits, what runs, what recurs."""
+    """One resource's queued, running and recurring operations; one runs at a time."""
 
     def __init__(self, name: ResourceName) -> None:
         self.name = name
@@ -23,7 +26,7 @@ class ResourceQueue:
 
     @property
     def is_idle(self) -> bool:
-        """Tell whether there is nothing to remember."""
+        """Tell whether the queue is empty and can be discarded."""
         return not (self.running or self._jobs or self._recurrences)
 
     @property
@@ -41,7 +44,7 @@ class ResourceQueue:
         self._jobs.appendleft(job)
 
     def add_recurring(self, recurrence: Recurrence) -> None:
-        """Let an operation recur; one of the same key must have been ended before."""
+        """Add a recurring operation; any with the same key must have been ended."""
         self._recurrences[recurrence.key] = recurrence
 
     def recurrence(self, key: str) -> Recurrence | None:
@@ -53,10 +56,10 @@ class ResourceQueue:
         return tuple(self._recurrences)
 
     def end_recurring(self, key: str) -> Job | None:
-        """End a recurring operation; return its run under way, which is to be killed.
+        """End a recurring operation; return its running job, which must be killed.
 
-        The lane is free at once: what a killed monitor still answers is ignored,
-        and one that cannot die must not hold up a stop.
+        The queue is free immediately: a killed monitor's result is ignored, and an
+        unkillable monitor must not delay a stop.
         """
         recurrence = self._recurrences.pop(key, None)
         if recurrence is None:
@@ -69,7 +72,7 @@ class ResourceQueue:
         return job
 
     def monitor(self) -> Recurrence | None:
-        """Return the monitor that an event asks for: the most frequent one."""
+        """Return the monitor to run on an event: the most frequent one."""
         monitors = [
             each
             for each in self._recurrences.values()
@@ -78,7 +81,7 @@ class ResourceQueue:
         return min(monitors, key=_urgency, default=None)
 
     def trigger(self, recurrence: Recurrence, now: float) -> None:
-        """Run `recurrence` as soon as events may ask again."""
+        """Run `recurrence` as soon as the rate limit for events allows."""
         at = max(now, self._noticed_at + EVENT_SPACING)
         is_running = (
             self.running is not None and self.running.job.recurrence is recurrence
@@ -86,9 +89,9 @@ class ResourceQueue:
         recurrence.trigger(at, is_running=is_running)
 
     def enqueue_due(self, now: float, run_name: Callable[[str], str]) -> None:
-        """Move the recurring operations that are due into the queue.
+        """Queue the recurring operations that are due.
 
-        `run_name` makes an operation id the id of one run, new at each call.
+        `run_name` turns an operation id into a fresh run id.
         """
         for each in self._recurrences.values():
             if each.due_at is None or each.due_at > now:
@@ -106,13 +109,13 @@ class ResourceQueue:
         return self._jobs[0] if self._jobs[0].ready_at <= now else None
 
     def pop(self) -> None:
-        """Take the next job from the queue: it begins."""
+        """Remove the next job from the queue."""
         self._jobs.popleft()
 
     def deadline(self, *, is_attached: bool) -> float | None:
-        """Return when to look at this lane again; None: not before something happens.
+        """Return when this queue next needs attention, or None.
 
-        Without a runner only what is under way has a limit.
+        Without a runner connection, only the running job's timeout applies.
         """
         times = [self.running.overdue_at] if self.running is not None else []
         if is_attached:
@@ -125,33 +128,28 @@ class ResourceQueue:
 
 
 def _urgency(monitor: Recurrence) -> tuple[bool, float]:
-    # The monitor for events alone (interval 0) gives way to a configured one, whose
-    # results the cluster waits for.
+    # Prefer a configured monitor to the event-only one (interval 0), because the
+    # cluster awaits its results.
     return not monitor.operation.interval, monitor.operation.interval
 
 
-CONCURRENT_AGENTS_MAX = 32
-"""Agents under way at one time, monitors and stops not counted."""
-
-
 class ConcurrencyLimit:
-    """What counts, and who waits for it to end."""
+    """Limits the number of running agents, and queues the resources that must wait."""
 
     def __init__(self) -> None:
-        """Begin: nothing runs."""
         self._runs: set[str] = set()
         self._waiting: dict[ResourceQueue, None] = {}
 
     def __contains__(self, queue: ResourceQueue) -> bool:
-        """Tell whether this lane waits."""
+        """Tell whether this queue is waiting for a slot."""
         return queue in self._waiting
 
     def __len__(self) -> int:
-        """Return how many lanes wait."""
+        """Return the number of waiting queues."""
         return len(self._waiting)
 
     def must_wait(self, queue: ResourceQueue, job: Job) -> bool:
-        """Tell whether the next job of a lane has to wait until `release` names it."""
+        """Tell whether the job must wait until `release` returns its queue."""
         if _counts_toward_limit(job) and len(self._runs) >= CONCURRENT_AGENTS_MAX:
             self._waiting[queue] = None
             return True
@@ -159,16 +157,16 @@ class ConcurrencyLimit:
         return False
 
     def begin(self, job: Job) -> None:
-        """Note that a job begins."""
+        """Record that a job has started."""
         if _counts_toward_limit(job):
             self._runs.add(job.run)
 
     def end(self, run: str) -> None:
-        """Note that a run is over, however it ended."""
+        """Record that a run has ended."""
         self._runs.discard(run)
 
     def release(self) -> list[ResourceQueue]:
-        """Let those go on for which there is room now, in the order of their coming."""
+        """Return one waiting queue per free slot, in order of arrival."""
         free = list(
             islice(self._waiting, max(0, CONCURRENT_AGENTS_MAX - len(self._runs)))
         )
@@ -182,16 +180,15 @@ def _counts_toward_limit(job: Job) -> bool:
 
 
 class QueueTimers:
-    """At most one instant for each lane."""
+    """One timer per queue, in a heap because a node may have a thousand queues."""
 
     def __init__(self) -> None:
-        """Begin: no lane waits for anything."""
         self._due_at: dict[ResourceQueue, float] = {}
         self._heap: list[tuple[float, int, ResourceQueue]] = []
         self._order = itertools.count()
 
     def set(self, queue: ResourceQueue, at: float | None) -> None:
-        """Look at `lane` at this instant only; None: when something happens to it."""
+        """Replace the timer of `queue`; None cancels it."""
         if at is None:
             self._due_at.pop(queue, None)
         elif self._due_at.get(queue) != at:
@@ -199,7 +196,7 @@ class QueueTimers:
             heapq.heappush(self._heap, (at, next(self._order), queue))
 
     def pop_due(self, now: float) -> list[ResourceQueue]:
-        """Return the lanes whose instant has come; they have none any more."""
+        """Remove the expired timers and return their queues."""
         due = []
         while (at := self.next()) is not None and at <= now:
             _, _, queue = heapq.heappop(self._heap)
@@ -208,7 +205,7 @@ class QueueTimers:
         return due
 
     def next(self) -> float | None:
-        """Return the first instant of all."""
+        """Return the earliest timer, or None."""
         while self._heap and self._due_at.get(self._heap[0][2]) != self._heap[0][0]:
-            heapq.heappop(self._heap)  # It was set anew since.
+            heapq.heappop(self._heap)  # Superseded.
         return self._heap[0][0] if self._heap else None

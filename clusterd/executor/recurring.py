@@ -1,41 +1,40 @@
-"""Monitors: when each runs next, and which of its results are news."""
+"""Schedule recurring monitors, and decide which of their results to report."""
 
 from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.model.status import Operation, monitor_key
 
 EVENT_SPACING = 0.2
-"""Least seconds between two monitors of a resource caused by events: a flapping
-process must not make its node spin."""
+"""Minimum seconds between event-triggered monitors of a flapping resource."""
 
 
 class Recurrence:
     """One recurring operation of one resource.
 
-    `due_at`: when it runs next; None while it waits in the queue or runs. One with
-    interval 0 runs when an event asks for it, and only its failures are news.
+    `due_at` is its next run; None while it is queued or running. With interval 0 it
+    runs only on events, and only its failures are reported.
     """
 
     def __init__(self, operation: Operation, due_at: float | None) -> None:
         self.operation = operation
         self.due_at = due_at
         self.is_triggered = False
-        """An event asked for the run to come."""
+        """The next run was triggered by an event."""
         self._is_busy = False
         self._reported: tuple[Outcome, ExitCode] | None = None
         self._again_at: float | None = None
 
     @property
     def key(self) -> str:
-        """Name and interval: what tells a resource's recurring operations apart."""
+        """The name and interval, which identify it within its resource."""
         return monitor_key(self.operation.operation, self.operation.interval)
 
     def mark_queued(self) -> None:
-        """Wait no longer: its run is in the queue from now on."""
+        """Record that its next run has been queued."""
         self.due_at = None
         self._is_busy = True
 
     def trigger(self, at: float, *, is_running: bool) -> None:
-        """Run at `at` because of an event; a run under way may have missed it."""
+        """Run at `at` because of an event, which a current run may have missed."""
         if is_running:
             self._again_at = at
             return
@@ -44,11 +43,11 @@ class Recurrence:
             self.due_at = at if self.due_at is None else min(self.due_at, at)
 
     def mark_reported(self, result: OperationResult) -> None:
-        """Take `result` as what the cluster knows already."""
+        """Record `result` as the one that the cluster already knows."""
         self._reported = (result.outcome, result.code)
 
     def record_result(self, result: OperationResult, now: float) -> bool:
-        """Take the result of a run and plan the next; tell whether to report it."""
+        """Record a result and schedule the next run; tell whether to report it."""
         should_report = (result.outcome, result.code) != self._reported
         if not self.operation.interval:
             should_report = result.is_failure
@@ -60,9 +59,9 @@ class Recurrence:
         return should_report
 
     def reschedule(self, now: float, *, at_once: bool = False) -> None:
-        """Plan the next run: after the interval, or for an event in between.
+        """Schedule the next run: after the interval, or earlier for an event.
 
-        `at_once`: this one gave no result.
+        `at_once`: the last run produced no result, so repeat it immediately.
         """
         self._is_busy = False
         self.is_triggered = self._again_at is not None
@@ -76,8 +75,8 @@ class Recurrence:
 
 
 def initial_delay(count: int, position: int, interval: float) -> float:
-    """Return the delay of the first run of monitor `position` of `count`.
+    """Return the delay before the first run of monitor `position` of `count`.
 
-    After a restart of the daemon all monitors would be due at once.
+    This spreads the monitors over their interval after a daemon restart.
     """
     return interval * position / count

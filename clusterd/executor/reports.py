@@ -1,17 +1,17 @@
-"""Results on their way into the log: told again until they are in it."""
+"""Resend operation results until the replicated log has recorded them."""
 
 from dataclasses import dataclass, replace
 
 from clusterd.model.result import OperationResult
 
 RESEND_INTERVAL = 1.0
-"""Seconds between two reports of a result: the coordinator may have changed."""
+"""Seconds between reports of one result; the coordinator may have changed."""
 COUNT_MAX = 1024
-"""Results kept; without quorum for days the oldest go."""
+"""Results to keep; during a long loss of quorum the oldest are dropped."""
 RESEND_BATCH_MAX = 64
-"""Results reported again at one time: a cluster that comes back is not flooded."""
+"""Results to resend at once, so that a recovering cluster is not flooded."""
 RESEND_SPACING = 0.1
-"""Seconds between two such times."""
+"""Seconds between two batches."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,9 +31,9 @@ class UncommittedResults:
     def add(
         self, result: OperationResult, runs: tuple[str, ...], now: float
     ) -> OperationResult | None:
-        """Keep a result that was just reported; return the one given up for it.
+        """Keep a result that was just reported; return one that was dropped for it.
 
-        `runs` of agents may be forgotten by the runner once it is recorded.
+        The runner may discard `runs` once the result is recorded.
         """
         self._entries.append(_Entry(result, runs, now + RESEND_INTERVAL))
         if len(self._entries) <= COUNT_MAX:
@@ -41,9 +41,10 @@ class UncommittedResults:
         return self._entries.pop(0).result
 
     def record(self, operation_id: str, finished_wall: float | None) -> list[str]:
-        """Take out what is recorded; return the runs that may be forgotten.
+        """Remove recorded results, and return the runs that the runner may discard.
 
-        A result without a time of its own was given one on its way into the log.
+        A result without a timestamp matches any, because it was given one when
+        proposed.
         """
         known = (0, finished_wall)
         recorded = [
@@ -56,7 +57,7 @@ class UncommittedResults:
         return [run for each in recorded for run in each.runs]
 
     def due(self, now: float) -> list[OperationResult]:
-        """Return what is to be reported again now."""
+        """Return the results to resend now."""
         if now < self._not_before:
             return []
         late = [each for each in self._entries if each.due_at <= now][:RESEND_BATCH_MAX]
@@ -67,7 +68,7 @@ class UncommittedResults:
         return [each.result for each in late]
 
     def deadline(self) -> float | None:
-        """Return when something is due; None if everything is recorded."""
+        """Return the time of the next resend; None if everything is recorded."""
         if not self._entries:
             return None
         return max(self._not_before, min(each.due_at for each in self._entries))

@@ -1,4 +1,4 @@
-"""What a run that ended, or did not, means as the result of its operation."""
+"""Convert an agent's exit, or the lack of one, into an `OperationResult`."""
 
 from dataclasses import replace
 
@@ -12,8 +12,7 @@ from clusterd.model.secrets import SecretMasker, secret_values
 from clusterd.model.status import Operation
 
 OUTPUT_MAX = 1024
-"""Characters of a failed agent's last words that go into the log, which every
-voter keeps."""
+"""Characters of a failed agent's output to store in the replicated log."""
 
 
 def result_of(
@@ -22,7 +21,7 @@ def result_of(
     """Return the result of an operation whose agent has ended."""
     if exited.too_late:
         outcome = Outcome.LOST if exited.is_begun else Outcome.CANCELLED
-        what = "killed as it began" if exited.is_begun else "not begun"
+        what = "killed at startup" if exited.is_begun else "not started"
         why = f"{what}: the node's lease had ended"
         return result_without_exit(operation, node, outcome, why, exited.wall)
     exited = _mask_output(operation, exited)
@@ -49,18 +48,21 @@ def result_of(
 
 
 def annotate_forced_stop(result: OperationResult, why: str) -> OperationResult:
-    """Return the result of a stop with what led to killing; `why` empty: nothing."""
+    """Add to a stop's result why the resource was killed; `why` empty: it was not."""
     if not why:
         return result
     if result.is_failure:
-        return replace(result, reason=f"{result.reason}; killing did not help")
-    return replace(result, reason=f"killed, since its stop failed: {why}")
+        return replace(
+            result,
+            reason=f"{result.reason}; still failing after the processes were killed",
+        )
+    return replace(result, reason=f"killed because its stop failed: {why}")
 
 
 def result_without_agent(
     operation: Operation, node: NodeName, code: ExitCode, wall: float
 ) -> OperationResult:
-    """Return the result of an operation for which no agent has to be called."""
+    """Return the result of an operation that needs no agent call."""
     return OperationResult(
         operation_id=operation.operation_id,
         node=node,
@@ -76,7 +78,7 @@ def result_without_agent(
 def result_without_exit(
     operation: Operation, node: NodeName, outcome: Outcome, why: str, wall: float
 ) -> OperationResult:
-    """Return the result of an operation about which nobody can tell."""
+    """Return the result of an operation for which no agent exit is known."""
     return OperationResult(
         operation_id=operation.operation_id,
         node=node,
@@ -118,7 +120,7 @@ def _output_tail(exited: AgentExited) -> str:
 
 
 def may_be_forced(job: Job, result: OperationResult) -> bool:
-    """Tell whether a stop that failed is worth a second one, by force."""
+    """Tell whether to kill the resource and retry a failed stop."""
     operation = job.operation
     return (
         operation.operation == "stop"

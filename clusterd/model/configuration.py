@@ -186,7 +186,7 @@ class Configuration:
 
     @cached_property
     def devices(self) -> tuple[Primitive, ...]:
-        """Every fence device, whether it may be used or not."""
+        """All fence devices, including disabled ones."""
         return tuple(each for each in self.primitives() if each.agent.is_fence)
 
     def resource(self, name: ResourceName) -> Resource | None:

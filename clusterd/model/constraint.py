@@ -38,7 +38,7 @@ class ResourceSet:
     name: str = ""
     """Used in the names of the pseudo-actions that wait for any one member."""
     sequential: bool | None = None
-    """None: yes, but an order of whole sets is not one of their ends (ORD-7)."""
+    """None counts as true, but orders whole sets differently (ORD-7)."""
     require_all: bool = True
     symmetrical: bool | None = None
     action: str | None = None

@@ -167,8 +167,7 @@ class Primitive:
     configuration.
     """
     unique: tuple[tuple[str, ...], ...] = field(default=(), compare=False)
-    """Parameters whose values, taken together, only one resource should have: an
-    address, a directory. The agent says so, too."""
+    """Groups of parameters that must be unique, from the agent's metadata."""
     declared_release: str = field(default="", compare=False)
     """The release class that its agent declares in its metadata, as a value of
     `Release`. Empty: it declares none."""

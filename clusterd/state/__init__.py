@@ -1,1 +1,1 @@
-"""The replicated state machine: what the log means."""
+"""The replicated state machine: log commands, `apply`, and read-only views."""

@@ -1,6 +1,7 @@
-"""May this still be running there? The question behind at-most-one.
+"""Decide from a node's history whether a resource may be active or promoted there.
 
-Pessimistic on purpose: "no" is said only when the node itself said so last.
+These checks keep an exclusive resource from running twice, so they are pessimistic: a
+resource counts as stopped only if the node's last result says so.
 """
 
 from clusterd.model.exclusive import activating_operation, release_in_force
@@ -27,17 +28,16 @@ def may_be_active(history: NodeHistory) -> bool:
     """Tell whether the primitive may be active on the node of `history`."""
     if any(each.operation != "monitor" for each in history.pending):
         return True
-    # Without an answer nobody knows: a probe is out, or a monitor was ordered by a
-    # plan that had not yet seen that everything known of the node was forgotten.
+    # Without a result the state is unknown: either a probe is pending, or a monitor was
+    # dispatched by a plan made before the node's history was reset.
     return history.last is None or not _proves_stopped(history.last)
 
 
 def reset_for_probe(history: NodeHistory) -> NodeHistory | None:
-    """Return what stays known when a node has to be asked anew; None: nothing.
+    """Return the part of a history to keep when the node is probed again, or None.
 
-    A probe will say what became of it. But if the primitive is taken out of the
-    configuration before, there is no probe: then it is stopped with what it was
-    started with, for it may have run on all the time.
+    If the primitive is removed from the configuration first, there will be no probe. It
+    may still be running, so its start operation is kept in order to stop it.
     """
     operation = activating_operation(history)
     if operation is None or not may_be_active(history):
@@ -61,9 +61,9 @@ def is_active(history: NodeHistory | None) -> bool:
 
 
 def has_migrated_to(history: NodeHistory | None, node: NodeName) -> bool:
-    """Tell whether the primitive was sent to `node` while it ran.
+    """Tell whether a live migration to `node` succeeded on the source.
 
-    What is left behind is stopped when it has arrived.
+    The source is stopped once the resource has arrived.
     """
     if history is None or history.last is None or history.pending:
         return False
@@ -82,9 +82,9 @@ def is_promoted(history: NodeHistory | None) -> bool:
 
 
 def may_be_promoted(history: NodeHistory | None) -> bool:
-    """Tell whether a copy may be promoted on the node of `history`.
+    """Tell whether the instance may be promoted on the node of `history`.
 
-    None: nobody ever looked there.
+    `history` None means that the node was never probed.
     """
     if history is None or history.last is None:
         return True
@@ -96,7 +96,7 @@ def may_be_promoted(history: NodeHistory | None) -> bool:
 def _left_promoted(last: OperationResult) -> bool:
     match last.operation:
         case "start":
-            return False  # Whatever came of it: a start does not promote.
+            return False  # Even a failed start does not promote.
         case "demote":
             return last.is_failure
         case "monitor" if last.outcome is Outcome.DONE:
@@ -126,10 +126,9 @@ def active_elsewhere(
 ) -> NodeName | None:
     """Return a node other than `node` where `name` may be active, or None.
 
-    `arrives`: it comes by live migration, so where it was sent from does not count.
-
-    A member that was never asked counts; one that is offline or was never
-    admitted cannot hold anything, nor a lost one what it is cleared of.
+    `arrives`: this is a live migration, so the source node is ignored. A member that
+    was never probed counts. Offline and pending members do not, nor does a lost member
+    that is cleared of the resource's release class.
     """
     for member in state.hosts:
         if member.name == node or member.state in (
@@ -150,8 +149,8 @@ def active_elsewhere(
 
 def _proves_stopped(last: OperationResult) -> bool:
     if last.operation == "monitor" and last.code is ExitCode.NOT_INSTALLED:
-        # Also when the agent itself is what is missing and nothing was executed:
-        # a package forgotten on one node must not stop the resource everywhere.
+        # This includes a missing agent, where nothing was executed: a package that is
+        # missing on one node must not stop the resource everywhere.
         return last.outcome in (Outcome.DONE, Outcome.ERROR)
     if last.outcome is not Outcome.DONE:
         return False

@@ -1,7 +1,7 @@
-"""(state, proposal) -> (state, reply): the only way the replicated state changes.
+"""Apply a committed log entry to the replicated state.
 
-Every node applies the same proposals in the same order and must get the same
-state: nothing here may look at anything but its arguments.
+Every node applies the same proposals in the same order and must reach the same state,
+so this code may depend on nothing but its arguments.
 """
 
 from dataclasses import replace
@@ -76,7 +76,7 @@ from clusterd.state.users import remove_user, set_user
 def apply(
     state: Replicated, index: int, proposal: Proposal
 ) -> tuple[Replicated, Reply]:
-    """Apply the committed entry at `index`; a request seen before does nothing."""
+    """Apply the entry at `index`. A duplicate request only gets its earlier reply."""
     state = replace(state, index=index)
     before = cached_reply(state, proposal.request)
     if before is not None:
@@ -92,7 +92,7 @@ def apply(
 
 
 def skip(state: Replicated, index: int) -> Replicated:
-    """Pass over an entry without a command (a new leader's, a voter change)."""
+    """Advance past an entry without a command: a leader's no-op or a voter change."""
     return replace(state, index=index)
 
 

@@ -1,4 +1,4 @@
-"""Attributes of nodes and of the cluster: set, counted, deleted, forgotten."""
+"""Apply `SetAttributes`, and drop attributes whose lifetime has ended."""
 
 from dataclasses import replace
 
@@ -12,7 +12,7 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply
 
 ATTRIBUTES_MAX = 10_000
-"""In the whole cluster: an agent gone wild must not fill the log."""
+"""Cluster-wide limit, so that a runaway agent cannot fill the log."""
 
 _STEPS = {"value++": 1, "value--": -1}
 
@@ -20,14 +20,14 @@ _STEPS = {"value++": 1, "value--": -1}
 def set_attributes(
     state: Replicated, command: SetAttributes
 ) -> tuple[Replicated, Reply]:
-    """Change attributes; the reply's `detail` is how many differ now."""
+    """Change attributes; the reply's `detail` is the number that changed."""
     unknown = _unknown_node(state, command)
     if unknown is not None:
         return state, unknown
     known = {_key(each): each for each in state.status.attributes}
     changed = [each for each in command.changes if _apply_change(known, each, command)]
     if len(known) > ATTRIBUTES_MAX:
-        text = f"there would be {len(known)} attributes, at most {ATTRIBUTES_MAX}"
+        text = f"too many attributes: {len(known)} (the limit is {ATTRIBUTES_MAX})"
         return state, Refused(why=Refusal.BUSY, text=text)
     if not changed:
         return state, Accepted(index=state.index)
@@ -40,7 +40,7 @@ def set_attributes(
 def attributes_of(
     status: Status, node: NodeName, *kinds: AttributeKind
 ) -> dict[str, str]:
-    """Return name and value of what is set for `node`; of all kinds if none is said."""
+    """Return the attributes of `node` of the given kinds (default: all kinds)."""
     return {
         each.name: each.value
         for each in status.attributes
@@ -51,10 +51,10 @@ def attributes_of(
 
 
 def expand_increment(old: str | None, value: str) -> str:
-    """Return what `value` comes to: `value++` and its like count from `old`.
+    """Resolve `value++`, `value+=N` and the like against `old`.
 
-    What is no number counts as 0; results stay within plus and minus INFINITY.
-    Source: Pacemaker's attribute manager.
+    As in Pacemaker, a non-numeric value counts as 0 and the result is clamped to plus
+    or minus INFINITY.
     """
     step = _step(value)
     if step is None:
@@ -65,7 +65,7 @@ def expand_increment(old: str | None, value: str) -> str:
 def drop_node_attributes(
     state: Replicated, node: NodeName, *, permanent: bool = False
 ) -> Replicated:
-    """Drop what ends with the session of `node`, or everything of it."""
+    """Drop the transient attributes of `node`, or all of them if `permanent`."""
     kept = tuple(
         each
         for each in state.status.attributes
@@ -77,7 +77,7 @@ def drop_node_attributes(
 
 
 def drop_unconfigured_needs(state: Replicated) -> Replicated:
-    """Drop what resources needed that are no longer configured."""
+    """Drop the utilization attributes of resources that were removed."""
     names = {each.name for each in state.configuration.primitives()}
     kept = tuple(
         each
@@ -92,7 +92,7 @@ def drop_unconfigured_needs(state: Replicated) -> Replicated:
 def with_attributes(
     state: Replicated, attributes: tuple[NodeAttribute, ...]
 ) -> Replicated:
-    """Return the state with these attributes instead."""
+    """Return the state with its attributes replaced."""
     return replace(state, status=replace(state.status, attributes=attributes))
 
 
@@ -106,7 +106,7 @@ def _key(each: NodeAttribute | AttributeChange) -> Key:
 def _apply_change(
     known: dict[Key, NodeAttribute], change: AttributeChange, command: SetAttributes
 ) -> bool:
-    """Make a change in `known`; tell whether anything differs."""
+    """Apply a change to `known`; tell whether the value changed."""
     key = _key(change)
     old = known.get(key)
     before = old.value if old is not None else None
@@ -160,7 +160,7 @@ def _unknown_node(state: Replicated, command: SetAttributes) -> Refused | None:
 def _record_history(
     state: Replicated, command: SetAttributes, changed: list[AttributeChange]
 ) -> Replicated:
-    """Tell people what people did, and what lasts; scores of agents come and go."""
+    """Add history entries, except for transient attributes set by agents."""
     event = [
         entry(
             "attribute",

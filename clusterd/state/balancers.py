@@ -1,4 +1,4 @@
-"""What the load balancers of the cluster say of their servers."""
+"""HAProxy statistics, as exchanged between nodes for `clusterctl balancer`."""
 
 from dataclasses import dataclass
 
@@ -7,10 +7,10 @@ from clusterd.model.names import NodeName, ResourceName
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Server:
-    """One line of HAProxy's statistics, in its own words (`UP`, `DRAIN`, `no check`).
+    """One row of HAProxy's statistics; `status` is HAProxy's (`UP`, `DRAIN` ...).
 
-    `name` empty: the frontend or backend `proxy` itself. `since`: how long it has been
-    so, in seconds.
+    An empty `name` is the frontend or backend `proxy` itself. `since` is the number of
+    seconds since the status changed.
     """
 
     proxy: str
@@ -23,7 +23,7 @@ class Server:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Balancer:
-    """One HAProxy on one node; `trouble`: why it did not answer."""
+    """One HAProxy instance on one node; `trouble` is the error if the query failed."""
 
     node: NodeName
     resource: ResourceName

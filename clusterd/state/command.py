@@ -1,7 +1,7 @@
-"""Each possible change of the replicated state as one frozen type.
+"""The commands of the replicated log.
 
-All times named `wall` are the proposer's wall clock in seconds since 1970, for
-people and for expiry; nothing about safety depends on them.
+Class and field names are part of the stored format. Fields named `wall` hold the
+proposer's Unix time; they are used for display and expiry, never for safety.
 """
 
 from dataclasses import dataclass
@@ -20,7 +20,7 @@ from clusterd.model.user import User
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Found:
-    """The first command of a cluster: its name and its first member."""
+    """Bootstrap the cluster with its name and first member."""
 
     cluster: str
     node: NodeName
@@ -33,7 +33,7 @@ class Found:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Finalize:
-    """All members run `version`, and nobody goes back: the log may use `format`."""
+    """Finalize an upgrade to `version`: the log may now use `format`."""
 
     format: int
     version: str
@@ -43,9 +43,9 @@ class Finalize:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Configure:
-    """Replace the configuration if it still has the version it was based on.
+    """Replace the configuration, provided that its version is still `base`.
 
-    `text` is the YAML as the author wrote it. `base` None: whatever is there.
+    `text` is the YAML as the author wrote it. `base` None skips the check.
     """
 
     text: str
@@ -58,14 +58,14 @@ class Configure:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetHold:
-    """Put a hold in force; the same kind, node and resource replaces."""
+    """Set a hold, replacing one with the same kind, node and resource."""
 
     hold: Hold
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClearHold:
-    """End holds: those whose kind (None: all kinds), node and resource match."""
+    """Clear the holds that match the kind (None: any), node and resource."""
 
     kind: HoldKind | None = None
     node: NodeName | None = None
@@ -76,14 +76,14 @@ class ClearHold:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StartMove:
-    """Begin a move; it ends when the resource has arrived or failed to."""
+    """Start a move; it ends when the resource has started or failed on the target."""
 
     move: Move
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EndMove:
-    """Give up a move that can no longer arrive."""
+    """Abandon a move that can no longer complete."""
 
     resource: ResourceName
     cause: str
@@ -92,9 +92,9 @@ class EndMove:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Restart:
-    """Stop and start a resource again where it runs; None: on every node.
+    """Restart a resource on `node`, or wherever it runs if `node` is None.
 
-    `is_reload`: instead let its agent take everything over while it runs.
+    `is_reload`: call the agent's reload action instead.
     """
 
     resource: ResourceName
@@ -107,9 +107,9 @@ class Restart:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CleanUp:
-    """Forget failures (and what is known of stopped resources): probe again.
+    """Clear failures, and probe stopped or failed resources again.
 
-    None means "all".
+    None means all resources or all nodes.
     """
 
     resource: ResourceName | None = None
@@ -120,12 +120,11 @@ class CleanUp:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Intend:
-    """Tell nodes what to do. Committed before anybody does it.
+    """Dispatch operations to nodes, which act only once this is committed.
 
-    `planned_at`: the index of the state the plan was made from. Operations that
-    would break at-most-one by what has been committed since are dropped when
-    this is applied (`state.intent`). `summary`: the plan in words, once per
-    transition.
+    `planned_at` is the log index that the plan was based on. Operations that have since
+    become unsafe are dropped when this is applied (`state.operations`). `summary`
+    describes the plan and is sent once per transition.
     """
 
     operations: tuple[Operation, ...] = ()
@@ -138,14 +137,14 @@ class Intend:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Record:
-    """What nodes answered."""
+    """Record operation results."""
 
     results: tuple[OperationResult, ...]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Forget:
-    """A fail count has expired."""
+    """Clear an expired fail count."""
 
     node: NodeName
     instance: InstanceName
@@ -154,12 +153,12 @@ class Forget:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetAttributes:
-    """Attributes of nodes or of the cluster change, all at once.
+    """Change node or cluster attributes atomically.
 
-    `dampen` (seconds) is for the node that is asked, before this is in the log: it
-    waits until the values have been at rest for so long, and answers at once.
-    None: as long as it was told last. `agent`: the resource whose agent asks;
-    empty: a person does.
+    `dampen` (seconds) is handled by the receiving node: it replies at once, and
+    proposes the change when the values have been stable for that long. None reuses the
+    previous delay. `agent` is the resource whose agent made the request; empty for a
+    user.
     """
 
     changes: tuple[AttributeChange, ...]
@@ -171,7 +170,7 @@ class SetAttributes:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class IssueToken:
-    """Allow one machine to join: SHA-256 of the secret, and until when."""
+    """Register a join token by its SHA-256 and expiry time."""
 
     digest: str
     expires_wall: float
@@ -181,14 +180,14 @@ class IssueToken:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetUser:
-    """A user may come in from elsewhere, or may do other things than before."""
+    """Add a remote user, or replace the user's role and certificate."""
 
     user: User
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RemoveUser:
-    """A user may come in no more."""
+    """Remove a remote user."""
 
     name: str
     author: str = ""
@@ -197,7 +196,7 @@ class RemoveUser:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AddMember:
-    """A machine joins with a token; its number in the log is chosen here."""
+    """Add a node that presents a join token, and assign its Raft id."""
 
     token_digest: str
     node: NodeName
@@ -209,7 +208,7 @@ class AddMember:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetVote:
-    """A member has a vote from now on, or none."""
+    """Make a member a voter or a non-voter."""
 
     node: NodeName
     has_vote: bool
@@ -219,7 +218,7 @@ class SetVote:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetAddress:
-    """A member is reached elsewhere from now on; `address` as in `Member`."""
+    """Change a member's address; the format is that of `Member.address`."""
 
     node: NodeName
     address: str
@@ -229,7 +228,7 @@ class SetAddress:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RemoveMember:
-    """A machine leaves for good."""
+    """Remove a member permanently."""
 
     node: NodeName
     author: str = ""
@@ -238,10 +237,10 @@ class RemoveMember:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Admit:
-    """Open a new lease session: the node may run resources.
+    """Open a new lease session, which allows the node to run resources.
 
-    `resumes`: it was lost, and may still run what no lease takes away. That stays
-    where it is, and is looked for.
+    `resumes`: the node was lost and may still run resources that lease expiry does not
+    stop. They stay where they are and are probed.
     """
 
     node: NodeName
@@ -255,7 +254,7 @@ class Admit:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Evict:
-    """Close a session: voters refuse it from the moment they append this."""
+    """Close a lease session. Voters refuse it as soon as they append this entry."""
 
     node: NodeName
     session: int
@@ -265,10 +264,10 @@ class Evict:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Clear:
-    """An evicted session certainly holds nothing of this release class any more.
+    """Record that an evicted session has released one release class.
 
-    An address is free as soon as the kernel has let it go, whatever else the
-    lost node may still hold.
+    An address can then fail over as soon as the kernel has dropped it, whatever else
+    the lost node may still run.
     """
 
     node: NodeName
@@ -279,7 +278,7 @@ class Clear:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Release:
-    """An evicted session certainly holds nothing exclusive any more."""
+    """Record that an evicted session has released all exclusive resources."""
 
     node: NodeName
     session: int
@@ -290,10 +289,10 @@ class Release:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StartFencing:
-    """Have a node made harmless (or, with `ON`, given back what a fencing took).
+    """Request fencing of a node, or unfencing if the action is `ON`.
 
-    One that is online is evicted first. The same action on a node is wanted once:
-    who asks again joins in; `by_operator` then holds for both.
+    An online node is evicted first. A request for an action that is already pending on
+    the node is merged with it; `by_operator` then applies to both.
     """
 
     target: NodeName
@@ -306,10 +305,10 @@ class StartFencing:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EndFencing:
-    """A fencing has come to its end.
+    """Record the outcome of a fencing operation.
 
-    The fields as in model.fencing. `session` is what a success proves to be over;
-    None: nothing, it gave back what another took.
+    The fields are as in `model.fencing.Fencing`. `session` is the session that a
+    success ends; None for unfencing.
     """
 
     number: int
@@ -322,13 +321,13 @@ class EndFencing:
 
     @property
     def proves(self) -> bool:
-        """Tell whether the target has certainly lost what it ran."""
+        """Tell whether this proves that the target no longer runs its resources."""
         return self.state is FencingState.SUCCEEDED and self.session is not None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TakeOver:
-    """A new coordinator has begun its term."""
+    """Record the start of a new coordinator's term."""
 
     node: NodeName
     term: int
@@ -393,13 +392,15 @@ Command: TypeAlias = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Proposal:
-    """What an entry of the log carries: a command and who waits for its reply.
+    """The payload of a log entry: a command and its request id.
 
-    `request` is unique for ever and makes proposing twice harmless.
+    `request` is never reused, which makes a repeated proposal harmless.
     """
 
     request: str
     command: Command
     since: int = 0
-    """What its sender had applied when it sent this copy, and the request was not among
-    it. 0: not told (format 0)."""
+    """The sender's applied index when it sent this, with the request unanswered.
+
+    0 means unknown (format 0).
+    """

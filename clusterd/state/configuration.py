@@ -1,4 +1,4 @@
-"""Replacing the configuration, holds and moves: what operators change."""
+"""Apply the commands that change the configuration, holds and moves."""
 
 from dataclasses import replace
 
@@ -26,7 +26,7 @@ VERSIONS_KEPT = 20
 
 
 def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]:
-    """Put a new configuration in force, unless it was based on another version."""
+    """Install a new configuration, unless it is based on an outdated version."""
     if command.base is not None and command.base != state.version:
         return state, Refused(
             why=Refusal.CONFLICT,
@@ -69,7 +69,7 @@ def configure(state: Replicated, command: Configure) -> tuple[Replicated, Reply]
 
 
 def set_hold(state: Replicated, command: SetHold) -> tuple[Replicated, Reply]:
-    """Put a hold in force, in place of one of the same kind, node and resource."""
+    """Set a hold, replacing one with the same kind, node and resource."""
     hold = command.hold
     refused = _check_hold_target(state, hold)
     if refused is not None:
@@ -91,7 +91,7 @@ def set_hold(state: Replicated, command: SetHold) -> tuple[Replicated, Reply]:
 
 
 def clear_hold(state: Replicated, command: ClearHold) -> tuple[Replicated, Reply]:
-    """End the holds that match; that there are none is not an error."""
+    """Clear the matching holds; it is not an error if there are none."""
     gone = tuple(h for h in state.status.holds if _matches(h, command))
     if not gone:
         return state, Accepted(index=state.index)
@@ -114,12 +114,12 @@ def clear_hold(state: Replicated, command: ClearHold) -> tuple[Replicated, Reply
 
 
 def start_move(state: Replicated, command: StartMove) -> tuple[Replicated, Reply]:
-    """Begin a move, in place of an earlier one of the same resource."""
+    """Start a move, replacing an earlier move of the same resource."""
     move = command.move
     if not _moved_primitives(state, move):
         return state, Refused(
             why=Refusal.UNKNOWN_RESOURCE,
-            text=f'no resource "{move.resource}" at the top level',
+            text=f'no top-level resource "{move.resource}"',
         )
     kept = tuple(m for m in state.status.moves if m.resource != move.resource)
     event = entry(
@@ -136,7 +136,7 @@ def start_move(state: Replicated, command: StartMove) -> tuple[Replicated, Reply
 
 
 def end_move(state: Replicated, command: EndMove) -> tuple[Replicated, Reply]:
-    """Give up a move."""
+    """Abandon a move."""
     kept = tuple(m for m in state.status.moves if m.resource != command.resource)
     if len(kept) == len(state.status.moves):
         return state, Accepted(index=state.index)
@@ -152,9 +152,9 @@ def end_move(state: Replicated, command: EndMove) -> tuple[Replicated, Reply]:
 
 
 def finish_moves(state: Replicated) -> Replicated:
-    """Drop the moves whose resource has arrived, or failed to start where it went.
+    """Drop the moves whose resource has started, or failed, on the target.
 
-    And what waited for a node that is back, if it runs there again or cannot.
+    Likewise drop the shutdown locks (WAIT holds) of nodes that have returned.
     """
     moves = tuple(m for m in state.status.moves if not _is_over(state, m))
     holds = tuple(h for h in state.status.holds if not _is_wait_over(state, h))
@@ -167,7 +167,7 @@ def _is_wait_over(state: Replicated, hold: Hold) -> bool:
     if hold.kind is not HoldKind.WAIT or not hold.node or not hold.resource:
         return False
     if in_standby(hold.node, state):
-        return False  # It is about to go down.
+        return False  # It is about to shut down.
     back = Move(resource=hold.resource, node=hold.node, source=None)
     return _is_over(state, back)
 
@@ -199,9 +199,9 @@ def _has_failed(state: Replicated, move: Move, node: NodeName) -> bool:
 
 
 def _moved_primitives(state: Replicated, move: Move) -> frozenset[ResourceName]:
-    """Return the primitives that move; none: it does not move by itself.
+    """Return the primitives that move; empty if the resource cannot move alone.
 
-    Of what is inside others, only a copy with a name of its own does.
+    Only top-level resources and named clone instances can.
     """
     top = state.configuration.top_of(move.resource)
     copies = top.copies if isinstance(top, Clone) else ()

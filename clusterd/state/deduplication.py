@@ -1,4 +1,4 @@
-"""What requests were told, so that asking again changes nothing."""
+"""Cache replies by request id, so that a retried proposal is applied only once."""
 
 from dataclasses import replace
 
@@ -7,40 +7,43 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Answered, Refusal, Refused, Reply
 
 REPLIES_KEPT = 1000
-"""Of each kind: those that people named, and those that nodes make up."""
+"""Cached replies of each kind: user-supplied and generated request ids."""
 
-LATE = Refused(why=Refusal.BUSY, text="too late to know whether it was done")
-"""What a copy is told when an earlier one may have been applied and forgotten."""
+LATE = Refused(
+    why=Refusal.BUSY,
+    text="the request is too old to tell whether it was already applied",
+)
+"""The reply to a retry whose original may have left the cache."""
 
 _NAMED = "named/"
 
 
 def idempotency_id(request: str, left: int) -> str:
-    """Return the id of one command of a request that a user named.
+    """Return the id of one command of a request with a user-supplied id.
 
-    `left`: how many commands of it are to come, this one included. Asked again, a
-    request wants only those that were not carried out, so they are counted backwards.
+    `left` is the number of remaining commands, including this one. A retry proposes
+    only the commands that were not applied, so they are numbered from the end.
     """
     return f"{_NAMED}{request}/{left}"
 
 
 def cached_reply(state: Replicated, request: str) -> Reply | None:
-    """Return what a request was told; None: it was never seen, or long ago."""
+    """Return the cached reply to a request; None if it is unknown or was evicted."""
     kept = state.named if request.startswith(_NAMED) else state.done
     return next((each.reply for each in kept if each.request == request), None)
 
 
 def is_late(proposal: Proposal, index: int) -> bool:
-    """Tell whether a copy took so long that an earlier one may be forgotten.
+    """Tell whether a proposal is so old that its reply may have left the cache.
 
-    Between what its sender knew and `index`, at most one request an entry was answered.
-    Its sender sees it pass by unanswered, and proposes again.
+    Each entry between `proposal.since` and `index` caches at most one reply. The sender
+    sees that a late proposal was skipped, and proposes it again.
     """
     return bool(proposal.since) and index - proposal.since > REPLIES_KEPT
 
 
 def cache_reply(state: Replicated, request: str, reply: Reply) -> Replicated:
-    """Keep a reply, and drop the oldest of its kind when there are too many."""
+    """Cache a reply, dropping the oldest of its kind if the cache is full."""
     answered = Answered(request=request, reply=reply)
     if request.startswith(_NAMED):
         return replace(state, named=(*state.named, answered)[-REPLIES_KEPT:])

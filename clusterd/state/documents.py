@@ -1,8 +1,7 @@
-"""The shapes of what a node tells its users: the read models, as JSON sees them.
+"""JSON document types for status, health, history and attributes.
 
-The contract is `api/README.md`. Light on purpose (types only), because
-`clusterctl status` imports it. Times named `wall` are seconds since 1970,
-ages and durations are seconds.
+This module holds only types, because `clusterctl status` imports it. `api/README.md`
+has the contract. Fields named `wall` are Unix time; ages and durations are seconds.
 """
 
 from typing import Literal, NotRequired, TypedDict
@@ -23,7 +22,7 @@ ResourceStateName = Literal[
 ]
 ResourceKindName = Literal["primitive", "group", "clone", "bundle"]
 RoleName = Literal["", "promoted", "unpromoted"]
-"""Empty for what cannot be promoted, and for what does not run."""
+"""Empty if the resource is not promotable or not running."""
 ReleaseName = Literal["kernel", "process", "stop", "node", "fence", "none"]
 ProtectionBasis = Literal[
     "explicit", "declared", "evidence", "pending", "assumed", "maintenance", "unleased"
@@ -32,9 +31,9 @@ Severity = Literal["error", "warning"]
 
 
 class FreshnessDocument(TypedDict):
-    """How old the answer may be.
+    """How old the data may be.
 
-    `age` is None when this node never heard a leader.
+    `age` is the time since the last contact with a leader; null if there was none.
     """
 
     age: float | None
@@ -42,7 +41,7 @@ class FreshnessDocument(TypedDict):
 
 
 class QuorumDocument(TypedDict):
-    """Votes this node can count now."""
+    """The votes that this node can currently reach."""
 
     has: bool
     votes: int
@@ -51,7 +50,7 @@ class QuorumDocument(TypedDict):
 
 
 class ConfigDocument(TypedDict):
-    """The configuration in force; version 0 before the first one."""
+    """The active configuration version; 0 before the first one."""
 
     version: int
     author: str
@@ -60,14 +59,14 @@ class ConfigDocument(TypedDict):
 
 
 class LeaseDocument(TypedDict):
-    """This node's right to run, and who takes resources away when it ends."""
+    """This node's lease, and the mechanism that stops resources when it expires."""
 
     valid: bool
     enforcement: str
 
 
 class NodeDocument(TypedDict):
-    """One member. `lease` is known for the answering node only."""
+    """One member. `lease` is set only for the responding node."""
 
     name: str
     state: NodeStateName
@@ -84,7 +83,7 @@ class NodeDocument(TypedDict):
 
 
 class HoldDocument(TypedDict):
-    """Something an operator asked for that lasts; `undo` ends it."""
+    """A standby, maintenance, ban or pin; `undo` is the command that clears it."""
 
     kind: str
     node: str | None
@@ -98,10 +97,10 @@ class HoldDocument(TypedDict):
 
 
 class ResourceDocument(TypedDict):
-    """One resource: a primitive, a group with its members, a clone with its copies.
+    """A primitive, a group with its members, or a clone with its instances.
 
-    `usage` only from `resource show`. `shared_name`: what agents call a copy that has a
-    name of its own, as they call its siblings.
+    `usage` is set only by `resource show`. `shared_name` is the name that agents use
+    for all named instances of a clone.
     """
 
     name: str
@@ -124,10 +123,11 @@ class ResourceDocument(TypedDict):
 class ProtectionDocument(TypedDict):
     """How an exclusive resource is kept from running twice.
 
-    `node` is None if it runs nowhere. `basis` is where the class `release` comes from.
-    `wait`: seconds from the node's last acknowledged heartbeat until the resource may
-    start elsewhere without fencing; None: it may not. `waits_for`: the resource that
-    causes this wait, by an order or a longer stop timeout; empty: the resource itself.
+    `node` is null if it is not running. `basis` is the source of the class in
+    `release`. `wait` is the time in seconds from the node's last acknowledged heartbeat
+    until the resource may start elsewhere without fencing; null if fencing is required.
+    `waits_for` is the resource whose ordering or longer stop timeout causes this wait;
+    empty if it is the resource itself.
     """
 
     resource: str
@@ -143,7 +143,7 @@ class ProtectionDocument(TypedDict):
 
 
 class UsageDocument(TypedDict):
-    """What the processes of a resource use on a node; see `state.usage.Usage`."""
+    """CPU time (seconds) and resident memory (bytes) of a resource on a node."""
 
     node: str
     instance: str
@@ -153,7 +153,7 @@ class UsageDocument(TypedDict):
 
 
 class ServerDocument(TypedDict):
-    """A line of HAProxy's statistics; see `state.balancers.Server`."""
+    """One row of HAProxy's statistics; `since` is seconds in this status."""
 
     proxy: str
     name: str
@@ -164,7 +164,7 @@ class ServerDocument(TypedDict):
 
 
 class BalancerDocument(TypedDict):
-    """A load balancer on a node; `trouble`: why it did not answer."""
+    """A load balancer on a node; `trouble` is the error if the query failed."""
 
     node: str
     resource: str
@@ -173,7 +173,7 @@ class BalancerDocument(TypedDict):
 
 
 class ProblemDocument(TypedDict):
-    """Something that is not as it should be; `next` is what to type."""
+    """An error or warning; `next` is the suggested command."""
 
     severity: Severity
     what: str
@@ -184,10 +184,10 @@ class ProblemDocument(TypedDict):
 
 
 class OperationDocument(TypedDict):
-    """An operation that a node was told to do and has not answered.
+    """An operation that was dispatched to a node and has no result yet.
 
-    `timeout` in seconds; `since_wall` is None when nothing tells when it was
-    decided, as for a probe.
+    `timeout` is in seconds. `since_wall` is null if the time of the decision is
+    unknown, as for a probe.
     """
 
     id: str
@@ -200,7 +200,7 @@ class OperationDocument(TypedDict):
 
 
 class FailureDocument(TypedDict):
-    """A failed operation that is still remembered."""
+    """A failed operation that has not been cleaned up or expired."""
 
     resource: str
     node: str
@@ -212,7 +212,7 @@ class FailureDocument(TypedDict):
 
 
 class StatusDocument(TypedDict):
-    """The answer to "is everything fine?". `timing`: the profile of the cluster."""
+    """The cluster status. `timing` is the name of the timing profile."""
 
     cluster: str
     node: str
@@ -240,7 +240,7 @@ Verdict = Literal["ok", "warning", "error"]
 
 
 class HealthCheckDocument(TypedDict):
-    """One finding of a health check; `next` is what to do about it."""
+    """One result of a health check; `next` is the suggested fix."""
 
     check: str
     verdict: Verdict
@@ -249,7 +249,7 @@ class HealthCheckDocument(TypedDict):
 
 
 class HealthDocument(TypedDict):
-    """Whether the nodes are fit to keep anything available."""
+    """The health check results; `examined` lists the nodes that responded."""
 
     cluster: str
     node: str
@@ -258,7 +258,7 @@ class HealthDocument(TypedDict):
 
 
 class HistoryDocument(TypedDict):
-    """One thing that happened; see `model.history.HistoryEntry`."""
+    """One event in the cluster history."""
 
     index: int
     at_wall: float
@@ -273,10 +273,10 @@ class HistoryDocument(TypedDict):
 
 
 class IncidentDocument(TypedDict):
-    """Things that happened because of each other, from their cause to their end.
+    """An event and its consequences.
 
-    `id` is the index of the first entry: the same on every node. `seconds` from
-    the cause to the last entry. `what` and `why` are those of the cause.
+    `id` is the log index of the first entry, which is the same on every node. `seconds`
+    runs from the first entry to the last. `what` and `why` describe the initial event.
     """
 
     id: int
@@ -291,9 +291,9 @@ class IncidentDocument(TypedDict):
 
 
 class AttributeDocument(TypedDict):
-    """One attribute of a node; of the cluster if `node` is empty.
+    """A node attribute, or a cluster attribute if `node` is empty.
 
-    `value` None: it was deleted. `pending`: held back until it has rested.
+    `value` is null if it was deleted. `pending`: dampened and not yet committed.
     """
 
     node: str

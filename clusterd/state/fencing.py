@@ -1,4 +1,4 @@
-"""Fencings in the log: wanted, ended, and what their success proves."""
+"""Apply `StartFencing` and `EndFencing`, and keep the fencing history."""
 
 from dataclasses import replace
 
@@ -12,16 +12,16 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply
 
 FENCINGS_KEPT = 100
-"""That have ended; what is under way is always kept."""
+"""Completed operations to keep; pending ones are always kept."""
 _SUCCESS_TEXT = {
-    FenceAction.OFF: "is switched off",
-    FenceAction.REBOOT: "is fenced",
-    FenceAction.ON: "is switched on",
+    FenceAction.OFF: "was powered off",
+    FenceAction.REBOOT: "was fenced",
+    FenceAction.ON: "was switched on",
 }
 
 
 def start_fencing(state: Replicated, command: StartFencing) -> tuple[Replicated, Reply]:
-    """Note that a node is to be fenced; the reply's `detail` is the number."""
+    """Record a fencing request; the reply's `detail` is its number."""
     member = state.member(command.target)
     if member is None:
         text = f'no node "{command.target}"'
@@ -46,7 +46,7 @@ def start_fencing(state: Replicated, command: StartFencing) -> tuple[Replicated,
     )
     event = entry(
         "fencing",
-        f"{command.target} is to be fenced ({command.action.value})",
+        f"fencing of {command.target} requested ({command.action.value})",
         command.wall,
         node=command.target,
         author=command.author if command.by_operator else "",
@@ -59,11 +59,12 @@ def start_fencing(state: Replicated, command: StartFencing) -> tuple[Replicated,
 
 
 def end_fencing(state: Replicated, command: EndFencing) -> tuple[Replicated, Reply]:
-    """Note how a fencing ended. A target that is still lost is free after success."""
+    """Record the outcome of a fencing; a success releases a target that is lost."""
     accepted = Accepted(index=state.index)
     fencing = next((e for e in state.fencings if e.number == command.number), None)
     if fencing is None or not fencing.is_pending:
-        return state, accepted  # A human vouched meanwhile, or the node has left.
+        # Confirmed manually in the meantime, or the node was removed.
+        return state, accepted
     ended = replace(
         fencing,
         state=command.state,
@@ -95,7 +96,7 @@ def _history_entry(ended: Fencing, wall: float) -> HistoryEntry:
         text = f"{ended.target} {_SUCCESS_TEXT[ended.action]} by {ended.delegate}"
         return entry("fenced", text, wall, node=ended.target, cause=ended.reason)
     if ended.state is FencingState.WITHDRAWN:
-        kind, text = "fencing-withdrawn", f"{ended.target} need not be fenced"
+        kind, text = "fencing-withdrawn", f"fencing of {ended.target} cancelled"
     else:
         kind, text = "fencing-failed", f"fencing of {ended.target} failed"
     return entry(kind, text, wall, node=ended.target, cause=ended.detail)
@@ -109,7 +110,7 @@ def _with_fencing(state: Replicated, fencing: Fencing) -> Replicated:
 
 
 def _trimmed(state: Replicated) -> Replicated:
-    """Drop the oldest that have ended."""
+    """Drop the oldest completed operations beyond `FENCINGS_KEPT`."""
     surplus = sum(not each.is_pending for each in state.fencings) - FENCINGS_KEPT
     kept = []
     for each in state.fencings:

@@ -1,13 +1,13 @@
-"""What `clusterctl fencing` shows, as data. Light: the command line imports this."""
+"""JSON document types for `clusterctl fencing`; only types, so that it imports fast."""
 
 from typing import NotRequired, TypedDict
 
 
 class FenceDeviceDocument(TypedDict):
-    """One fence device. `runs_on`: where somebody looks after it; empty: nobody.
+    """One fence device. `runs_on` lists the nodes that monitor it.
 
-    `hosts`: the nodes it names itself; empty: it is asked (`check`). `targets`: whom
-    it would fence; only from `fencing device show`.
+    `hosts` is its static host list; if empty, the device is queried as `check` says.
+    `targets` lists the nodes it would fence, and is set only by `fencing device show`.
     """
 
     name: str
@@ -19,9 +19,9 @@ class FenceDeviceDocument(TypedDict):
 
 
 class FenceStepDocument(TypedDict):
-    """One step in the chain of timeouts. `source`: who set its seconds.
+    """One step of a fencing and its timeout; `source` is the setting behind it.
 
-    `counts`: the node is not harmless before it is over.
+    `counts`: the step must finish before the node counts as fenced.
     """
 
     level: int
@@ -33,10 +33,11 @@ class FenceStepDocument(TypedDict):
 
 
 class TargetDocument(TypedDict):
-    """How one node would be fenced; `problem`: why that would fail, or empty.
+    """How a node would be fenced; `problem` is why that would fail, or empty.
 
-    `total`: at most so many seconds; `limit`: of each level. `reset`: so long after
-    the end of its lease its own watchdog has certainly reset it; 0: it has none.
+    `total` is the worst-case duration and `limit` the timeout per level, in seconds.
+    `reset` is the time from lease expiry until the node's watchdog has reset it; 0
+    without a watchdog.
     """
 
     node: str
@@ -49,7 +50,7 @@ class TargetDocument(TypedDict):
 
 
 class FencingEntryDocument(TypedDict):
-    """One fencing; see `model.fencing.Fencing`. `ended_wall` 0: under way."""
+    """One fencing operation. `ended_wall` is 0 while it is in progress."""
 
     number: int
     target: str
@@ -64,7 +65,7 @@ class FencingEntryDocument(TypedDict):
 
 
 class FencingDocument(TypedDict):
-    """Whether nodes can be fenced, and which ones were."""
+    """The fencing devices, targets, problems and history."""
 
     enabled: bool
     devices: list[FenceDeviceDocument]
@@ -76,7 +77,7 @@ class FencingDocument(TypedDict):
 
 
 class TrialDocument(TypedDict):
-    """One device as seen from one node."""
+    """The result of testing one device from one node."""
 
     device: str
     node: str
@@ -85,7 +86,7 @@ class TrialDocument(TypedDict):
 
 
 class FencingTestDocument(TypedDict):
-    """What a harmless test of a node's devices found; `target`: what would be done."""
+    """The result of a non-disruptive test of the devices that fence `target`."""
 
     target: TargetDocument
     trials: list[TrialDocument]

@@ -1,7 +1,7 @@
-"""What the log may hold while nodes of an older version may still take part (D18).
+"""Log format versions, which keep the log readable during a rolling upgrade.
 
-An older version stops at a field it does not know. So a new one gets the next number
-here and keeps its default until a person has said that nobody goes back.
+An older daemon stops at a field it does not know. A new field therefore belongs to the
+next format, and keeps its default until an operator finalizes the upgrade.
 """
 
 from collections.abc import Callable
@@ -25,7 +25,7 @@ FORMAT = FORMAT_2
 
 
 def finalize(state: Replicated, command: Finalize) -> tuple[Replicated, Reply]:
-    """Let the log hold what versions before this one do not read."""
+    """Raise the log format; older versions can no longer read the log."""
     changed = replace(state, format=max(state.format, command.format))
     text = f"upgrade to {command.version} finalized"
     event = entry("finalized", text, command.wall, author=command.author)
@@ -57,7 +57,7 @@ def uses_release_stop(configuration: Configuration) -> bool:
 
 
 def _disable_named_instances(resource: Resource) -> Resource:
-    """Let copies with names run only when every node knows that they have some."""
+    """Keep a clone with named instances stopped until all nodes support them."""
     if isinstance(resource, Clone) and resource.copies:
         return replace(resource, copies=(), maximum=0)
     return resource
@@ -73,7 +73,9 @@ def _map_primitives(
             return replace(resource, members=tuple(map(change, members)))
         case Clone(child=child, copies=copies):
             inner = _map_primitives(child, change)
-            assert isinstance(inner, Primitive | Group), "it stays what it is"
+            assert isinstance(inner, Primitive | Group), (
+                "mapping preserves the resource type"
+            )
             return replace(resource, child=inner, copies=tuple(map(change, copies)))
         case Bundle(child=child):
             return replace(resource, child=child and change(child))

@@ -1,7 +1,7 @@
-"""What a node may hold that must exist only once, and how it would let go.
+"""The exclusive resources that a node may be running, and their release bounds.
 
-Both sides of the lease inequality ask here: the node, for what its guard has to
-take away, and the coordinator, for how long that can take. They must agree.
+The node uses these functions to instruct its guard, and the coordinator uses them to
+decide how long a failover waits. Sharing them keeps both sides in agreement.
 """
 
 from clusterd.model.exclusive import is_unleased, release_in_force
@@ -18,9 +18,9 @@ from clusterd.state.replicated import Replicated
 
 
 def held_resources(state: Replicated, node: NodeName) -> dict[ResourceName, Release]:
-    """Return every exclusive primitive that may be active on `node`.
+    """Return every exclusive primitive that may be active on `node`, with its class.
 
-    One that was never looked for there counts: nobody can say that it is not.
+    This includes primitives that were never probed there.
     """
     member = state.member(node)
     if member is not None and member.is_witness:
@@ -36,7 +36,7 @@ def held_resources(state: Replicated, node: NodeName) -> dict[ResourceName, Rele
     for name in sorted(names):
         history = status.of(node, name)
         if history is not None and not may_be_active(history):
-            continue  # Most of all, and this is asked at every change.
+            continue  # The common case; this runs on every change.
         release = release_in_force(state.configuration, name, history)
         if release is not None:
             found[name] = release
@@ -44,7 +44,7 @@ def held_resources(state: Replicated, node: NodeName) -> dict[ResourceName, Rele
 
 
 def leased_resources(state: Replicated, node: NodeName) -> dict[ResourceName, Release]:
-    """Return those of `holdings` that end with the lease."""
+    """Return the held resources that stop when the lease ends."""
     configuration, status = state.configuration, state.status
     return {
         name: release
@@ -54,14 +54,14 @@ def leased_resources(state: Replicated, node: NodeName) -> dict[ResourceName, Re
 
 
 def unleased_resources(state: Replicated, node: NodeName) -> frozenset[ResourceName]:
-    """Return those of `holdings` that go on there whatever becomes of the lease."""
+    """Return the held resources that keep running without a lease."""
     return frozenset(
         held_resources(state, node).keys() - leased_resources(state, node).keys()
     )
 
 
 def guard_rules(state: Replicated, node: NodeName) -> dict[ResourceName, GuardRule]:
-    """Return what the guard of `node` does with each holding when the lease ends."""
+    """Return what the guard of `node` does with each resource when the lease ends."""
     configuration, status = state.configuration, state.status
     rules: dict[ResourceName, GuardRule] = {}
     for name, release in held_resources(state, node).items():
@@ -144,7 +144,7 @@ def release_bound(state: Replicated, member: Member, release: Release) -> float 
 
 
 def effective_watchdog(state: Replicated, member: Member) -> float:
-    """Return the timeout of a watchdog that ends all that `member` runs; 0: none."""
+    """Return the member's watchdog timeout if it covers all its resources, or 0."""
     if not member.watchdog or unleased_resources(state, member.name):
         return 0.0
     return member.watchdog

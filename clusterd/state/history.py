@@ -1,4 +1,4 @@
-"""The bounded ring of HistoryEntry: what users read later."""
+"""Append events to the bounded cluster history that `clusterctl history` shows."""
 
 from dataclasses import replace
 

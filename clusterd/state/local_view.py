@@ -1,4 +1,4 @@
-"""What only this node knows: beside the log, the present moment."""
+"""A node's local, unreplicated view: reachability, lease and link state."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -15,16 +15,16 @@ REMOVED_HINT = (
 
 
 def removed_text(node: NodeName) -> str:
-    """Return the sentence with which a removed node reports its removal."""
+    """Return the message with which a removed node reports its removal."""
     return f"this node ({node}) was removed from the cluster"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Link:
-    """One way from this node to a peer. `state`: `up`, `down` or `flapping`.
+    """One network link to a peer. `state` is `up`, `down` or `flapping`.
 
-    `rtt` in seconds, None before the first answer; `loss`: the part of the last
-    heartbeats that was not answered in time.
+    `rtt` is in seconds; None before the first response. `loss` is the fraction of
+    recent heartbeats that were not acknowledged in time.
     """
 
     peer: NodeName
@@ -37,14 +37,18 @@ class Link:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LocalView:
-    """One node's view of now. Ages in seconds, measured on its boot-time clock.
+    """What this node currently observes. Ages are seconds on its boot-time clock.
 
-    `freshness`: since it last heard a leader that a majority acknowledges (0 on
-    that leader itself); None: never. `heard`: since the last renewal of each
-    other member; absent: never. `enforcement` names who takes resources away
-    when the lease ends (`nft`, `kernel`, `guard`). `transition`: the plan being
-    carried out, as far as this node knows; empty: none. `timing`: the cluster's
-    profile, by its name in `safety.timing`.
+    `freshness`: the age of the last contact with a leader that has a majority; 0 on the
+    leader, None if there was none.
+
+    `heartbeat_ages`: the age of each other member's last renewal, if there was one.
+
+    `enforcement`: what stops resources when the lease ends (`nft`, `kernel`, `guard`).
+
+    `transition`: the transition in progress, as far as this node knows; empty if none.
+
+    `timing`: the name of the cluster's timing profile.
     """
 
     node: NodeName
@@ -56,7 +60,7 @@ class LocalView:
     is_releasing: bool = False
     """The lease has ended, and the exclusive resources are still being stopped."""
     unreleased: tuple[str, ...] = ()
-    """Resources that the guard failed to end after the lease."""
+    """Resources that the guard failed to stop after the lease ended."""
     enforcement: str = ""
     transition: str = ""
     version: str = ""
@@ -64,12 +68,12 @@ class LocalView:
     reachable_within: float = REACHABLE_WITHIN
     links: tuple[Link, ...] = ()
     dampened: tuple[AttributeChange, ...] = ()
-    """Attributes that this node was told and holds back until they rest."""
+    """Attribute changes that this node is delaying until their values are stable."""
     removal: str = ""
     """How this node knows that it was removed from the cluster; empty for a member."""
 
     def reaches(self, node: NodeName) -> bool:
-        """Tell whether `node` is this one or was heard lately."""
+        """Tell whether `node` is this node or has sent a heartbeat recently."""
         return (
             node == self.node
             or self.heartbeat_ages.get(node, self.reachable_within)
@@ -77,12 +81,12 @@ class LocalView:
         )
 
     def reachable_voters(self) -> tuple[NodeName, ...]:
-        """Return the voters this node can count on now, sorted."""
+        """Return the voters that this node can reach, sorted."""
         return tuple(sorted(each for each in self.voters if self.reaches(each)))
 
     @property
     def has_majority(self) -> bool:
-        """Tell whether a majority is there, if only to elect a coordinator first."""
+        """Tell whether a majority is reachable, even if no leader is elected yet."""
         if self.removal:
             return False
         return self.has_quorum or 2 * len(self.reachable_voters()) > len(self.voters)

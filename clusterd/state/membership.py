@@ -1,4 +1,4 @@
-"""Who belongs to the cluster, and who may run resources."""
+"""Apply the membership commands: bootstrap, join, admit, evict, release and remove."""
 
 from collections.abc import Iterable
 from dataclasses import replace
@@ -29,114 +29,13 @@ from clusterd.state.replicated import JoinToken, Replicated, voting
 from clusterd.state.reply import Accepted, Refusal, Refused, Reply
 
 _MAY_STILL_BE_UP = (Proof.LEASE, Proof.RELEASED)
-"""After these the machine may be on, with whatever needs no lease."""
-
-
-def _end_reboot_holds(state: Replicated, before: Member, boot: str) -> Replicated:
-    """End what was asked for until the machine is booted again, if it was."""
-    if machine_boot_id(before.boot) == machine_boot_id(boot):
-        return state
-    status, node = state.status, before.name
-    kept = tuple(e for e in status.holds if not (e.until_reboot and e.node == node))
-    return replace(state, status=replace(status, holds=kept))
-
-
-def _reset_node_history(
-    state: Replicated, before: Member, boot: str, *, clear_fail_counts: bool
-) -> Replicated:
-    """Forget what a node ran, for it is asked anew; its fail counts too if `fails`.
-
-    But as long as the machine is not booted again, what it ran may run on.
-    """
-    runs_on = machine_boot_id(before.boot) == machine_boot_id(boot)
-    left = [each for each in _histories_to_probe(state, before) if runs_on]
-    forgotten = _with_history(state, before, left)
-    if not clear_fail_counts:
-        return forgotten
-    status = forgotten.status
-    counts = tuple(each for each in status.fail_counts if each.node != before.name)
-    return replace(forgotten, status=replace(status, fail_counts=counts))
-
-
-def _drop_released_history(
-    state: Replicated, before: Member, proof: Proof
-) -> Replicated:
-    """Forget what a lost node ran, except what runs on without a lease."""
-    unleased = [
-        each
-        for each in _histories_to_probe(state, before)
-        if proof in _MAY_STILL_BE_UP
-        and each.started is not None
-        and not each.started.exclusive
-    ]
-    return _with_history(state, before, unleased)
-
-
-def _histories_to_probe(state: Replicated, member: Member) -> list[NodeHistory]:
-    """Return what is still known of a node's resources until it answers."""
-    known = (h for h in state.status.history.values() if h.node == member.name)
-    return [left for each in known if (left := reset_for_probe(each)) is not None]
-
-
-def _with_history(
-    state: Replicated, member: Member, histories: list[NodeHistory]
-) -> Replicated:
-    others = {k: h for k, h in state.status.history.items() if h.node != member.name}
-    own = {history_key(h.node, history_name(h.instance)): h for h in histories}
-    return replace(state, status=replace(state.status, history={**others, **own}))
-
-
-def set_vote(state: Replicated, command: SetVote) -> tuple[Replicated, Reply]:
-    """Give a member a vote, or take it; the leader then changes the electorate."""
-    member = state.member(command.node)
-    if member is None:
-        text = f'no node "{command.node}"'
-        return state, Refused(why=Refusal.UNKNOWN_NODE, text=text)
-    if member.is_witness and not command.has_vote:
-        text = f"{member.name} is a witness: it does nothing but vote"
-        return state, Refused(why=Refusal.NOT_SAFE, text=text)
-    changed = replace(member, has_vote=command.has_vote)
-    members = tuple(changed if each is member else each for each in state.members)
-    if member.has_vote and not command.has_vote:
-        refused = _check_remaining_voters(f"without the vote of {member.name}", members)
-        if refused is not None:
-            return state, refused
-    word = "votes" if command.has_vote else "does not vote any more"
-    event = entry(
-        "vote",
-        f"{member.name} {word}",
-        command.wall,
-        node=member.name,
-        author=command.author,
-    )
-    after = append_history(replace(state, members=members), event)
-    return after, Accepted(index=state.index)
-
-
-def _check_remaining_voters(without: str, members: Iterable[Member]) -> Refused | None:
-    """Refuse what would leave these members without a majority or a coordinator."""
-    voters = voting(members)
-    online = [each for each in voters if each.state is MemberState.ONLINE]
-    if 2 * len(online) > len(voters):
-        if any(not each.is_witness for each in online):
-            return None
-        return Refused(
-            why=Refusal.NOT_SAFE,
-            text=f"{without}, only witnesses would vote: nobody could coordinate",
-            hint="to give up the whole cluster: clusterctl cluster destroy",
-        )
-    return Refused(
-        why=Refusal.NOT_SAFE,
-        text=f"{without}, {len(online)} of {len(voters)} voters are online: no quorum",
-        hint="bring the others back first, or remove those that are gone for good",
-    )
-
+"""After these proofs the node may still be up and running unleased resources."""
 
 TOKENS_KEPT = 50
 
 
 def bootstrap(state: Replicated, command: Found) -> tuple[Replicated, Reply]:
-    """Begin a cluster with one member."""
+    """Create a cluster with one member."""
     member = Member(
         name=command.node,
         raft_id=command.raft_id,
@@ -152,7 +51,7 @@ def bootstrap(state: Replicated, command: Found) -> tuple[Replicated, Reply]:
     )
     event = entry(
         "founded",
-        f"cluster {command.cluster} begins on {command.node}",
+        f"cluster {command.cluster} created on {command.node}",
         command.wall,
         node=command.node,
     )
@@ -162,7 +61,7 @@ def bootstrap(state: Replicated, command: Found) -> tuple[Replicated, Reply]:
 
 
 def issue_token(state: Replicated, command: IssueToken) -> tuple[Replicated, Reply]:
-    """Remember the digest of a token; forget used and expired ones."""
+    """Store a join token's digest, and drop expired tokens."""
     live = [t for t in state.tokens if t.expires_wall > command.wall]
     token = JoinToken(digest=command.digest, expires_wall=command.expires_wall)
     changed = replace(state, tokens=(*live, token)[-TOKENS_KEPT:])
@@ -170,20 +69,20 @@ def issue_token(state: Replicated, command: IssueToken) -> tuple[Replicated, Rep
 
 
 def add_member(state: Replicated, command: AddMember) -> tuple[Replicated, Reply]:
-    """Let a machine in. Asked again by the same machine, answer the same."""
+    """Add a node. A retry by the same node gets the same reply."""
     token = next((t for t in state.tokens if t.digest == command.token_digest), None)
     known = state.member(command.node)
     if token is None or token.expires_wall < command.wall:
-        text = "this token is unknown or has expired"
+        text = "the join token is unknown or has expired"
         return state, _bad_token(text)
     if token.used_by and token.used_by != command.node:
-        return state, _bad_token(f"this token was used by {token.used_by}")
+        return state, _bad_token(f"the join token was already used by {token.used_by}")
     if known is not None:
         if token.used_by == command.node:
             return state, Accepted(index=state.index, detail=known.raft_id)
         return state, Refused(
             why=Refusal.NAME_TAKEN,
-            text=f'a node named "{command.node}" ({known.address}) is a member',
+            text=f'a node named "{command.node}" ({known.address}) is already a member',
             hint=f"choose another name, or clusterctl node remove {command.node}",
         )
     if state.format >= FORMAT_2 and command.version == LAST_FORMAT_1_VERSION:
@@ -227,7 +126,7 @@ def _add_new_member(
 
 
 def set_address(state: Replicated, command: SetAddress) -> tuple[Replicated, Reply]:
-    """Let the others reach a member elsewhere: it listens there as it learns this."""
+    """Change a member's address; the member listens there once it applies this."""
     member = state.member(command.node)
     if member is None:
         text = f'no node "{command.node}"'
@@ -235,7 +134,7 @@ def set_address(state: Replicated, command: SetAddress) -> tuple[Replicated, Rep
     changed = _with_member(state, replace(member, address=command.address))
     event = entry(
         "address",
-        f"{command.node} is reached at {command.address}",
+        f"address of {command.node} changed to {command.address}",
         command.wall,
         node=command.node,
         author=command.author,
@@ -244,7 +143,7 @@ def set_address(state: Replicated, command: SetAddress) -> tuple[Replicated, Rep
 
 
 def remove_member(state: Replicated, command: RemoveMember) -> tuple[Replicated, Reply]:
-    """Let a machine go, with everything that was known of it."""
+    """Remove a member with its history, holds, moves and attributes."""
     member = state.member(command.node)
     if member is None:
         text = f'no node "{command.node}"'
@@ -270,7 +169,7 @@ def remove_member(state: Replicated, command: RemoveMember) -> tuple[Replicated,
     changed = drop_node_attributes(changed, command.node, permanent=True)
     event = entry(
         "left",
-        f"{command.node} left",
+        f"{command.node} left the cluster",
         command.wall,
         node=command.node,
         author=command.author,
@@ -281,19 +180,19 @@ def remove_member(state: Replicated, command: RemoveMember) -> tuple[Replicated,
 def _check_removable(
     state: Replicated, member: Member, kept: tuple[Member, ...]
 ) -> Refused | None:
-    """Refuse to let go a node that holds something, or without which nobody decides."""
+    """Refuse to remove a node that may run resources or is needed for quorum."""
     held = sorted(held_resources(state, member.name))
     if held:
         return Refused(
             why=Refusal.NOT_SAFE,
-            text=f"{member.name} may run {', '.join(held)}",
+            text=f"{member.name} may still be running {', '.join(held)}",
             hint=f"on {member.name}: clusterctl cluster leave",
         )
     return _check_remaining_voters(f"without {member.name}", kept)
 
 
 def admit(state: Replicated, command: Admit) -> tuple[Replicated, Reply]:
-    """Open a new session; what the node ran before must be probed again."""
+    """Open a new session; the node's resources must be probed again."""
     member = state.member(command.node)
     if member is None or (member.state is MemberState.LOST and not command.resumes):
         return state, Refused(
@@ -332,10 +231,10 @@ def admit(state: Replicated, command: Admit) -> tuple[Replicated, Reply]:
 def _readmit_online(
     state: Replicated, member: Member, command: Admit
 ) -> tuple[Replicated, Reply]:
-    """Forget what a node ran whose runner began anew: it must be probed.
+    """Reset the history of an online node whose runner restarted, to probe it.
 
-    Its session goes on. Nobody was told that it let go of anything, and if it was
-    the runner alone that died, its guard still holds what it held.
+    The session continues: nothing was reported as released, and if only the runner
+    died, the guard still protects the node's resources.
     """
     accepted = Accepted(index=state.index, detail=member.session)
     updated = replace(
@@ -347,13 +246,13 @@ def _readmit_online(
     state = _with_member(state, updated)
     if member.boot == command.boot:
         return state, accepted
-    # A machine that was booted finds nothing running: no failure of a resource.
+    # After a reboot nothing is running, which is not a resource failure.
     changed = _reset_node_history(state, member, command.boot, clear_fail_counts=True)
     changed = _end_reboot_holds(changed, member, command.boot)
     changed = drop_node_attributes(changed, member.name)
     event = entry(
         "runner-anew",
-        f"the runner of {member.name} began anew",
+        f"the runner on {member.name} restarted",
         command.wall,
         node=member.name,
     )
@@ -363,7 +262,7 @@ def _readmit_online(
 def _in_session(
     state: Replicated, command: Evict | Clear | Release, wanted: MemberState
 ) -> Member | None:
-    """Return the member a command is about, if that session of it is as `wanted`."""
+    """Return the command's member if its session matches and is in state `wanted`."""
     member = state.member(command.node)
     if member is None or member.state is not wanted:
         return None
@@ -396,7 +295,7 @@ def evict(state: Replicated, command: Evict) -> tuple[Replicated, Reply]:
 
 
 def clear(state: Replicated, command: Clear) -> tuple[Replicated, Reply]:
-    """Note that a lost node holds nothing of one class any more."""
+    """Record that a lost node has released the resources of one class."""
     member = _in_session(state, command, MemberState.LOST)
     if member is None:
         text = f"{command.node} is not lost"
@@ -406,7 +305,7 @@ def clear(state: Replicated, command: Clear) -> tuple[Replicated, Reply]:
     cleared = replace(member, cleared=(*member.cleared, command.release))
     event = entry(
         "node-cleared",
-        f"{member.name} holds nothing of class {command.release.value} any more",
+        f"{member.name} has released its resources of class {command.release.value}",
         command.wall,
         node=member.name,
         cause="its lease ran out",
@@ -417,7 +316,7 @@ def clear(state: Replicated, command: Clear) -> tuple[Replicated, Reply]:
 
 
 def release(state: Replicated, command: Release) -> tuple[Replicated, Reply]:
-    """Note that a lost node certainly holds nothing exclusive: it is offline."""
+    """Record that a lost node has released all exclusive resources: it is offline."""
     member = _in_session(state, command, MemberState.LOST)
     if member is None:
         text = f"{command.node} is not lost"
@@ -435,7 +334,7 @@ def release(state: Replicated, command: Release) -> tuple[Replicated, Reply]:
         changed = _confirm_pending_fencings(changed, command)
     event = entry(
         "node-released",
-        f"{member.name} holds nothing any more ({_describe_proof(command.proof)})",
+        f"{member.name} has released its resources ({_describe_proof(command.proof)})",
         command.wall,
         node=member.name,
         author=command.author,
@@ -445,7 +344,7 @@ def release(state: Replicated, command: Release) -> tuple[Replicated, Reply]:
 
 
 def _confirm_pending_fencings(state: Replicated, command: Release) -> Replicated:
-    """End the fencings of a node that a person says is off."""
+    """Complete the pending fencings of a node that an operator confirmed as off."""
     fencings = tuple(
         replace(
             each,
@@ -461,11 +360,11 @@ def _confirm_pending_fencings(state: Replicated, command: Release) -> Replicated
 
 
 def take_over(state: Replicated, command: TakeOver) -> tuple[Replicated, Reply]:
-    """Note who coordinates from now on."""
+    """Record the new coordinator."""
     changed = replace(state, coordinator=command.node, term=command.term)
     event = entry(
         "coordinator",
-        f"{command.node} coordinates (term {command.term})",
+        f"{command.node} is now the coordinator (term {command.term})",
         command.wall,
         node=command.node,
     )
@@ -475,9 +374,9 @@ def take_over(state: Replicated, command: TakeOver) -> tuple[Replicated, Reply]:
 def _describe_proof(proof: Proof) -> str:
     match proof:
         case Proof.LEASE:
-            return "its lease ran out"
+            return "its lease expired"
         case Proof.RELEASED:
-            return "it said so"
+            return "reported by the node"
         case Proof.FENCED:
             return "it was fenced"
         case Proof.CONFIRMED:
@@ -488,10 +387,111 @@ def _bad_token(text: str) -> Refused:
     return Refused(
         why=Refusal.BAD_TOKEN,
         text=text,
-        hint="make a new one on a member: clusterctl cluster token",
+        hint="create a new token on a member: clusterctl cluster token",
     )
 
 
 def _with_member(state: Replicated, member: Member) -> Replicated:
     members = tuple(member if m.name == member.name else m for m in state.members)
     return replace(state, members=members)
+
+
+def _end_reboot_holds(state: Replicated, before: Member, boot: str) -> Replicated:
+    """Clear the node's until-reboot holds if it has rebooted."""
+    if machine_boot_id(before.boot) == machine_boot_id(boot):
+        return state
+    status, node = state.status, before.name
+    kept = tuple(e for e in status.holds if not (e.until_reboot and e.node == node))
+    return replace(state, status=replace(status, holds=kept))
+
+
+def _reset_node_history(
+    state: Replicated, before: Member, boot: str, *, clear_fail_counts: bool
+) -> Replicated:
+    """Reset a node's operation history so that it is probed again.
+
+    Unless the node has rebooted, its resources may still be running, so their start
+    operations are kept.
+    """
+    runs_on = machine_boot_id(before.boot) == machine_boot_id(boot)
+    left = [each for each in _histories_to_probe(state, before) if runs_on]
+    forgotten = _with_history(state, before, left)
+    if not clear_fail_counts:
+        return forgotten
+    status = forgotten.status
+    counts = tuple(each for each in status.fail_counts if each.node != before.name)
+    return replace(forgotten, status=replace(status, fail_counts=counts))
+
+
+def _drop_released_history(
+    state: Replicated, before: Member, proof: Proof
+) -> Replicated:
+    """Drop a released node's history, except for resources that need no lease."""
+    unleased = [
+        each
+        for each in _histories_to_probe(state, before)
+        if proof in _MAY_STILL_BE_UP
+        and each.started is not None
+        and not each.started.exclusive
+    ]
+    return _with_history(state, before, unleased)
+
+
+def _histories_to_probe(state: Replicated, member: Member) -> list[NodeHistory]:
+    """Return what is kept of a node's histories until it has been probed."""
+    known = (h for h in state.status.history.values() if h.node == member.name)
+    return [left for each in known if (left := reset_for_probe(each)) is not None]
+
+
+def _with_history(
+    state: Replicated, member: Member, histories: list[NodeHistory]
+) -> Replicated:
+    others = {k: h for k, h in state.status.history.items() if h.node != member.name}
+    own = {history_key(h.node, history_name(h.instance)): h for h in histories}
+    return replace(state, status=replace(state.status, history={**others, **own}))
+
+
+def set_vote(state: Replicated, command: SetVote) -> tuple[Replicated, Reply]:
+    """Grant or revoke a member's vote; the leader then changes the Raft voters."""
+    member = state.member(command.node)
+    if member is None:
+        text = f'no node "{command.node}"'
+        return state, Refused(why=Refusal.UNKNOWN_NODE, text=text)
+    if member.is_witness and not command.has_vote:
+        text = f"{member.name} is a witness, so its vote cannot be removed"
+        return state, Refused(why=Refusal.NOT_SAFE, text=text)
+    changed = replace(member, has_vote=command.has_vote)
+    members = tuple(changed if each is member else each for each in state.members)
+    if member.has_vote and not command.has_vote:
+        refused = _check_remaining_voters(f"without the vote of {member.name}", members)
+        if refused is not None:
+            return state, refused
+    word = "is now a voter" if command.has_vote else "is no longer a voter"
+    event = entry(
+        "vote",
+        f"{member.name} {word}",
+        command.wall,
+        node=member.name,
+        author=command.author,
+    )
+    after = append_history(replace(state, members=members), event)
+    return after, Accepted(index=state.index)
+
+
+def _check_remaining_voters(without: str, members: Iterable[Member]) -> Refused | None:
+    """Refuse a change that would leave no quorum or no possible coordinator."""
+    voters = voting(members)
+    online = [each for each in voters if each.state is MemberState.ONLINE]
+    if 2 * len(online) > len(voters):
+        if any(not each.is_witness for each in online):
+            return None
+        return Refused(
+            why=Refusal.NOT_SAFE,
+            text=f"{without}, only witnesses would vote, and they cannot coordinate",
+            hint="to delete the whole cluster: clusterctl cluster destroy",
+        )
+    return Refused(
+        why=Refusal.NOT_SAFE,
+        text=f"{without}, {len(online)} of {len(voters)} voters are online: no quorum",
+        hint="bring the other voters back first, or remove permanently lost nodes",
+    )

@@ -1,4 +1,4 @@
-"""How much depends on each node: who is to live if only one can."""
+"""Node priorities, which decide the survivor of a fencing race."""
 
 from clusterd.model.names import NodeName
 from clusterd.state.activity import is_active, is_promoted
@@ -6,16 +6,16 @@ from clusterd.state.replicated import Replicated
 
 
 def node_priorities(state: Replicated) -> dict[NodeName, int]:
-    """Return the sum of the priorities of what is active on each node.
+    """Return the sum of the priorities of the active resources on each node.
 
-    What is promoted counts one more. Source: Pacemaker, priority-fencing-delay.
+    A promoted instance adds one, as with Pacemaker's `priority-fencing-delay`.
     """
     sums = dict.fromkeys((each.name for each in state.members), 0)
     for primitive in state.configuration.primitives():
         top = state.configuration.top_of(primitive.name) or primitive
         priority = primitive.meta.priority or top.meta.priority or 0
         if primitive.agent.is_fence:
-            continue  # There it is the order in which devices are tried.
+            continue  # A device's priority is the order in which it is tried.
         for node in sums:
             history = state.status.of(node, primitive.name)
             if is_active(history):

@@ -1,8 +1,8 @@
-"""Telling nodes what to do, and the last check of at-most-one.
+"""Apply `Intend`: dispatch operations after a final safety check.
 
-The check does not trust the plan: it looks only at what is committed. Whatever a
-stale or mistaken coordinator proposes, an exclusive resource is not started
-while it may be active anywhere else.
+The check uses only committed state and does not trust the plan. Whatever a stale or
+faulty coordinator proposes, an exclusive resource is not started while it may be active
+on another node.
 """
 
 from dataclasses import replace
@@ -33,9 +33,9 @@ _STARTS = frozenset({"start", "migrate_from"})
 
 
 def intend(state: Replicated, command: Intend) -> tuple[Replicated, Reply]:
-    """Note the operations that may go ahead; drop the others.
+    """Record the safe operations as pending, and drop the others.
 
-    The reply's `detail` is the number of operations that go ahead.
+    The reply's `detail` is the number of accepted operations.
     """
     admitted = 0
     for each in command.cancels:
@@ -54,7 +54,7 @@ def intend(state: Replicated, command: Intend) -> tuple[Replicated, Reply]:
 
 
 def rejection_reason(state: Replicated, operation: Operation) -> str | None:
-    """Return why this operation must not go ahead, or None if it may."""
+    """Return why an operation must be dropped, or None if it is safe."""
     member = state.member(operation.node)
     if member is None or member.state is not MemberState.ONLINE:
         return f"{operation.node} is not online"
@@ -63,14 +63,14 @@ def rejection_reason(state: Replicated, operation: Operation) -> str | None:
     name = history_name(operation.instance)
     history = state.status.of(operation.node, name)
     if history is not None and _is_already_pending(history, operation):
-        return "it was ordered already"
+        return "it is already pending, or another change is"
     if operation.operation not in (*_STARTS, "promote"):
         return None
     return _check_exclusive(state, operation)
 
 
 def _check_exclusive(state: Replicated, operation: Operation) -> str | None:
-    """Return why there would be one too many, or None."""
+    """Return why the operation could run or promote the resource twice, or None."""
     name = history_name(operation.instance)
     if release_of(state.configuration, name) is None:
         return None
@@ -88,11 +88,11 @@ def _check_exclusive(state: Replicated, operation: Operation) -> str | None:
 def _check_promoted_max(
     state: Replicated, clone: Clone, operation: Operation
 ) -> str | None:
-    """Return why a copy must not be promoted: others may be, as many as allowed."""
+    """Return why a promotion could exceed `promoted-max`, or None."""
     name = history_name(operation.instance)
     others = [
         *promoted_elsewhere(state, name, operation.node),
-        # Of copies with names another one may be promoted on the same node.
+        # Another named instance may be promoted on the same node.
         *(
             node
             for each in clone.copies
@@ -109,7 +109,7 @@ def _check_promoted_max(
 def _is_already_pending(history: NodeHistory, operation: Operation) -> bool:
     if any(p.operation_id == operation.operation_id for p in history.pending):
         return True
-    # One change at a time: a plan made before the pending one was ordered.
+    # One change at a time: this plan predates the pending change.
     return operation.operation in CHANGES and any(
         p.operation in CHANGES for p in history.pending
     )
@@ -136,7 +136,7 @@ def _add_pending(state: Replicated, operation: Operation) -> Replicated:
             protection=after_dispatch(state, old.protection, operation),
         )
         if operation.operation in CHANGES:
-            # The executor ends its recurring operations before any change.
+            # The executor cancels recurring operations before any change.
             new = replace(new, recurring={}, monitors={})
     return _with_history(state, new)
 

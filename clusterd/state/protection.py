@@ -1,4 +1,4 @@
-"""Transitions of the `Protection` record of an exclusive resource on a node.
+"""Maintain the release protection record of each exclusive resource on a node.
 
 A start or probe opens it, the result brings the evidence, and a stop removes it. When
 its class, its stop timeouts or its maintenance changes, the coordinator orders a probe
@@ -37,7 +37,7 @@ _START_ONLY_META = (
 def after_dispatch(
     state: Replicated, old: Protection | None, operation: Operation
 ) -> Protection | None:
-    """Return the record once `operation` is ordered."""
+    """Return the record after `operation` has been dispatched."""
     if state.format < FORMAT_2 or not operation.finds_evidence:
         return old
     if not operation.exclusive:
@@ -63,7 +63,7 @@ def after_dispatch(
 
 
 def after_result(history: NodeHistory, result: OperationResult) -> Protection | None:
-    """Return the record of `history`, which has just taken in `result`."""
+    """Return the record of `history`, to which `result` has just been applied."""
     old = history.protection
     if old is None or not may_be_active(history):
         return None

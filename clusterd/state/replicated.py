@@ -1,4 +1,4 @@
-"""The root of everything the log holds. A value: every change makes a new one."""
+"""`Replicated`, the immutable root of the replicated state."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -16,7 +16,7 @@ from clusterd.state.reply import Answered
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ConfigVersion:
-    """One configuration that was in force, with its author."""
+    """One version of the configuration, with its author."""
 
     version: int
     text: str
@@ -27,7 +27,7 @@ class ConfigVersion:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JoinToken:
-    """A secret (as SHA-256) that admits one machine, once, until it expires."""
+    """The SHA-256 of a single-use join token, and its expiry time."""
 
     digest: str
     expires_wall: float
@@ -36,7 +36,7 @@ class JoinToken:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Replicated:
-    """Everything committed up to and including `index`."""
+    """The replicated state after applying the log up to and including `index`."""
 
     index: int = 0
     cluster: str = ""
@@ -50,23 +50,23 @@ class Replicated:
     status: Status = Status()  # noqa: RUF009  # Frozen.
     tokens: tuple[JoinToken, ...] = ()
     users: tuple[User, ...] = ()
-    """Who may ask from elsewhere, by name."""
+    """The remote API users, sorted by name."""
     history: tuple[HistoryEntry, ...] = ()
     """The newest last; at most HISTORY_KEPT."""
     fencings: tuple[Fencing, ...] = ()
-    """The newest last; at most FENCINGS_KEPT that have ended."""
+    """The newest last; at most FENCINGS_KEPT completed ones."""
     format: int = 0
-    """What the log may hold; see `state.formats`."""
+    """The log format version; see `state.formats`."""
     done: tuple[Answered, ...] = ()
-    """Requests applied lately: proposing one again does nothing, and tells the same."""
+    """Replies to recent requests, so that a retry is not applied twice."""
     named: tuple[Answered, ...] = ()
-    """The same of those that people named: they ask again after minutes."""
+    """The same for user-supplied request ids, which may be retried minutes later."""
     destroyed_by: str = ""
     """Who destroyed the cluster (format 2). Once set, every command is refused."""
 
     @property
     def version(self) -> int:
-        """The number of the configuration in force; 0 before the first."""
+        """The active configuration version; 0 before the first."""
         return self.versions[-1].version if self.versions else 0
 
     @property
@@ -76,9 +76,9 @@ class Replicated:
 
     @property
     def can_lose_one(self) -> bool:
-        """Tell whether the others can go on without one more that is online.
+        """Tell whether the cluster can continue after losing one more online node.
 
-        Of two nodes, the one that had the other fenced goes on alone.
+        With two nodes it can: the one that fences its peer continues alone.
         """
         there = [e for e in self.members if e.state is not MemberState.PENDING]
         voters = voting(self.members)
@@ -90,11 +90,11 @@ class Replicated:
         return next((each for each in self.members if each.name == name), None)
 
     def user(self, fingerprint: str) -> User | None:
-        """Return whoever shows the certificate with this SHA-256, or None."""
+        """Return the user whose certificate has this SHA-256, or None."""
         return next((u for u in self.users if u.fingerprint == fingerprint), None)
 
     def fencing_of(self, node: NodeName) -> Fencing | None:
-        """Return the fencing under way that takes from `node` what it runs, or None."""
+        """Return the pending `off` or `reboot` fencing of `node`, or None."""
         return next(
             (
                 e
@@ -105,7 +105,7 @@ class Replicated:
         )
 
     def view(self, *, has_quorum: bool, now_wall: float) -> ClusterState:
-        """Return what the policy may look at."""
+        """Return the planner's input."""
         return ClusterState(
             index=self.index,
             configuration=self.configuration,
@@ -119,7 +119,7 @@ class Replicated:
 
 
 def voting(members: Iterable[Member]) -> tuple[Member, ...]:
-    """Return those whose votes count: one that was never online has none yet."""
+    """Return the voters. A member that has never been online does not vote yet."""
     return tuple(
         each
         for each in members

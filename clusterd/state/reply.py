@@ -1,4 +1,4 @@
-"""What applying a command answers to whoever asked for it."""
+"""The replies to log commands: accepted or refused."""
 
 from dataclasses import dataclass
 from enum import Enum
@@ -6,7 +6,7 @@ from typing import TypeAlias
 
 
 class Refusal(Enum):
-    """Why a command was not carried out; the value is the error code for users."""
+    """The reason for refusing a command; the value is the user-facing error code."""
 
     CONFLICT = "E-CONFLICT"
     UNKNOWN_NODE = "E-UNKNOWN-NODE"
@@ -24,10 +24,10 @@ class Refusal(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Accepted:
-    """Done, at this index of the log.
+    """The command was applied at this log index.
 
-    `detail` is a number the command made up (the new configuration's version,
-    the new member's raft id).
+    `detail` depends on the command, for example the new configuration version or the
+    new member's Raft id.
     """
 
     index: int
@@ -36,7 +36,7 @@ class Accepted:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Refused:
-    """Not done, and nothing changed."""
+    """The command was rejected and changed nothing."""
 
     why: Refusal
     text: str
@@ -48,7 +48,7 @@ Reply: TypeAlias = Accepted | Refused
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Answered:
-    """What a request was told: whoever asks again is told the same."""
+    """The cached reply to a request, returned again on a retry."""
 
     request: str
     reply: Reply

@@ -1,4 +1,4 @@
-"""What is known of one primitive on one node, and what was wanted of it."""
+"""The observed state of a primitive on a node, and the desired state of a resource."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -22,35 +22,6 @@ from clusterd.model.result import ExitCode, OperationResult
 from clusterd.model.status import Hold, HoldKind, NodeHistory
 from clusterd.state.replicated import Replicated
 
-
-def _missing_ticket(names: frozenset[ResourceName], state: Replicated) -> str:
-    """Return a ticket that one of these needs and this site has not; empty: none.
-
-    A ticket for the promoted role alone lets the copies run.
-    """
-    attributes = state.status.attributes
-    tickets = [each for each in attributes if each.kind is AttributeKind.TICKET]
-    granted = {each.name for each in tickets if each.value != "standby"}
-    return next(
-        (
-            each.ticket
-            for each in state.configuration.constraints
-            if isinstance(each, Ticket)
-            and each.role is None
-            and each.ticket not in granted
-            and names & _dependents(each, state)
-        ),
-        "",
-    )
-
-
-def _dependents(constraint: Ticket, state: Replicated) -> set[str]:
-    members = {each for one in constraint.sets for each in one.members}
-    named = members | {constraint.resource or ""}
-    tagged = (each.members for each in state.configuration.tags if each.name in named)
-    return {*named, *(each for tag in tagged for each in tag)}
-
-
 _ACTIVE_CODES = frozenset(
     {
         ExitCode.SUCCESS,
@@ -64,7 +35,7 @@ _DEACTIVATING = frozenset({"stop", "migrate_to"})
 
 
 class Presence(Enum):
-    """How a primitive is present on a node."""
+    """The state of a primitive on one node."""
 
     ACTIVE = "active"
     INACTIVE = "inactive"
@@ -72,13 +43,13 @@ class Presence(Enum):
     STOPPING = "stopping"
     FAILED = "failed"
     BLOCKED = "blocked"
-    """Its stop failed: it may be active, and nobody dares to start it elsewhere."""
+    """Its stop failed: it may be active, so it is not started elsewhere."""
     UNKNOWN = "unknown"
-    """It was active when the node was lost, and nothing proves that it is gone."""
+    """It was active when the node was lost, and its release is not yet proven."""
 
 
 def presence(history: NodeHistory | None, member: Member) -> Presence:
-    """Tell how the primitive of `history` is present on `member`."""
+    """Return the state of the primitive of `history` on `member`."""
     if history is None or member.state in (MemberState.OFFLINE, MemberState.PENDING):
         return Presence.INACTIVE
     settled = _settled(history)
@@ -101,28 +72,28 @@ def _settled(history: NodeHistory) -> Presence:
     if last is None or last.operation == "stop":
         return Presence.INACTIVE
     if last.operation == "migrate_to":
-        return Presence.STOPPING  # What is left behind is stopped next.
+        return Presence.STOPPING  # The source is stopped next.
     return Presence.ACTIVE if last.code in _ACTIVE_CODES else Presence.INACTIVE
 
 
 def active_since(history: NodeHistory | None) -> float | None:
-    """Return when (wall) the primitive was started or found running there."""
+    """Return the Unix time at which the primitive was started or found running."""
     result: OperationResult | None = history.last_start if history else None
     return result.finished_wall if result else None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DesiredState:
-    """What holds for one top-level resource after inheritance."""
+    """The effective target role and management state of a top-level resource."""
 
     why_stopped: str
-    """Why an administrator wants it stopped; empty: nobody does."""
+    """Why it should be stopped; empty if it should run."""
     is_managed: bool
     why_unmanaged: str
 
 
 def desired_state(resource: Resource, replicated: Replicated) -> DesiredState:
-    """Work out what is wanted of a top-level resource."""
+    """Return the desired state of a top-level resource."""
     configuration = replicated.configuration
     chain = [resource.meta, configuration.resource_defaults]
     why = _why_unmanaged(names_within(resource), chain, replicated)
@@ -143,12 +114,12 @@ def is_managed(top: Resource, name: ResourceName, replicated: Replicated) -> boo
 
 def _why_stopped(resource: Resource, chain: list[Meta], replicated: Replicated) -> str:
     if replicated.configuration.properties.stop_all:
-        return "all are stopped: clusterctl cluster start"
+        return "the cluster is stopped: clusterctl cluster start"
     role = next((each.target_role for each in chain if each.target_role), None)
     if role is Role.STOPPED:
         return "disabled (target role stopped)"
     ticket = _missing_ticket(names_within(resource), replicated)
-    return f"this site has no ticket {ticket}" if ticket else ""
+    return f"ticket {ticket} is not granted" if ticket else ""
 
 
 def _why_unmanaged(
@@ -172,7 +143,7 @@ def _why_unmanaged(
 
 
 def attribution(hold: Hold) -> str:
-    """Return ` by alice "why"` as far as it is known."""
+    """Return ` by alice "message"`, omitting the parts that are unknown."""
     author = f" by {hold.author}" if hold.author else ""
     message = f' "{hold.message}"' if hold.message else ""
     return f"{author}{message}"
@@ -194,7 +165,7 @@ def names_within(resource: Resource) -> frozenset[ResourceName]:
 
 
 def parts_of(resource: ResourceName, state: Replicated) -> frozenset[ResourceName]:
-    """Return the primitives that a resource is or consists of; none: there is none."""
+    """Return the primitives of a resource; empty if it does not exist."""
     top = state.configuration.top_of(resource)
     parts = frozenset(each.name for each in primitives_of(top)) if top else frozenset()
     return parts & {resource} or parts
@@ -208,14 +179,14 @@ def all_names(replicated: Replicated) -> Iterator[ResourceName]:
 
 
 def in_standby(node: NodeName, replicated: Replicated) -> bool:
-    """Tell whether `node` shall not run resources (by a hold or configured)."""
+    """Tell whether `node` is in standby, by a hold or by configuration."""
     return _has_hold(node, HoldKind.STANDBY, replicated) or any(
         each.standby for each in replicated.configuration.nodes if each.name == node
     )
 
 
 def in_maintenance(node: NodeName, replicated: Replicated) -> bool:
-    """Tell whether the cluster keeps its hands off everything on `node`."""
+    """Tell whether `node` is in maintenance, by a hold or by configuration."""
     return _has_hold(node, HoldKind.MAINTENANCE, replicated) or any(
         each.maintenance for each in replicated.configuration.nodes if each.name == node
     )
@@ -224,3 +195,31 @@ def in_maintenance(node: NodeName, replicated: Replicated) -> bool:
 def _has_hold(node: NodeName, kind: HoldKind, replicated: Replicated) -> bool:
     holds = replicated.status.holds
     return any(each.kind is kind and each.node == node for each in holds)
+
+
+def _missing_ticket(names: frozenset[ResourceName], state: Replicated) -> str:
+    """Return a ticket that these resources need and that is not granted, or "".
+
+    A ticket for the promoted role alone does not stop the instances.
+    """
+    attributes = state.status.attributes
+    tickets = [each for each in attributes if each.kind is AttributeKind.TICKET]
+    granted = {each.name for each in tickets if each.value != "standby"}
+    return next(
+        (
+            each.ticket
+            for each in state.configuration.constraints
+            if isinstance(each, Ticket)
+            and each.role is None
+            and each.ticket not in granted
+            and names & _dependents(each, state)
+        ),
+        "",
+    )
+
+
+def _dependents(constraint: Ticket, state: Replicated) -> set[str]:
+    members = {each for one in constraint.sets for each in one.members}
+    named = members | {constraint.resource or ""}
+    tagged = (each.members for each in state.configuration.tags if each.name in named)
+    return {*named, *(each for tag in tagged for each in tag)}

@@ -1,8 +1,8 @@
-"""A restart that was asked for: an action that leaves nothing behind.
+"""Apply `Restart`: request a restart or reload by invalidating the parameter digest.
 
-What runs counts as started with other parameters than today's, so the scheduler stops
-and starts it in one transition, with what depends on it, in the right order. The next
-start ends that; if whoever asked is gone meanwhile, it is finished all the same.
+The running resource then appears to have outdated parameters, so the scheduler restarts
+it and its dependents in one transition. The next start records a fresh digest. The
+restart therefore completes even if the client disconnects.
 """
 
 from dataclasses import replace
@@ -19,7 +19,7 @@ from clusterd.state.resource_state import parts_of
 
 
 def restart(state: Replicated, command: Restart) -> tuple[Replicated, Reply]:
-    """Let the primitives of a resource start again where they run."""
+    """Mark the active primitives of a resource for a restart or reload."""
     names = parts_of(command.resource, state)
     if not names:
         text = f'no resource "{command.resource}"'
@@ -48,16 +48,16 @@ def restart(state: Replicated, command: Restart) -> tuple[Replicated, Reply]:
 
 
 def can_reload(history: NodeHistory) -> bool:
-    """Tell whether the agent that runs there can take parameters over.
+    """Tell whether the running resource's agent supports reload.
 
-    The digest then has a second half: of the parameters that need a restart.
+    If it does, the digest has a second half that covers the non-reloadable parameters.
     """
     start = history.last_start
     return start is not None and "/" in start.digest
 
 
 def _mark_outdated(history: NodeHistory, *, is_reload: bool) -> NodeHistory:
-    """Forget with which parameters it runs; that it runs stays known."""
+    """Invalidate the recorded digests; the resource still counts as running."""
     if is_reload and not can_reload(history):
         return history
     return replace(

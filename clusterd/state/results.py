@@ -1,4 +1,4 @@
-"""What nodes answered: results, failures and their counts."""
+"""Apply operation results, cleanups and failure expiry, and maintain fail counts."""
 
 from dataclasses import replace
 
@@ -19,17 +19,17 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 
 NOTICED = "noticed"
-"""What the executor adds to the id of a start whose process it saw exit."""
+"""The id suffix of a monitor that the executor ran because of an event."""
 
 NOTIFY = "notify"
-"""The action that only tells an agent something."""
+"""The clone notification action, whose result never changes the state."""
 _CANNOT_PROBE = (ExitCode.NOT_INSTALLED, ExitCode.BAD_ARGUMENTS)
 _SETS_PARAMETERS = frozenset({"start", "migrate_from", "monitor"})
-"""After these it is known with which parameters it runs."""
+"""Operations whose result establishes the parameters in use."""
 
 
 def record(state: Replicated, command: Record) -> tuple[Replicated, Reply]:
-    """Take in results; those nobody waits for (any more) are ignored."""
+    """Apply results, ignoring those that are not awaited."""
     taken = 0
     for result in command.results:
         history = state.status.of(result.node, history_name(result.instance))
@@ -41,7 +41,7 @@ def record(state: Replicated, command: Record) -> tuple[Replicated, Reply]:
 
 
 def clean_up(state: Replicated, command: CleanUp) -> tuple[Replicated, Reply]:
-    """Forget failures, and histories without anything pending: probe again."""
+    """Clear failures, and have inactive resources probed again."""
     status = state.status
     names = _names(state, command.resource)
 
@@ -51,7 +51,7 @@ def clean_up(state: Replicated, command: CleanUp) -> tuple[Replicated, Reply]:
 
     counts = tuple(c for c in status.fail_counts if not concerned(c.node, c.instance))
     online = {m.name for m in state.members if m.state is MemberState.ONLINE}
-    # What a lost node may still run is all that is known of it: it stays.
+    # A lost node's history is kept: it is the only record of what may run there.
     history = {
         key: _cleaned(each, state)
         if each.node in online and concerned(each.node, each.instance)
@@ -95,13 +95,12 @@ def forget(state: Replicated, command: Forget) -> tuple[Replicated, Reply]:
 def _is_awaited(history: NodeHistory, result: OperationResult) -> bool:
     is_ordered = any(p.operation_id == result.operation_id for p in history.pending)
     if history.failure is not None and history.failure.operation == "stop":
-        # What a monitor says late would take the place of that, and end the block.
+        # A late monitor result must not replace the failed stop and unblock it.
         return is_ordered
     if result.interval:
         key = monitor_key(result.operation, result.interval)
         known = history.recurring.get(key)
-        # A node reports until it sees its result committed: the same one again
-        # must not be counted again.
+        # A node resends a result until it is committed; do not count it twice.
         return (
             known is not None
             and known.operation_id == result.operation_id
@@ -111,10 +110,10 @@ def _is_awaited(history: NodeHistory, result: OperationResult) -> bool:
 
 
 def _is_event(history: NodeHistory, result: OperationResult) -> bool:
-    """Tell whether an event found out that what runs there has failed (D7).
+    """Tell whether an event-triggered monitor found the resource failed.
 
-    The executor answers in the name of the start for resources without a
-    recurring monitor.
+    For a resource without a recurring monitor, the executor reports this under the id
+    of the start.
     """
     start = history.last_start
     begun, _, suffix = result.operation_id.partition("@")
@@ -146,7 +145,7 @@ def _apply_result(
 
 
 def _is_same_failure(history: NodeHistory, result: OperationResult) -> bool:
-    """Tell whether a monitor only says again what is being recovered from."""
+    """Tell whether a monitor repeats the failure that is being recovered."""
     known = history.failure
     return (
         bool(result.interval)
@@ -157,10 +156,10 @@ def _is_same_failure(history: NodeHistory, result: OperationResult) -> bool:
 
 
 def _counts_as_failure(result: OperationResult) -> bool:
-    """Tell whether the resource failed, and not the node that ran it."""
+    """Tell whether a result increments the fail count; a lost result does not."""
     is_lost = result.outcome is Outcome.LOST
-    is_word = result.operation == NOTIFY
-    failed = result.is_failure and not is_lost and not is_word
+    is_notification = result.operation == NOTIFY
+    failed = result.is_failure and not is_lost and not is_notification
     return failed and not _is_discovery(result)
 
 
@@ -171,7 +170,7 @@ def _apply_recurring(history: NodeHistory, result: OperationResult) -> NodeHisto
         return replace(new, failure=result, last_failure=result)
     failure = new.failure
     if failure is not None and failure.operation_id == result.operation_id:
-        return replace(new, failure=None)  # It got better by itself.
+        return replace(new, failure=None)  # It recovered by itself.
     return new
 
 
@@ -204,9 +203,9 @@ def _verifies(history: NodeHistory, result: OperationResult) -> bool:
 def _record_start(
     new: NodeHistory, result: OperationResult, history: NodeHistory
 ) -> NodeHistory:
-    """Take note of the parameters with which it runs."""
+    """Record the operation whose parameters the resource now runs with."""
     if result.operation not in _SETS_PARAMETERS:
-        return new  # Promoted or demoted: it runs as it was started.
+        return new  # Promotion and demotion keep the parameters of the start.
     operation = next(
         (p for p in history.pending if p.operation_id == result.operation_id), None
     )
@@ -216,7 +215,7 @@ def _record_start(
 def _with_parameters(
     new: NodeHistory, result: OperationResult, history: NodeHistory
 ) -> NodeHistory:
-    """Take note that it runs as before, but with the parameters of `result`."""
+    """Record the new parameters after a reload."""
     operation = next(
         p for p in history.pending if p.operation_id == result.operation_id
     )
@@ -231,7 +230,7 @@ def _with_parameters(
 
 
 def _is_discovery(result: OperationResult) -> bool:
-    """Tell whether a probe merely found out what nobody claimed to know."""
+    """Tell whether a probe returned a normal state, which is never a failure."""
     return (
         result.operation == "monitor"
         and not result.interval
@@ -242,7 +241,7 @@ def _is_discovery(result: OperationResult) -> bool:
 
 
 def _is_fatal(state: Replicated, result: OperationResult) -> bool:
-    """Tell whether one such failure bans the node. Source: Pacemaker's controller."""
+    """Tell whether a single such failure bans the node, as in Pacemaker."""
     if result.operation == "start":
         return state.configuration.properties.start_failure_is_fatal
     return result.operation == "stop"
@@ -317,9 +316,9 @@ def _names(state: Replicated, resource: ResourceName | None) -> set[str] | None:
 
 
 def _cleaned(history: NodeHistory, state: Replicated) -> NodeHistory | None:
-    """Return what is left after a cleanup; None: nothing, so it is probed again.
+    """Return the history after a cleanup; None drops it, which triggers a probe.
 
-    What runs well, and what is under way, is kept: it needs no second look.
+    Healthy resources and those with pending operations keep their history.
     """
     runs_well = is_active(history) and history.failure is None
     if history.pending or runs_well:

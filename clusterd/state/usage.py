@@ -1,4 +1,4 @@
-"""What resources use of their nodes: what `clusterctl resource show` ends with."""
+"""CPU and memory usage of resources, as shown by `clusterctl resource show`."""
 
 from dataclasses import dataclass
 
@@ -7,9 +7,10 @@ from clusterd.model.names import InstanceName, NodeName
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Usage:
-    """What the processes of one resource use on one node.
+    """The usage of one resource's processes on one node.
 
-    `cpu` in seconds, `memory` in bytes (RSS: what processes share counts for each).
+    `cpu` is in seconds. `memory` is the sum of RSS in bytes, so shared pages count once
+    per process.
     """
 
     node: NodeName

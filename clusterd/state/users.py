@@ -1,4 +1,4 @@
-"""Users who may come in from elsewhere: made, given another role, removed."""
+"""Apply the commands that add, change and remove remote API users."""
 
 from dataclasses import replace
 
@@ -11,16 +11,16 @@ USERS_MAX = 1_000
 
 
 def set_user(state: Replicated, command: SetUser) -> tuple[Replicated, Reply]:
-    """Let a user in, or change what one of that name may do."""
+    """Add a user, or replace the user of that name."""
     user = command.user
     others = [each for each in state.users if each.name != user.name]
     if len(others) >= USERS_MAX:
-        text = f"there are {USERS_MAX} users already"
+        text = f"the limit of {USERS_MAX} users is reached"
         return state, Refused(why=Refusal.BUSY, text=text)
     users = sorted((*others, user), key=lambda each: each.name)
     event = entry(
         "user-set",
-        f"{user.name} may {user.role.value}",
+        f"user {user.name} has role {user.role.value}",
         user.since_wall,
         author=user.author,
     )
@@ -29,17 +29,17 @@ def set_user(state: Replicated, command: SetUser) -> tuple[Replicated, Reply]:
 
 
 def remove_user(state: Replicated, command: RemoveUser) -> tuple[Replicated, Reply]:
-    """Let a user in no more, whatever certificate is shown."""
+    """Remove a user, which revokes the user's certificate."""
     if all(each.name != command.name for each in state.users):
         known = ", ".join(each.name for each in state.users)
         return state, Refused(
             why=Refusal.UNKNOWN_USER,
             text=f'no user "{command.name}"',
-            hint=f"there are: {known}" if known else "there are no users",
+            hint=f"existing users: {known}" if known else "there are no users",
         )
     event = entry(
         "user-removed",
-        f"{command.name} may ask no more",
+        f"user {command.name} removed",
         command.wall,
         author=command.author,
     )

@@ -1,4 +1,4 @@
-"""How each node is doing beside the log: what `clusterctl cluster health` looks at."""
+"""The per-node health data that `clusterctl cluster health` collects."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -8,25 +8,27 @@ from clusterd.model.names import NodeName, ResourceName
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Vitals:
-    """What one node says of itself. Sizes in bytes, `*_wall` in seconds since 1970.
+    """One node's health report. Sizes are in bytes; `*wall` fields are Unix time.
 
-    `links`: why each other member cannot be reached from there; empty: it can.
-    `lost_sizes`: members that full packets do not reach, and the size of these.
-    `missing_agents`, `missing_secrets`: configured, but not there.
+    `links`: the connection error for each other member; empty if it is reachable.
+
+    `lost_sizes`: the members that full-size packets do not reach, with the packet size.
+
+    `missing_agents`, `missing_secrets`: configured, but absent on this node.
     """
 
     node: NodeName
     version: str
     wall: float
     is_synchronised: bool | None = None
-    """Something keeps the clock right; None: the kernel does not say."""
+    """The clock is synchronized (NTP); None if the kernel does not report it."""
     disk_free: int = 0
     disk_size: int = 0
     certificate_ends_wall: float | None = None
     is_punctual: bool = True
     """The daemon has real-time priority."""
     has_filter: bool = True
-    """Addresses can be taken away to the millisecond (nftables)."""
+    """nftables is available, so addresses expire with millisecond precision."""
     links: Mapping[NodeName, str] = field(default_factory=dict)
     lost_sizes: Mapping[NodeName, int] = field(default_factory=dict)
     missing_agents: tuple[str, ...] = ()
@@ -39,10 +41,10 @@ class Vitals:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class VitalsResponse:
-    """A member's vitals as they came, or why none came.
+    """A member's health report, or the error from requesting it.
 
-    `ahead`: seconds its clock is before that of the asking node, give or take
-    `doubt` (half of the time the answer took).
+    `clock_offset` is how many seconds its clock is ahead of the requesting node's, plus
+    or minus `clock_uncertainty` (half the round-trip time).
     """
 
     node: NodeName

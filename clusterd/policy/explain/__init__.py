@@ -1,1 +1,1 @@
-"""Why: a decision as data for people and programs."""
+"""Explain scheduler decisions as data, for `clusterctl explain` and `simulate`."""

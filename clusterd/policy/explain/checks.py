@@ -1,4 +1,4 @@
-"""May it run there? Every check of one instance on one node, in their order."""
+"""The ordered checks that decide whether an instance can run on a node."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -17,60 +17,15 @@ from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
 
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class _ColocationFinder:
-    """Finds the partner that keeps `leaf` away from `node`."""
-
-    w: World
-    describer: Describer
-    leaf: Resource
-    node: Node
-
-    def partner(self, constraint: str) -> Resource | None:
-        """Return whom the constraint ties it to, if it is with or against somebody."""
-        found = self._constraint(constraint)
-        if found is None:
-            return None
-        return found.primary if self._depends(found) else found.dependent
-
-    def text(self, constraint: str) -> str:
-        """Return what the constraint says about the node; empty: it is not known."""
-        found = self._constraint(constraint)
-        other = self.partner(constraint)
-        if found is None or other is None:
-            return ""
-        name = self.describer.name(other)
-        places = [each.name for each in assigned_nodes(other)]
-        if found.score < 0:
-            return f"{name} is to be there, and it may not be beside it"
-        if not places:
-            return f"{name} is to run nowhere, and it must be with it"
-        where = ", ".join(dict.fromkeys(places))
-        return f"{name} is to be on {where}, and it must be with it"
-
-    def _constraint(self, name: str) -> Colocation | None:
-        mine = [each for each in self.w.colocations if each.id == name]
-        for each in mine:
-            if self._depends(each):
-                return each
-        return mine[0] if mine else None
-
-    def _depends(self, colocation: Colocation) -> bool:
-        dependent = colocation.dependent
-        return dependent is self.leaf or dependent.is_ancestor_of(self.leaf)
-
-
 NO_PARTNER_RULES = ("PLC-101", "PLC-135", "TRP-20")
-"""Rules that leave a copy without a node, as it finds none to be with."""
+"""Rules that leave a clone instance unplaced for lack of a colocation partner."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Checks:
     """Checks one instance on one node.
 
-    `asked`: the resources already looked at on the way here, so that colocations in a
-    circle end.
+    `visited` holds the resources already checked, to end colocation cycles.
     """
 
     w: World
@@ -82,7 +37,7 @@ class Checks:
     def all(self) -> Iterator[Check]:
         """Yield every check, in the order of `Subject`.
 
-        Nothing else matters of what nobody touches.
+        An unmanaged resource gets only the `managed` check.
         """
         if not self.leaf.managed:
             yield self._managed()
@@ -96,8 +51,8 @@ class Checks:
         yield self._location()
         yield self._colocation()
         yield self._order()
-        yield self._banned(Subject.CAPACITY, "there is room, or nobody counts it")
-        yield self._banned(Subject.COPIES, "no limit is reached")
+        yield self._banned(Subject.CAPACITY, "enough capacity, or capacity is not used")
+        yield self._banned(Subject.COPIES, "no instance limit is reached")
         yield self._banned(Subject.TICKET, "no ticket is missing")
         yield self._score()
 
@@ -108,12 +63,12 @@ class Checks:
     def _enabled(self) -> Check:
         subject, leaf = Subject.ENABLED, self.leaf
         if self.w.options.stop_all:
-            return _fails(subject, "all resources are to stop", "PLC-31")
+            return _fails(subject, "all resources are disabled", "PLC-31")
         if leaf.meta.get("target-role", "").lower() == "stopped":
             return _fails(subject, "target-role is stopped", "PLC-160", leaf.base_id)
         if leaf.removed:
-            return _fails(subject, "it is not configured (any more)", "HIS-14")
-        return self._banned(subject, "it shall run")
+            return _fails(subject, "it is no longer configured", "HIS-14")
+        return self._banned(subject, "it is enabled")
 
     def _managed(self) -> Check:
         subject, leaf = Subject.MANAGED, self.leaf
@@ -121,32 +76,33 @@ class Checks:
             why = self.describer.why_unmanaged(leaf)
             return _fails(subject, why.text, why.rule, why.source)
         if not leaf.managed:
-            return _passes(subject, "nobody touches it, and it is there")
-        return self._banned(subject, "nothing is in maintenance")
+            return _passes(subject, "unmanaged, and already running there")
+        return self._banned(subject, "not in maintenance")
 
     def _quorum(self) -> Check:
         subject, policy = Subject.QUORUM, self.w.options.no_quorum_policy
         if self.w.quorate:
-            return _passes(subject, "there is quorum")
+            return _passes(subject, "the cluster has quorum")
         if policy is QuorumPolicy.IGNORE or not self.leaf.needs_quorum:
-            return _passes(subject, "no quorum, but it needs none")
+            return _passes(subject, "no quorum, but it does not require quorum")
         if policy is QuorumPolicy.FREEZE and self.node in self.leaf.active:
-            return _passes(subject, "no quorum, but what runs goes on")
-        text = f"no quorum, and the policy is {policy.value}"
+            return _passes(subject, "no quorum, but running resources keep running")
+        text = f"no quorum, and no-quorum-policy is {policy.value}"
         return _fails(subject, text, "ACT-5", "no-quorum-policy")
 
     def _node(self) -> Check:
         why = self.describer.unavailable(self.node)
         name = self.node.name
         if why is not None:
-            text = f"{name} is {why.text}"
+            is_hold = why.text.startswith(("standby", "maintenance"))
+            text = f"{name} is {'in ' if is_hold else ''}{why.text}"
             return _fails(Subject.NODE, text, why.rule, why.source)
-        return self._banned(Subject.NODE, f"{name} is online and takes resources")
+        return self._banned(Subject.NODE, f"{name} is online and can run resources")
 
     def _previous_node(self) -> Check:
         lost = self.describer.awaited_fencing(self.leaf, self.node)
         if lost is None or lost is self.node:
-            return _passes(Subject.HOME, "no lost node may still run it")
+            return _passes(Subject.HOME, "not active on any lost node")
         text = f"was active on {lost.name}, which is lost and not yet fenced"
         return _fails(Subject.HOME, text, "ACT-87", lost.name)
 
@@ -155,25 +111,25 @@ class Checks:
         limit = self.leaf.threshold
         often = "once" if count == 1 else f"{count} times"
         if count >= INFINITY:
-            often = "and is not tried again"
-        never = "never failed there"
-        told = f"failed {often} there" if count else never
+            often = "fatally"
+        never = "no failures there"
+        summary = f"failed {often} there" if count else never
         if 0 < limit < INFINITY:
-            told = f"{told}, the limit is {limit}"
-        found = self._banned(Subject.FAILURES, told)
+            summary = f"{summary} (migration threshold {limit})"
+        found = self._banned(Subject.FAILURES, summary)
         if found.passed or found.rule != "PLC-24":
             return found
-        return _fails(Subject.FAILURES, f"{told}{self._failure()}", found.rule)
+        return _fails(Subject.FAILURES, f"{summary}{self._failure()}", found.rule)
 
     def _failure(self) -> str:
-        """Return what the failure behind too many of them was, if that is known."""
+        """Describe the failure that reached the migration threshold, if it is known."""
         blank = ScorePart(what="", score=0, source=self.leaf.id, rule="PLC-24")
         text = self.describer.part(self.node, blank).what
         return f": {text}" if text else ""
 
     def _location(self) -> Check:
         if self.node not in self.leaf.table.scores:
-            text = "no location constraint names the node, and one is needed"
+            text = "no location constraint allows it (the cluster is opt-in)"
             return _fails(Subject.LOCATION, text, "PLC-7")
         return self._banned(Subject.LOCATION, "no location constraint forbids it")
 
@@ -183,7 +139,7 @@ class Checks:
             if rule in NO_PARTNER_RULES:
                 return _fails(Subject.COLOCATION, text, rule, source)
         if ban is None:
-            return _passes(Subject.COLOCATION, "it need not be elsewhere for others")
+            return _passes(Subject.COLOCATION, "no colocation constraint forbids it")
         together = _ColocationFinder(
             w=self.w, describer=self.describer, leaf=self.leaf, node=self.node
         )
@@ -197,7 +153,7 @@ class Checks:
         )
 
     def _behind(self, partner: Resource | None) -> Check | None:
-        """Return what keeps the partner away from here, if anything does."""
+        """Return the check that keeps the colocation partner off this node, if any."""
         if partner is None or partner in self.visited:
             return None
         asked = self.visited | {self.leaf, partner}
@@ -219,11 +175,11 @@ class Checks:
     def _order(self) -> Check:
         start = self._start()
         if start is None or start.runnable:
-            return _passes(Subject.ORDER, "nothing it comes after is missing")
+            return _passes(Subject.ORDER, "no order constraint blocks it")
         for reason in self.describer.reasons(start):
             if reason.rule[:3] == "ORD" or reason.rule == "ACT-6":
                 return _fails(Subject.ORDER, reason.text, reason.rule, reason.source)
-        return _passes(Subject.ORDER, "nothing it comes after is missing")
+        return _passes(Subject.ORDER, "no order constraint blocks it")
 
     def _start(self) -> Action | None:
         starts = (each for each in reversed(self.leaf.actions) if each.task == "start")
@@ -233,26 +189,26 @@ class Checks:
         subject, leaf, chosen = Subject.SCORE, self.leaf, self.leaf.assigned_node
         own = leaf.table.scores.get(self.node, -INFINITY)
         if chosen is self.node and leaf.next_role is not Role.STOPPED:
-            return _passes(subject, f"it is the best place ({own:+d})")
+            return _passes(subject, f"this is the best node ({own:+d})")
         if own < 0:
             return _fails(subject, f"the score is {own:+d}, below 0", "PLC-39")
         if chosen is None or chosen is self.node:
-            return _fails(subject, "it is to run nowhere now", "PLC-32")
+            return _fails(subject, "it cannot run on any node now", "PLC-32")
         best = leaf.table.scores.get(chosen, 0)
         if best > own:
-            text = f"{chosen.name} scores higher ({best:+d} against {own:+d})"
+            text = f"{chosen.name} scores higher ({best:+d} vs {own:+d})"
             return _fails(subject, text, "PLC-33")
-        stays = "it runs there" if chosen in leaf.active else "fewer resources there"
-        text = f"{chosen.name} is as good ({best:+d}): {stays}"
+        stays = "already runs it" if chosen in leaf.active else "has fewer resources"
+        text = f"{chosen.name} has the same score ({best:+d}) and {stays}"
         return _fails(subject, text, "PLC-37")
 
     def _banned(self, subject: Subject, otherwise: str) -> Check:
-        """Return the check of what only bans by a part of the score."""
+        """Return a check that fails if a score component of `subject` bans the node."""
         ban = ban_of(self.leaf, self.node, subject)
         if ban is None:
             return _passes(subject, otherwise)
-        told = self.describer.part(self.node, ban)
-        return _fails(subject, told.what, told.rule, told.source)
+        part = self.describer.part(self.node, ban)
+        return _fails(subject, part.what, part.rule, part.source)
 
 
 def _passes(subject: Subject, text: str) -> Check:
@@ -261,3 +217,46 @@ def _passes(subject: Subject, text: str) -> Check:
 
 def _fails(subject: Subject, text: str, rule: str, source: str = "") -> Check:
     return Check(subject=subject, passed=False, text=text, rule=rule, source=source)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _ColocationFinder:
+    """Finds the colocation partner that keeps `leaf` off `node`."""
+
+    w: World
+    describer: Describer
+    leaf: Resource
+    node: Node
+
+    def partner(self, constraint: str) -> Resource | None:
+        """Return the other resource of a colocation, or None if it is unknown."""
+        found = self._constraint(constraint)
+        if found is None:
+            return None
+        return found.primary if self._depends(found) else found.dependent
+
+    def text(self, constraint: str) -> str:
+        """Describe how a colocation excludes the node; empty if it is unknown."""
+        found = self._constraint(constraint)
+        other = self.partner(constraint)
+        if found is None or other is None:
+            return ""
+        name = self.describer.name(other)
+        places = [each.name for each in assigned_nodes(other)]
+        if found.score < 0:
+            return f"must not run with {name}, which is placed there"
+        if not places:
+            return f"must run with {name}, which cannot run on any node"
+        where = ", ".join(dict.fromkeys(places))
+        return f"must run with {name}, which is placed on {where}"
+
+    def _constraint(self, name: str) -> Colocation | None:
+        mine = [each for each in self.w.colocations if each.id == name]
+        for each in mine:
+            if self._depends(each):
+                return each
+        return mine[0] if mine else None
+
+    def _depends(self, colocation: Colocation) -> bool:
+        dependent = colocation.dependent
+        return dependent is self.leaf or dependent.is_ancestor_of(self.leaf)

@@ -1,7 +1,7 @@
-"""The words for what only the surroundings of a decision know.
+"""The `Describer` interface for wording explanations, and its CIB implementation.
 
-A decision about a CIB speaks of ids. The live cluster knows more: what copies are
-called, who asked for a hold, what an agent said. `live.LiveWords` is the other one.
+A CIB has only ids. A live cluster also knows stable instance names, the authors of
+holds and the agents' exit reasons; see `live_describer`.
 """
 
 from typing import Protocol
@@ -14,22 +14,22 @@ from clusterd.policy.world.resource import Resource
 
 
 class Describer(Protocol):
-    """What is said differently offline and live."""
+    """Supplies the parts of an explanation that differ between a CIB and a cluster."""
 
     def name(self, resource: Resource) -> str:
-        """Return what people call it."""
+        """Return the display name of a resource."""
         ...
 
     def part(self, node: Node, part: ScorePart) -> ScorePart:
-        """Return a part of a score in other words."""
+        """Return a score component, reworded for display."""
         ...
 
     def unavailable(self, node: Node) -> Reason | None:
-        """Return why a node may run nothing at all, or None (PLC-10)."""
+        """Return why a node cannot run any resource, or None (PLC-10)."""
         ...
 
     def why_unmanaged(self, leaf: Resource) -> Reason:
-        """Return why an unmanaged resource is left alone."""
+        """Return why a resource is unmanaged."""
         ...
 
     def awaited_fencing(self, leaf: Resource, node: Node) -> Node | None:
@@ -37,28 +37,28 @@ class Describer(Protocol):
         ...
 
     def placement_reasons(self, leaf: Resource) -> tuple[Reason, ...]:
-        """Return what else is known about where it goes; empty: nothing."""
+        """Return the reasons for its placement; empty if none are known."""
         ...
 
     def reasons(self, action: Action) -> tuple[Reason, ...]:
-        """Return why an action is due, the deciding cause first."""
+        """Return why an action is scheduled, the main reason first."""
         ...
 
     def fence_mode(self, mode: str) -> str:
-        """Return how a node is fenced, of which the graph says off, reboot or on."""
+        """Return the display name of a fencing mode (off, reboot or on)."""
         ...
 
     def is_carried_out(self, action: Action) -> bool:
-        """Tell whether an action of the graph is done now."""
+        """Tell whether an action of the graph would be dispatched now."""
         ...
 
     def blocked_actions(self) -> tuple[str, ...]:
-        """Return what is wanted and cannot be done now, in words."""
+        """Describe the required actions that cannot run now."""
         ...
 
 
 class CibDescriber:
-    """What a CIB itself says."""
+    """Describes a decision using only the CIB."""
 
     def name(self, resource: Resource) -> str:
         """Return its id."""
@@ -69,17 +69,17 @@ class CibDescriber:
         return part
 
     def unavailable(self, node: Node) -> Reason | None:
-        """Return what the flags of the node say (PLC-10)."""
+        """Return the node's state if it is unavailable (PLC-10)."""
         text = _state_of(node)
         return Reason(text=text, rule="PLC-10") if text else None
 
     def why_unmanaged(self, leaf: Resource) -> Reason:
-        """Return what the flags of the resource say (PLC-161)."""
-        resting = next((each for each in leaf.active if each.maintenance), None)
+        """Return why the resource is unmanaged, according to its flags (PLC-161)."""
+        in_maintenance = next((each for each in leaf.active if each.maintenance), None)
         if leaf.blocked:
             text = "blocked after a failure"
-        elif resting is not None:
-            text = f"{resting.name} is in maintenance"
+        elif in_maintenance is not None:
+            text = f"{in_maintenance.name} is in maintenance"
         elif leaf.in_maintenance:
             text = "in maintenance"
         else:
@@ -93,11 +93,11 @@ class CibDescriber:
         return next((each for each in leaf.active if each.unclean), None)
 
     def placement_reasons(self, _: Resource) -> tuple[Reason, ...]:
-        """Return nothing: a CIB has no more to say."""
+        """Return nothing: a CIB has no further information."""
         return ()
 
     def reasons(self, action: Action) -> tuple[Reason, ...]:
-        """Return the trail of the action, else what its place says."""
+        """Return the scheduler's reasons, or else one implied by the action."""
         noted = tuple(
             Reason(text=text, rule=rule, source=source)
             for text, rule, source in action.reasons
@@ -105,7 +105,7 @@ class CibDescriber:
         if noted:
             return noted
         if action.resource is None:
-            return (Reason(text="it is asked for", rule="ACT-92"),)
+            return (Reason(text="it was requested", rule="ACT-92"),)
         return (obstacle(action) or _implied(action, action.resource),)
 
     def fence_mode(self, mode: str) -> str:
@@ -113,11 +113,11 @@ class CibDescriber:
         return mode
 
     def is_carried_out(self, _: Action) -> bool:
-        """Return True: who wrote the CIB does all of it."""
+        """Return True: every action of the graph is assumed to run."""
         return True
 
     def blocked_actions(self) -> tuple[str, ...]:
-        """Return nothing: what waits for ever is seen by going through the graph."""
+        """Return nothing: simulating the graph reveals the blocked actions."""
         return ()
 
 
@@ -141,29 +141,31 @@ _BY_TASK = {
     "migrate_from": ("it moves, and may migrate", "ACT-60"),
     "delete": ("its history is no longer needed", "ACT-110"),
     "lrm_delete": ("its history is no longer needed", "ACT-110"),
-    "notify": ("its copies are told", "ACT-100"),
-    "notified": ("its copies are told", "ACT-100"),
+    "notify": ("its clone instances are notified", "ACT-100"),
+    "notified": ("its clone instances are notified", "ACT-100"),
 }
 
 
 def _implied(action: Action, resource: Resource) -> Reason:
-    """Return why an action is due that nothing was noted about."""
+    """Return the reason for an action for which the scheduler recorded none."""
     match action.task:
         case "start" | "promote" if not resource.active:
-            return Reason(text="it shall run", rule="ACT-24")
+            return Reason(text="it is enabled and not running", rule="ACT-24")
         case "stop" | "demote" | "start":
             return _leaving(action.task, resource)
         case "monitor" if action.interval:
-            return Reason(text="it is to be watched in its role", rule="ACT-55")
+            return Reason(text="its role has a recurring monitor", rule="ACT-55")
         case "monitor":
-            return Reason(text="its state there is not known", rule="ACT-42")
+            return Reason(text="its state on this node is unknown", rule="ACT-42")
         case _:
-            text, rule = _BY_TASK.get(action.task, ("it follows from others", "ACT-10"))
+            text, rule = _BY_TASK.get(
+                action.task, ("required by other actions", "ACT-10")
+            )
             return Reason(text=text, rule=rule)
 
 
 def obstacle(action: Action) -> Reason | None:
-    """Return why what stops cannot start again, if that is why it stops."""
+    """For a stop, return why the resource cannot start again, if that is the cause."""
     resource = action.resource
     if action.task != "stop" or resource is None:
         return None
@@ -175,10 +177,10 @@ def obstacle(action: Action) -> Reason | None:
 
 
 def _leaving(task: str, resource: Resource) -> Reason:
-    """Return why it does not just go on where it is."""
+    """Return why a resource stops, moves, restarts or is demoted."""
     new, current = resource.assigned_node, current_of(resource)
     if new is None:
-        return Reason(text="no node may run it", rule="PLC-32")
+        return Reason(text="no node can run it", rule="PLC-32")
     if task == "demote" and new is current:
         return Reason(text="its role changes", rule="ACT-22")
     if new is not current and current is not None:

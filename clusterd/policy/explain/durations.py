@@ -1,4 +1,4 @@
-"""How long operations took, as histories remember it."""
+"""Measured operation durations, taken from operation and cluster history."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
@@ -14,31 +14,32 @@ from clusterd.policy.world.action import Action
 
 _TASKS = {"started": "start", "stopped": "stop", "promoted": "promote"}
 _KINDS = {**_TASKS, "demoted": "demote"}
-"""Kinds of history entries, and the operation each tells about."""
+"""The operation behind each kind of history entry."""
 
 
 @dataclass(frozen=True, slots=True)
 class Durations:
-    """Measured seconds by (name in histories, operation): of several the longest.
+    """The longest measured duration, in seconds, by (resource, operation).
 
-    `waits`: after how many seconds a resource on a lost node is certainly gone, by
-    (node, name in histories); None: nobody knows. Then they say it, not the fencing.
+    `waits` gives the seconds until a lost node has released a resource, by (node,
+    resource); None if unknown. If present, these replace the duration of fencing.
     """
 
     measured: Mapping[tuple[str, str], float]
     waits: Mapping[tuple[str, str], float | None] = field(default_factory=dict)
 
     def of(self, action: Action) -> float | None:
-        """Return how long an action may take; None: it was never measured."""
+        """Return the expected duration of an action; None if it was never measured."""
         if action.pseudo or (action.task == "stonith" and self.waits):
             return 0.0
         known = (self.measured.get((name, action.task)) for name in _names(action))
         return next((each for each in known if each is not None), None)
 
     def earliest_end(self, action: Action) -> float | None:
-        """Return when an action is over at the earliest, in seconds after the event.
+        """Return the earliest end of an action, in seconds after the event.
 
-        What a lost node ran has stopped there when its lease is. None: nobody knows.
+        A stop on a lost node completes when its lease wait ends. None if that is
+        unknown.
         """
         node = action.node
         if action.task != "stop" or node is None or not node.unclean:
@@ -50,7 +51,7 @@ class Durations:
 
 
 def _names(action: Action) -> tuple[str, ...]:
-    """Return what histories may call the resource of an action."""
+    """Return the names under which the action's resource may appear in histories."""
     resource = action.resource
     if resource is None:
         return ()
@@ -58,7 +59,7 @@ def _names(action: Action) -> tuple[str, ...]:
 
 
 def durations_of_cib(cib: Cib) -> Durations:
-    """Return what the `exec-time` of a CIB's histories says."""
+    """Return the durations from the `exec-time` values in a CIB."""
     found: dict[tuple[str, str], float] = {}
     for state in cib.node_states:
         for resource in state.resources:
@@ -70,7 +71,7 @@ def durations_of_cib(cib: Cib) -> Durations:
 def durations_of_state(
     state: ClusterState, entries: Iterable[HistoryEntry] = ()
 ) -> Durations:
-    """Return what the live cluster's results and history say."""
+    """Return the durations from the live cluster's results and history."""
     found: dict[tuple[str, str], float] = {}
     for entry in entries:
         task = _KINDS.get(entry.kind)

@@ -1,4 +1,4 @@
-"""What can be said about a decision: plain data, the same offline and live."""
+"""The result types of `explain` and `why_not`, for both CIB files and live clusters."""
 
 from dataclasses import dataclass
 from enum import Enum
@@ -7,14 +7,14 @@ from clusterd.model.reason import Reason, ScorePart
 
 
 class Subject(Enum):
-    """What is checked before a resource runs on a node, in this order."""
+    """The checks that a resource must pass to run on a node, in order."""
 
     ENABLED = "enabled"
     MANAGED = "managed"
     QUORUM = "quorum"
     NODE = "node"
     HOME = "previous home"
-    """Where it was before holds nothing any more (ACT-87)."""
+    """Its previous node is not a lost node that may still run it (ACT-87)."""
     FAILURES = "failures"
     LOCATION = "location"
     COLOCATION = "colocation"
@@ -30,8 +30,8 @@ class Subject(Enum):
 class Check:
     """One check of one resource on one node.
 
-    `source` names the constraint, hold, failure or ticket; `behind` is the check that
-    failed elsewhere and so led to this one: what it must be with may not run there.
+    `source` names the constraint, hold, failure or ticket. For a colocation, `behind`
+    is the failed check that keeps the partner off the node.
     """
 
     subject: Subject
@@ -61,10 +61,10 @@ class WhyNot:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeFinding:
-    """What a node is worth to an instance; the parts add up to the total.
+    """An instance's score on one node; the parts add up to the total.
 
-    `total` None: the node is not in its table at all (PLC-7). `blocking`: the first
-    check that keeps it away.
+    `total` is None if the node is not allowed at all (PLC-7). `blocking` is the first
+    failed check.
     """
 
     node: str
@@ -75,7 +75,7 @@ class NodeFinding:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Waiting:
-    """What an action waits for, and the constraint or rule that says so."""
+    """A predecessor of an action, and the constraint or rule that orders it."""
 
     action: str
     origin: str
@@ -83,7 +83,7 @@ class Waiting:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ActionFinding:
-    """An action that is due, why, and what comes before it."""
+    """A scheduled action, with its reasons and predecessors."""
 
     task: str
     instance: str
@@ -95,9 +95,9 @@ class ActionFinding:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class InstanceFinding:
-    """Where a primitive or copy is and shall be, and why.
+    """The current and planned placement of one instance, with the reasons.
 
-    `now`: (node, role) pairs. `because`: the deciding reason first.
+    `now` holds (node, role) pairs. `because` starts with the deciding reason.
     """
 
     instance: str
@@ -108,13 +108,13 @@ class InstanceFinding:
     because: tuple[Reason, ...]
     nodes: tuple[NodeFinding, ...]
     promotion: tuple[ScorePart, ...]
-    """What speaks for its being promoted where it is to be (PLC-116)."""
+    """The components of its promotion score on the planned node (PLC-116)."""
     actions: tuple[ActionFinding, ...]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Explanation:
-    """Everything about one resource and what is in it."""
+    """The findings for every instance of one resource."""
 
     resource: str
     kind: str

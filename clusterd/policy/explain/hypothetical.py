@@ -1,7 +1,7 @@
-"""What if, in the live cluster: a state in which something happened that did not.
+"""Apply hypothetical events to the live cluster state, for what-if simulations.
 
-A CIB cannot say what a lost node's lease still protects; the state can. So what
-happens to nodes and to quorum happens to the state, and the rest to its CIB.
+Node and quorum events change the state, because a CIB cannot express what a lost node's
+lease protects. All other events are injected into the resulting CIB.
 """
 
 from collections.abc import Iterable
@@ -32,14 +32,14 @@ _STATES = {
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Votes:
-    """Votes of members: who is online has one to give."""
+    """The votes of online members, out of all members."""
 
     present: int
     expected: int
 
     @property
     def needed(self) -> int:
-        """Return how many make a majority."""
+        """The number of votes in a majority."""
         return self.expected // 2 + 1
 
     @property
@@ -49,7 +49,7 @@ class Votes:
 
     @property
     def to_spare(self) -> int:
-        """Return how many more may fail."""
+        """The number of further members that may fail."""
         return max(0, self.present - self.needed)
 
 
@@ -64,7 +64,7 @@ def apply_events(
 ) -> tuple[ClusterState, Cib]:
     """Return the state after `events` and its CIB. Raises NoSuchThing.
 
-    Who loses or wins a majority by them loses or wins quorum, unless that is said.
+    Quorum follows from the node events, unless a quorum event sets it.
     """
     has_quorum: bool | None = None
     rest: list[Event] = []

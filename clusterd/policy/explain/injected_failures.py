@@ -1,4 +1,4 @@
-"""Which operations of a plan are meant to fail."""
+"""Match the operation failures requested for a simulation to planned actions."""
 
 from collections.abc import Iterable, Iterator
 
@@ -37,7 +37,7 @@ def failing_actions(
 def _operations(
     decision: Decision, describer: Describer
 ) -> Iterator[tuple[Action, Resource]]:
-    """Yield what agents are really called for."""
+    """Yield the actions that call an agent, except notifications."""
     for synapse in decision.graph.synapses:
         action = synapse.action
         is_real = not action.pseudo and describer.is_carried_out(action)

@@ -1,4 +1,4 @@
-"""What the live cluster knows beyond a CIB: names, holds, what agents said."""
+"""The `Describer` for a live cluster, which adds instance names, holds and failures."""
 
 from clusterd.model.cluster import ClusterState
 from clusterd.model.exclusive import ORPHAN_POLICY
@@ -21,10 +21,9 @@ _OF_FAILURES = ("HIS-53", "HIS-55", "HIS-56", "PLC-24")
 
 
 class LiveDescriber:
-    """The words for one decision about the live cluster."""
+    """Describes one decision about the live cluster."""
 
     def __init__(self, state: ClusterState, decision: Decision) -> None:
-        """Look up what the state says about the decision."""
         self._cib = CibDescriber()
         self._context = DecisionContext(state=state, decision=decision)
         self._action_order = order_actions(self._context)
@@ -36,11 +35,11 @@ class LiveDescriber:
         }
 
     def name(self, resource: Resource) -> str:
-        """Return what people and nodes call it."""
+        """Return the stable instance name."""
         return str(self._context.name(resource))
 
     def part(self, node: Node, part: ScorePart) -> ScorePart:
-        """Say who asked for it, or which failure it was."""
+        """Add the hold's author, or the failure, behind a score component."""
         location = self._hold_locations.get(part.source)
         if location is not None:
             what, who = location.what, location.author
@@ -63,7 +62,7 @@ class LiveDescriber:
         return notes[0] if notes else self._cib.why_unmanaged(leaf)
 
     def awaited_fencing(self, leaf: Resource, node: Node) -> Node | None:
-        """Return the lost node that nothing proves to hold it no more (D5)."""
+        """Return a lost node that may still run the resource, or None."""
         for lost in leaf.active:
             is_lost = lost is not node and self._context.is_lost(lost)
             if is_lost and self._context.awaits_proof(leaf, lost):
@@ -71,11 +70,11 @@ class LiveDescriber:
         return None
 
     def placement_reasons(self, leaf: Resource) -> tuple[Reason, ...]:
-        """Return what the transition says of its placement."""
+        """Return the placement reasons of the transition."""
         return self._reasons.get(self._context.name(leaf), ())
 
     def reasons(self, action: Action) -> tuple[Reason, ...]:
-        """Return what holds the action up, then why it is due."""
+        """Return what blocks the action, followed by why it is scheduled."""
         if action.task == "stonith" and action.node is not None:
             return (fencing_reason(self._context, action.node),)
         found = self._action_order.reasons_for(action)
@@ -86,15 +85,15 @@ class LiveDescriber:
         return (*found, *noted) or self._cib.reasons(action)
 
     def fence_mode(self, mode: str) -> str:
-        """Say so if no device is asked: a lost node ends by itself what it leased."""
+        """Return the mode; without a fence device, lease expiry takes its place."""
         has_fencing = self._context.state.configuration.has_fencing
-        return mode if has_fencing else "by its lease"
+        return mode if has_fencing else "lease expiry"
 
     def is_carried_out(self, action: Action) -> bool:
-        """Tell whether the coordinator would order it: it is on its agenda.
+        """Tell whether the coordinator would dispatch the action.
 
-        Without quorum nobody orders anything: what lives by its lease ends, all else
-        goes on.
+        Without quorum nothing is dispatched: leased resources stop and the others
+        continue.
         """
         if action.pseudo or self._context.state.has_quorum:
             return action.pseudo or action in self._action_order.after
@@ -106,7 +105,7 @@ class LiveDescriber:
         return loss_policy is not None and loss_policy.is_leased
 
     def blocked_actions(self) -> tuple[str, ...]:
-        """Return what is left out or waits, each with its reason."""
+        """Describe the actions that cannot run or are waiting, with their reasons."""
         stands = (self._action_order.left_out, self._action_order.waiting)
         return tuple(
             f"{describe(self._context, action)}: {reason.text}"

@@ -1,4 +1,4 @@
-"""From a decision about one resource to everything that can be said about it."""
+"""`explain` and `why_not`: collect the findings about one resource from a decision."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -31,7 +31,7 @@ from clusterd.policy.world.world import World
 def explain(
     decision: Decision, name: str, describer: Describer | None = None
 ) -> Explanation:
-    """Return why `name`, a resource of any kind, is where it is. Raises NoSuchThing."""
+    """Explain the placement of `name`, a resource of any kind. Raises NoSuchThing."""
     reporter = _Reporter(decision=decision, describer=describer or CibDescriber())
     found = resources_named(decision.world, name)
     return Explanation(
@@ -48,7 +48,7 @@ def why_not(
 ) -> tuple[WhyNot, ...]:
     """Return why `name` is (or is not) on `node`, for each primitive in it.
 
-    Of the copies of a clone the one that is there, or could come. Raises NoSuchThing.
+    For a clone, the instance most relevant to the node is used. Raises NoSuchThing.
     """
     w = decision.world
     place = w.node(node)
@@ -64,7 +64,7 @@ def why_not(
 
 
 def resources_named(w: World, name: str) -> list[Resource]:
-    """Return the resource of that id, or all copies of what is configured under it.
+    """Return the resource of that id, or all instances with that base name.
 
     Raises NoSuchThing.
     """
@@ -83,19 +83,19 @@ def resources_named(w: World, name: str) -> list[Resource]:
 
 
 def _leaves(resources: list[Resource]) -> list[Resource]:
-    """Return the primitives within, each once; nothing that is gone for good."""
+    """Return the distinct primitives, except removed ones that have stopped."""
     found = dict.fromkeys(leaf for each in resources for leaf in each.leaves())
     return [leaf for leaf in found if leaf.active or not leaf.removed]
 
 
 def _instance_number(found: InstanceFinding) -> int:
-    """Sort copies by the number in their name; the rest stays in its order."""
+    """Return the instance number as a sort key; 0 if there is none."""
     digits = found.instance.rpartition(":")[2]
     return int(digits) if digits.isdecimal() else 0
 
 
 def _rank(leaf: Resource, node: Node) -> tuple[bool, bool, bool, int]:
-    """Say how much a copy has to do with a node."""
+    """Rank an instance by its relevance to a node."""
     return (
         leaf.assigned_node is node,
         node in leaf.active,
@@ -142,7 +142,7 @@ class _Reporter:
         return Checks(w=w, describer=self.describer, leaf=leaf, node=node)
 
     def _nodes(self, leaf: Resource) -> Iterator[Node]:
-        """Yield the nodes worth telling: guests only if they are in its table."""
+        """Yield the nodes to report; guest nodes only if the resource may run there."""
         for node in self.decision.world.nodes:
             if not node.is_guest or node in leaf.table.scores:
                 yield node
@@ -157,10 +157,10 @@ class _Reporter:
         )
 
     def _because(self, leaf: Resource) -> Iterator[Reason]:
-        """Yield why it goes where it goes, the deciding reason first."""
-        told = self.describer.placement_reasons(leaf)
-        if told:
-            yield from told
+        """Yield the reasons for the placement, the deciding reason first."""
+        reasons = self.describer.placement_reasons(leaf)
+        if reasons:
+            yield from reasons
             return
         if not leaf.managed:
             why = self.describer.why_unmanaged(leaf)
@@ -208,7 +208,7 @@ class _Reporter:
         )
 
     def _describe(self, action: Action) -> str:
-        """Return an action that comes before another, in words."""
+        """Describe a predecessor action."""
         where = "" if action.node is None else action.node.name
         if action.task == "stonith":
             return f"fencing of {where}"
@@ -224,7 +224,7 @@ def _is_probe(action: Action) -> bool:
 
 
 def _chosen(leaf: Resource, node: Node) -> Reason:
-    """Say what decided between the nodes (PLC-33, PLC-37)."""
+    """Return why this node was chosen (PLC-33, PLC-37)."""
     scores = [
         score for each, score in leaf.table.scores.items() if each.avail and score >= 0
     ]
@@ -234,6 +234,8 @@ def _chosen(leaf: Resource, node: Node) -> Reason:
     if scores.count(best) == 1 and best == max(scores):
         return Reason(text="chosen: the highest score", rule="PLC-33")
     if node is current_of(leaf):
-        return Reason(text="chosen: as good as any, and it runs there", rule="PLC-37")
-    text = "chosen: as good as any, with the fewest resources"
+        return Reason(
+            text="chosen: equal score, and already running there", rule="PLC-37"
+        )
+    text = "chosen: equal score, and the fewest resources"
     return Reason(text=text, rule="PLC-33")

@@ -1,4 +1,4 @@
-"""What a score is made of, and which check each part belongs to."""
+"""Classify the components of a placement score by check and scheduler rule."""
 
 import re
 from collections.abc import Iterator
@@ -15,7 +15,7 @@ from clusterd.policy.world.scores import NODE_SCORE, PROMOTED_ROLE
 
 @dataclass(frozen=True, slots=True)
 class PartKind:
-    """Where a part of a score comes from."""
+    """A kind of score component, recognized by the scheduler's text for it."""
 
     pattern: re.Pattern[str]
     subject: Subject
@@ -56,7 +56,7 @@ _NOT_OF_FAILURES = ("HIS-76", "HIS-77")
 
 @lru_cache(maxsize=4096)
 def classify(what: str) -> tuple[str, Subject, str]:
-    """Return the words, the check and the rule of a part; no rule: nobody knows it."""
+    """Return a component's text, check and rule; the rule is empty if unknown."""
     found = _OF_HISTORY.fullmatch(what)
     if found is not None:
         managed = found["rule"] in _NOT_OF_FAILURES
@@ -69,21 +69,21 @@ def classify(what: str) -> tuple[str, Subject, str]:
 
 
 def parts_of(resource: Resource, node: Node) -> Iterator[ScorePart]:
-    """Yield what the entry of `node` is made of: added up, its score."""
+    """Yield the components that add up to the resource's score on `node`."""
     for where, what, score, source in resource.score_parts:
         if where in (None, node) and what != PROMOTED_ROLE:
             yield _part(what, score, source)
 
 
 def promotion_parts(resource: Resource) -> Iterator[ScorePart]:
-    """Yield what locations say about its being promoted where it shall be."""
+    """Yield the promoted-role location scores on the resource's assigned node."""
     for where, what, score, source in resource.score_parts:
         if what == PROMOTED_ROLE and where is resource.assigned_node:
             yield _part(what, score, source)
 
 
 def ban_of(resource: Resource, node: Node, subject: Subject) -> ScorePart | None:
-    """Return the first part about `subject` that forbids the node, or None."""
+    """Return the first component of `subject` that bans the node, or None."""
     for where, what, score, source in resource.score_parts:
         if where not in (None, node) or score > -INFINITY or what == PROMOTED_ROLE:
             continue

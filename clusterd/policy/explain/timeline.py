@@ -1,7 +1,7 @@
-"""When the steps of a transition begin and end, and who is interrupted how long.
+"""Estimate when the actions of a transition run, and each resource's downtime.
 
-Every step begins as soon as what it waits for has ended. A step that was never
-measured takes no time here, and whoever waits for it is told that it is a guess.
+An action starts as soon as its predecessors have ended. One that was never measured
+takes no time, and marks the times of its successors as lower bounds.
 """
 
 from collections.abc import Iterator
@@ -19,7 +19,7 @@ from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 
 _UNIMPORTANT = frozenset({"monitor", "notify", "cancel", "clear_failcount", "delete"})
-"""What was never measured of these matters to nobody."""
+"""Tasks that do not make an estimate uncertain if they were never measured."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,10 +36,11 @@ class Span:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Interruption:
-    """A resource does not serve for a while.
+    """The downtime of a resource.
 
-    `seconds` None: it does not come back. `is_known`: all its steps were measured,
-    else it takes at least that long. Of a clone: `staying` of `copies` go on.
+    `seconds` is None if it does not come back. Unless `is_known`, a step was never
+    measured and this is a lower bound. For a clone, `staying` of its `copies` instances
+    keep running.
     """
 
     resource: Resource
@@ -55,7 +56,7 @@ Timeline = dict[Action, Span]
 def simulate_execution(
     decision: Decision, describer: Describer, failing: AbstractSet[Action] = frozenset()
 ) -> Execution:
-    """Go through the graph in mind, without what nobody would do now."""
+    """Simulate the graph, omitting the actions that would not be dispatched now."""
     execution = execute(decision.graph, failing)
     fired = (each for each in execution.fired if describer.is_carried_out(each.action))
     return replace(execution, fired=tuple(fired))
@@ -83,12 +84,12 @@ def timeline(execution: Execution, durations: Durations) -> Timeline:
 def interruptions(
     times: Timeline, before: Locations, after: Locations
 ) -> Iterator[Interruption]:
-    """Yield who stops serving where it did, in the order of the resources."""
+    """Yield the downtime of each interrupted resource, in resource order."""
     by_leaf: dict[Resource, list[Action]] = {}
     for action in times:
         if action.resource is not None and not action.interval:
             by_leaf.setdefault(action.resource, []).append(action)
-    told: set[Resource] = set()
+    reported: set[Resource] = set()
     for leaf, places in before.items():
         actions = by_leaf.get(leaf, [])
         if not places or not _is_interrupted(leaf, actions, before, after):
@@ -96,8 +97,8 @@ def interruptions(
         clone = _clone_of(leaf)
         if clone is None:
             yield _of_leaf(leaf, actions, times, after)
-        elif clone not in told:
-            told.add(clone)
+        elif clone not in reported:
+            reported.add(clone)
             yield _of_clone(clone, by_leaf, before, after)
 
 
@@ -112,7 +113,7 @@ def _is_interrupted(
 def _of_leaf(
     leaf: Resource, actions: list[Action], times: Timeline, after: Locations
 ) -> Interruption:
-    """Return from when to when it does not serve; live migration is no break."""
+    """Return a primitive's downtime; a live migration has none."""
     ups = [each for each in actions if each.task in ("start", "promote")]
     downs = [
         each for each in actions if each.task in ("stop", "demote") and not each.pseudo
@@ -133,7 +134,7 @@ def _of_clone(
     before: Locations,
     after: Locations,
 ) -> Interruption:
-    """Count the copies that go on all the time as what they are."""
+    """Count the instances that keep running in their role throughout."""
     counted = _counted_id(clone, before)
     copies = (leaf for leaf in clone.leaves() if leaf.base_id == counted)
     served = [leaf for leaf in copies if _serves(leaf, before)]
@@ -153,20 +154,20 @@ def _of_clone(
 
 
 def _counted_id(clone: Resource, places: Locations) -> str:
-    """Return the primitive that is counted: of a cloned group the last one."""
+    """Return the primitive to count: for a cloned group, its last member."""
     ids = [leaf.base_id for leaf in clone.leaves() if leaf in places]
     return ids[-1] if ids else ""
 
 
 def _serves(leaf: Resource, places: Locations) -> bool:
-    """Tell whether a copy serves: of a promotable clone the promoted ones do."""
+    """Tell whether an instance provides service; if promotable, only when promoted."""
     if leaf.promotable:
         return Role.PROMOTED in places[leaf].values()
     return bool(places[leaf])
 
 
 def _is_lost(node: Node) -> bool:
-    """Tell whether nobody hears of the node, so that nothing there serves anybody."""
+    """Tell whether the node is lost, so that its resources count as unavailable."""
     return node.unclean and not node.online
 
 

@@ -1,4 +1,4 @@
-"""What if: would it move when a node goes down, or comes back."""
+"""Predict what happens to a resource if its node fails or an offline node returns."""
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -15,14 +15,14 @@ from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 
 SCENARIOS_MAX = 6
-"""Each costs a whole decision; nobody reads more of them anyway."""
+"""Scenarios per resource; each costs a full scheduler run."""
 SCORES_MAX = 200_000
-"""Scores of all decisions together: a few seconds. One question is always asked."""
+"""The score budget of all scenarios (a few seconds). At least one always runs."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Departure:
-    """Where one instance is now and where it would be; nowhere: empty."""
+    """An instance's current and predicted nodes; empty if it is not running."""
 
     instance: str
     now: tuple[str, ...]
@@ -31,10 +31,10 @@ class Departure:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WhatIf:
-    """What would become of a resource.
+    """The predicted effect of one node event on a resource.
 
-    `seconds`: how long it would not serve; None: it would not come back, or it does
-    not move. `is_known`: all steps were measured, else it takes longer.
+    `seconds` is the downtime; None if it would not come back or does not move. Unless
+    `is_known`, a step was never measured and this is a lower bound.
     """
 
     change: NodeChange
@@ -43,13 +43,13 @@ class WhatIf:
     seconds: float | None
     is_known: bool
     serves: bool
-    """It still serves in the end, wherever."""
+    """It is running on some node afterwards."""
     has_quorum: bool
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HypotheticalDecision:
-    """What would be decided after something happened, and the words for it."""
+    """The scheduler's decision after a hypothetical event, and its describer."""
 
     decision: Decision
     describer: Describer
@@ -57,14 +57,14 @@ class HypotheticalDecision:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WhatIfAnalysis:
-    """Asks what would become of resources; `imagine` decides after an event."""
+    """Runs what-if scenarios; `imagine` runs the scheduler after an event."""
 
     decision: Decision
     durations: Durations
     imagine: Callable[[NodeEvent], HypotheticalDecision]
 
     def analyze(self, name: str) -> Iterator[WhatIf]:
-        """Yield what the loss of each of its nodes would do, and each return.
+        """Yield the effect of losing each of its nodes, and of each node's return.
 
         Raises NoSuchThing.
         """
@@ -123,7 +123,7 @@ class WhatIfAnalysis:
 
 
 def _cluster_nodes(leaf: Resource) -> list[Node]:
-    """Return the nodes it is on or is to be on; of a guest the node it is on."""
+    """Return the cluster nodes on which it is active or to which it is assigned."""
     places = dict.fromkeys(leaf.active)
     if leaf.assigned_node is not None:
         places[leaf.assigned_node] = None

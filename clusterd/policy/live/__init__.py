@@ -1,1 +1,1 @@
-"""The bridge between the live cluster and the scheduler."""
+"""Convert live cluster state to a CIB, and the scheduler's decision to a transition."""

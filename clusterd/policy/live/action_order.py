@@ -1,9 +1,9 @@
-"""Which actions are carried out now, and after which others (06, section 1).
+"""Select and order the scheduler's actions that can be carried out now.
 
-The scheduler's graph has points where nothing is done; a transition names the real
-actions that must have succeeded before. Two things are decided here because only we
-know them: what really waits for the fencing of a lost node, and what waits for
-something under way.
+The scheduler's graph contains pseudo-actions; in a transition each action lists only
+real predecessors. This module also applies two things that the scheduler does not know:
+which actions really need the fencing of a lost node, and which must wait for a pending
+operation.
 """
 
 from collections.abc import Iterator
@@ -18,7 +18,7 @@ from clusterd.policy.world.action import Action, Edge
 from clusterd.policy.world.order_flags import ORDERED, SERIALIZE
 
 HISTORY_TASKS = frozenset({"delete", "lrm_delete", "clear_failcount"})
-"""What tidies up histories: nothing waits for it. Fail counts: `forgetting`."""
+"""History cleanups, which nothing waits for. See also `failure_expiry`."""
 
 
 Inputs = dict[Action, tuple[Action, ...]]
@@ -26,26 +26,26 @@ Inputs = dict[Action, tuple[Action, ...]]
 
 @dataclass(slots=True, kw_only=True, eq=False)
 class ActionOrder:
-    """The actions to be carried out in a possible order, and why others are not."""
+    """The runnable actions in topological order, and why the others cannot run."""
 
     actions: list[Action] = field(default_factory=list)
     after: dict[Action, list[Action]] = field(default_factory=dict)
-    """The real actions that come before, the nearest only."""
+    """The immediate real predecessors of each action."""
     left_out: dict[Action, Reason] = field(default_factory=dict)
     """Why a needed action cannot be carried out."""
     waiting: dict[Action, Reason] = field(default_factory=dict)
-    """What a needed action waits for (D10)."""
+    """The pending operation that a required action is waiting for."""
     replacing: dict[Action, Reason] = field(default_factory=dict)
-    """Whose address, say, a start takes over (`heirs`)."""
+    """Starts that take over another resource's address (`address_conflicts`)."""
 
     def reasons_for(self, action: Action) -> list[Reason]:
-        """Return what keeps an action, the strongest first."""
+        """Return what blocks or delays an action, the strongest reason first."""
         stands = (self.left_out, self.waiting, self.replacing)
         return [known[action] for known in stands if action in known]
 
 
 def order_actions(context: DecisionContext) -> ActionOrder:
-    """Choose and order what is carried out."""
+    """Select the runnable actions and sort them."""
     inputs = {
         synapse.action: tuple(_inputs(context, synapse.action, synapse.inputs))
         for synapse in context.decision.graph.synapses
@@ -69,12 +69,12 @@ def order_actions(context: DecisionContext) -> ActionOrder:
 
 
 def _unblock_stop(inputs: Inputs, stop: Action, probe: Action) -> None:
-    """Let nothing up to `stop` wait for `probe`, which has to come after it.
+    """Remove `probe` from the predecessors of `stop`, because it must run later.
 
-    The scheduler wants to know all of what is ordered after something before that is
-    stopped (ORD-76); here the probe would find what is being stopped. Where no stop is
-    planned, a monitor will tell whether one is needed: the stops and demotions that
-    come before that monitor do not wait either.
+    The scheduler probes dependents before it stops a resource (ORD-76), but this probe
+    would find the resource that is being stopped. If no stop is planned, a monitor
+    decides whether one is needed; the stops and demotions before that monitor are then
+    unblocked instead.
     """
     is_planned = stop in inputs
     pending = [stop] if is_planned else _monitors_instead(stop)
@@ -89,7 +89,7 @@ def _unblock_stop(inputs: Inputs, stop: Action, probe: Action) -> None:
 
 
 def _monitors_instead(stop: Action) -> list[Action]:
-    """Return the recurring monitors of what `stop` would end."""
+    """Return the recurring monitors of the resource that `stop` would stop."""
     actions = stop.resource.actions if stop.resource is not None else []
     return [
         each
@@ -99,7 +99,7 @@ def _monitors_instead(stop: Action) -> list[Action]:
 
 
 def is_placeholder(action: Action) -> bool:
-    """Tell whether nothing is done: it only has its place in the order."""
+    """Tell whether an action runs no agent and only matters for ordering."""
     return action.pseudo or action.task in HISTORY_TASKS
 
 
@@ -110,7 +110,7 @@ def _inputs(
         first = edge.first
         if first.task == "stonith" and not _waits_for(context, action, first):
             continue
-        # Never at the same time: no reason against a second without its first.
+        # Serialization alone does not block an action whose predecessor does not run.
         if not first.in_graph and not edge.flags & ~(SERIALIZE | ORDERED):
             continue
         yield first
@@ -119,9 +119,9 @@ def _inputs(
 def _ended_by_fencing(
     context: DecisionContext, actions: tuple[Action, ...]
 ) -> Iterator[tuple[Action, Action]]:
-    """Yield what nobody does on a node that answers, with the fencing that does it.
+    """Yield the implied stops on online nodes, each with the fencing behind it.
 
-    The scheduler takes such a stop for done where a start needs quorum alone.
+    The scheduler treats such a stop as done if the resource requires only quorum.
     """
     fencings = {each.node: each for each in actions if each.task == "stonith"}
     for action in actions:
@@ -134,20 +134,20 @@ def _ended_by_fencing(
 
 
 def _waits_for(context: DecisionContext, action: Action, fencing: Action) -> bool:
-    """Tell whether `action` needs the proof that a node holds nothing."""
+    """Tell whether `action` must wait for this fencing."""
     if action.resource is None or fencing.node is None:
         return True
     if context.is_fenced_while_online(fencing.node):
         return True
     if action.task == "stop" and action.node not in (None, fencing.node):
-        return False  # Whatever runs there, one less here does no harm.
+        return False  # A stop on another node is always safe.
     return context.awaits_proof(action.resource, fencing.node)
 
 
 def _sort(
     context: DecisionContext, inputs: Inputs, action_order: ActionOrder
 ) -> list[Action]:
-    """Return the actions so that none stands before its inputs; name loops (ORD-81)."""
+    """Sort the actions topologically, and record ordering loops (ORD-81)."""
     followers: dict[Action, list[Action]] = {}
     missing = dict.fromkeys(inputs, 0)
     for action, firsts in inputs.items():
@@ -172,14 +172,14 @@ def _sort(
 
 
 def _rank(action: Action) -> tuple[int, int]:
-    """Return what is first to the eye: fencing waits for nobody."""
+    """Return the sort key among ready actions: fencing first, then by number."""
     return (0 if action.task == "stonith" else 1, action.number)
 
 
 def _loops(
     context: DecisionContext, stuck: list[Action], inputs: Inputs
 ) -> Iterator[tuple[Action, str]]:
-    """Yield the actions that wait for each other, and in which loop."""
+    """Yield each action that is blocked by a loop, with a description of the loop."""
     members = set(stuck)
     for action in sorted(stuck, key=_rank):
         loop = _loop_through(action, members, inputs)
@@ -205,7 +205,7 @@ def _loop_through(start: Action, stuck: set[Action], inputs: Inputs) -> list[Act
 
 
 def describe(context: DecisionContext, action: Action) -> str:
-    """Return an action in words: `start of vip on n1`, `running of web`."""
+    """Describe an action: `start of vip on n1`, `running of web`."""
     where = f" on {action.node.name}" if action.node is not None else ""
     if action.resource is None:
         return f"fencing{where}" if action.task == "stonith" else action.key
@@ -214,22 +214,22 @@ def describe(context: DecisionContext, action: Action) -> str:
 
 @dataclass(slots=True, kw_only=True, eq=False)
 class _RunnableFilter:
-    """Leaves out what can never run, or must wait for something under way."""
+    """Filters out actions that cannot run or must wait for a pending operation."""
 
     context: DecisionContext
     inputs: Inputs
     action_order: ActionOrder
     pending: PendingOperations = field(init=False)
     carried: dict[Action, list[PendingOperation]] = field(default_factory=dict)
-    """What is under way and must have ended before what follows an action."""
+    """The pending operations that an action's successors must wait for."""
     behind: dict[Action, tuple[Action, ...]] = field(default_factory=dict)
-    """The changes that wait themselves, of those that come before an action."""
+    """The predecessors of an action that are themselves waiting."""
 
     def __post_init__(self) -> None:
         self.pending = PendingOperations(context=self.context)
 
     def select(self, ordered: list[Action]) -> list[Action]:
-        """Return the actions that can be carried out, and points, in this order."""
+        """Return the runnable actions and placeholders, keeping their order."""
         return [action for action in ordered if self._passes(action)]
 
     def _passes(self, action: Action) -> bool:
@@ -240,7 +240,7 @@ class _RunnableFilter:
             self.action_order.left_out[action] = reason
             return False
         if in_flight and not is_placeholder(action):
-            text = f"waits: {in_flight[0].text} is under way"
+            text = f"waiting for the pending {in_flight[0].text}"
             self.action_order.waiting[action] = Reason(text=text, rule="D10")
             return False
         return True
@@ -283,9 +283,10 @@ class _RunnableFilter:
 
 
 def _why_not_fence(context: DecisionContext, action: Action) -> Reason | None:
-    """Return why a node is not fenced: nobody may without quorum, whatever the policy.
+    """Return why a node cannot be fenced, or None.
 
-    What answers is fenced only where there is a device.
+    Fencing needs quorum, whatever the no-quorum policy. An online node also needs a
+    fence device.
     """
     if not context.state.has_quorum:
         return Reason(text="no quorum", rule="ACT-82")
@@ -294,11 +295,11 @@ def _why_not_fence(context: DecisionContext, action: Action) -> Reason | None:
         context.is_lost(node) or context.is_fenced_while_online(node)
     ):
         return None
-    return Reason(text="a node that answers is not fenced", rule="ACT-82")
+    return Reason(text="an online node cannot be fenced in this cluster", rule="ACT-82")
 
 
 def _flatten(ready: list[Action], inputs: Inputs, action_order: ActionOrder) -> None:
-    """Replace points by what is before them; keep the nearest only."""
+    """Remove the placeholders, and keep only each action's immediate predecessors."""
     reach: dict[Action, int] = {}
     direct: dict[Action, int] = {}
     real: list[Action] = []

@@ -1,4 +1,4 @@
-"""Why an action is due, or cannot be carried out, in words."""
+"""Explain why an action is scheduled, or why it cannot run."""
 
 import re
 
@@ -21,21 +21,20 @@ _BLAMED = {
 }
 _REDEFINED = "resource definition change"
 RESTARTS = Reason(text="it must restart", rule="ACT-22")
-"""What is left to say when nobody knows more."""
+"""The fallback when no more specific reason is known."""
 _EMPTY = "node availability"
-"""What the scheduler says when it has nothing to say: the objections say more."""
+"""The scheduler's placeholder reason; `PlacementReasons` gives a better one."""
 
 
 class ActionReasons:
-    """Finds the words for one picture."""
+    """Produces the reasons for the actions of one decision."""
 
     def __init__(self, context: DecisionContext) -> None:
-        """Look up what speaks for and against nodes."""
         self.context = context
         self.placement = PlacementReasons(context)
 
     def of_action(self, action: Action) -> list[Reason]:
-        """Return why an action is due or impossible, the deciding cause first."""
+        """Return why an action is scheduled or unrunnable, the main reason first."""
         noted = [
             reason
             for text, rule, source in action.reasons
@@ -47,7 +46,7 @@ class ActionReasons:
         return noted or self._by_task(action)
 
     def _reword_definition_change(self, text: str, action: Action) -> str:
-        """Tell a changed definition from a restart that somebody asked for."""
+        """Distinguish a changed definition from a requested restart or reload."""
         if text != _REDEFINED:
             return text
         resource, node = action.resource, action.node
@@ -56,11 +55,11 @@ class ActionReasons:
             start = history.last_start if history is not None else None
             asked, is_reload, _ = start.digest.partition("/") if start else ("",) * 3
             if asked == RESTART_ASKED:
-                return f"a {'reload' if is_reload else 'restart'} was asked for"
+                return f"a {'reload' if is_reload else 'restart'} was requested"
         return "its definition changed"
 
     def _from_scheduler(self, text: str, rule: str, source: str) -> list[Reason]:
-        """Return what the scheduler noted; whom it blames, and what is behind that."""
+        """Reword a scheduler reason, adding the failures of the resource it names."""
         found = _BLAME.fullmatch(text)
         if found is None:
             return [Reason(text=text, rule=rule, source=source)]
@@ -93,14 +92,14 @@ class ActionReasons:
             return changes[action.task](resource)
         match action.task:
             case "notify":
-                text = "another copy changes, and it shall hear of that"
+                text = "notification of a change to another instance"
                 return [Reason(text=text, rule="ACT-103")]
             case "cancel":
                 in_maintenance = resource.in_maintenance
                 text = "maintenance" if in_maintenance else "its role changes"
                 return [Reason(text=text, rule="HIS-102")]
             case "monitor" if not action.interval:
-                text = "its state there is not known"
+                text = "its state on this node is unknown"
                 return [Reason(text=text, rule="ACT-42")]
             case _:
                 return [self._why_monitor(action, resource, node)]
@@ -114,12 +113,12 @@ class ActionReasons:
         history = self.context.history(resource, node)
         key = f"{action.task}-{action.interval}"
         if history is not None and key in history.monitors:
-            text = "it changed, it failed long ago, or it begins anew with a start"
+            text = "its monitor changed, has an expired failure, or follows a start"
             return Reason(text=text, rule="HIS-103")
-        return Reason(text="it is not watched yet", rule="ACT-55")
+        return Reason(text="it is not monitored yet", rule="ACT-55")
 
     def why_stop(self, resource: Resource) -> list[Reason]:
-        """Return why a leaf does not just go on where it is."""
+        """Return why a primitive stops, moves or restarts."""
         new = resource.assigned_node
         if new is None or resource.next_role is Role.STOPPED:
             return self.placement.why_nowhere(resource)
@@ -134,25 +133,27 @@ class ActionReasons:
         return failures or [RESTARTS]
 
     def why_promote(self, resource: Resource) -> list[Reason]:
-        """Return why a leaf is to be promoted."""
+        """Return why an instance is promoted."""
         score = resource.promotion_priority
-        text = f"its promotion score is the best ({notation.score(score)})"
+        text = f"it has the highest promotion score ({notation.score(score)})"
         failures = open_failures(self.context, resource)
         return failures or [Reason(text=text, rule="PLC-125")]
 
     def why_demote(self, resource: Resource) -> list[Reason]:
-        """Return why a leaf is promoted no more: it leaves, failed, or is not best."""
+        """Return why an instance is demoted: it stops, has failed, or is outscored."""
         stays = resource.assigned_node in resource.active
         if not stays or open_failures(self.context, resource):
             return self.why_stop(resource)
         score = resource.promotion_priority
-        text = "it has no promotion score any more"
+        text = "it no longer has a promotion score"
         if score >= 0:
-            text = f"another has a better promotion score than {notation.score(score)}"
+            text = (
+                f"another instance has a promotion score above {notation.score(score)}"
+            )
         return [Reason(text=text, rule="PLC-125")]
 
     def why_start(self, resource: Resource) -> list[Reason]:
-        """Return why a leaf is to run."""
+        """Return why a primitive starts."""
         if resource.active:
             return self.why_stop(resource)
-        return [Reason(text="it shall run", rule="ACT-24")]
+        return [Reason(text="it is enabled and not running", rule="ACT-24")]

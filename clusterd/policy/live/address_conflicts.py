@@ -1,8 +1,8 @@
-"""Who waits until another is gone, because both would have the same address.
+"""Order a start after the stop of another resource that has the same address.
 
-The scheduler knows resources by name. One that got another name, or gave its address to
-another resource, is to it two that have nothing to do with each other. So are the
-copies of a clone before and after they get names of their own.
+The scheduler identifies resources by name. It sees no connection between the old and
+new name of a renamed resource, between resources that exchange a unique parameter such
+as an address, or between a clone's anonymous and named instances.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -21,16 +21,16 @@ _ACTIVATING = frozenset({"start", "migrate_from"})
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class _OutdatedInstance:
-    """What runs otherwise than it is configured now, if it still is."""
+    """A running instance that was removed or whose parameters have changed."""
 
     leaf: Resource
     node: Node
     operation: Operation
-    """As it was started."""
+    """The operation that started it."""
     configured: Primitive | None
 
     def conflicts_with(self, successor: Primitive) -> bool:
-        """Tell whether `heir` is to have something that this one gives up."""
+        """Tell whether `successor` takes over a unique value from this instance."""
         had = _unique_values(successor, self.operation.agent, self.operation.params)
         wanted = _unique_values(successor, str(successor.agent), successor.params)
         old = self.configured
@@ -42,9 +42,9 @@ class _OutdatedInstance:
         return any(a == b != c for a, b, c in zip(had, wanted, kept, strict=True))
 
     def is_replaced_in(self, clone: Clone | None) -> bool:
-        """Tell whether copies of `clone` come in place of what was one.
+        """Tell whether the instances of `clone` replace this removed instance of it.
 
-        Of those with names each has its own place, before and after.
+        A named instance is not replaced by other named instances.
         """
         if clone is None or self.configured or self.operation.clone != clone.name:
             return False
@@ -54,7 +54,7 @@ class _OutdatedInstance:
 def conflict_orderings(
     context: DecisionContext, actions: Collection[Action]
 ) -> Iterator[tuple[Action, Action]]:
-    """Yield starts and probes, each with a stop that has to come before it."""
+    """Yield starts and probes, each with a stop that must precede it."""
     candidates = list(_outdated_instances(context))
     if not candidates:
         return
@@ -79,14 +79,14 @@ def conflict_orderings(
 
 
 def is_as_configured(operation: Operation, primitive: Primitive) -> bool:
-    """Tell whether what was started by `order` has what it is to have today."""
+    """Tell whether `operation` used the currently configured agent and parameters."""
     spec = primitive.operation(operation.operation)
     params = {**primitive.params, **spec.params} if spec else primitive.params
     return operation.params == params and operation.agent == str(primitive.agent)
 
 
 def _is_start_or_probe(action: Action) -> bool:
-    """Tell whether it starts something, or might take another's for its own."""
+    """Tell whether the action starts a resource, or could detect the wrong one."""
     is_probe = action.task == "monitor" and not action.interval
     return is_probe or action.task in _ACTIVATING
 
@@ -110,9 +110,9 @@ def _outdated_instances(context: DecisionContext) -> Iterator[_OutdatedInstance]
 
 
 def _is_confirmed_by_monitor(history: NodeHistory, primitive: Primitive) -> bool:
-    """Tell whether a monitor has found it running with what it is to have today.
+    """Tell whether a monitor with the current parameters found it running.
 
-    What a probe found was never started here, and is not started anew for a change.
+    A resource that a probe found is not restarted when its parameters change.
     """
     return any(
         is_as_configured(operation, primitive)
@@ -124,10 +124,10 @@ def _is_confirmed_by_monitor(history: NodeHistory, primitive: Primitive) -> bool
 
 
 def _stop(context: DecisionContext, outdated: _OutdatedInstance) -> Action:
-    """Return the stop of what is in the way; if there will be none, an impossible one.
+    """Return the stop of the conflicting instance, or an unrunnable placeholder.
 
-    The cluster keeps its hands off, or it failed: then the scheduler has it done by
-    fencing the node, and that may not be possible here.
+    There is no real stop if the resource is unmanaged, or if its stop failed and the
+    node cannot be fenced.
     """
     leaf, node = outdated.leaf, outdated.node
     is_fenced = context.is_lost(node) or context.is_fenced_while_online(node)
@@ -143,9 +143,10 @@ def _stop(context: DecisionContext, outdated: _OutdatedInstance) -> Action:
 def _unique_values(
     successor: Primitive, agent: str, params: Mapping[str, str]
 ) -> list[object]:
-    """Return what only one may have, as far as the agent of `heir` says what that is.
+    """Return the values of the parameters that `successor` declares unique.
 
-    Without a word of it, and where defaults are meant, the agent itself tells.
+    If it declares none, the agent and all parameters are compared. The agent's name
+    stands for a group of parameters that are all unset.
     """
     if not successor.unique:
         return [(agent, dict(params))]

@@ -1,7 +1,7 @@
-"""The live cluster as a CIB: what the scheduler decides from.
+"""Convert the live cluster state to a CIB, the scheduler's input.
 
-`to_cib` is the place of every deliberate difference from Pacemaker's defaults: see
-README. A CIB made here can be read by the field's own tools as well.
+The deliberate differences from Pacemaker's defaults are applied here; the package
+README lists them. Pacemaker's own tools can read the resulting CIB.
 """
 
 from collections.abc import Iterator, Mapping, Set
@@ -53,18 +53,18 @@ LOST = {
     "join": "down",
     "expected": "member",
 }
-"""It was expected to be there, so it has to be fenced (INP-34)."""
+"""Expected to be a member, so it must be fenced (INP-34)."""
 DOWN = {
     "in_ccm": "false",
     "crmd": "offline",
     "join": "down",
     "expected": "down",
 }
-"""Nobody expects it: offline and clean (INP-34). Also what was never admitted."""
+"""Offline and clean (INP-34); also a node that was never admitted."""
 
 
 def to_cib(state: ClusterState) -> Cib:
-    """Return the document that says what `state` says; equal for equal input."""
+    """Return the CIB for `state`. Equal input gives an equal CIB."""
     names = [NodeName(each) for each in node_names(state)]
     return Cib(
         attributes={
@@ -86,12 +86,12 @@ def to_cib(state: ClusterState) -> Cib:
 
 
 def _tickets(state: ClusterState) -> Iterator[TicketState]:
-    """Yield the tickets this site has; any other is not granted (PLC-153)."""
+    """Yield the granted tickets; all others count as revoked (PLC-153)."""
     for each in state.status.attributes:
         if each.kind is AttributeKind.TICKET:
-            rests = boolean(each.value == "standby")
+            is_standby = boolean(each.value == "standby")
             yield TicketState(
-                id=each.name, attributes={"granted": "true", "standby": rests}
+                id=each.name, attributes={"granted": "true", "standby": is_standby}
             )
 
 
@@ -169,11 +169,11 @@ def _history_resources(
     primitives: dict[ResourceName, Primitive],
     leased: Set[ResourceName],
 ) -> tuple[HistoryResource, ...]:
-    """Return what can still be true: what is offline holds nothing (HIS-2).
+    """Return the operation histories of an online or lost node (HIS-2).
 
-    Of what is neither configured nor was ever brought up nothing is told: nobody
-    knows which agent could stop it. A cleanup ends it. Nor of what is configured and
-    has to be looked for again.
+    Two kinds are omitted: a configured resource that needs a probe, and a removed
+    resource that never started. The latter has no known agent, and stays until a
+    cleanup.
     """
     if member is None or member.state not in (MemberState.ONLINE, MemberState.LOST):
         return ()
@@ -192,9 +192,9 @@ def _history_resources(
 
 
 def _restart_if_lease_changed(history: NodeHistory, *, is_leased: bool) -> NodeHistory:
-    """Let start again what runs by a lease and needs none now, or the reverse.
+    """Force a restart if the resource's need for a lease changed since its start.
 
-    Its node would do with it what was right when it began.
+    Its node would otherwise keep applying the old setting.
     """
     begun = history.started
     if begun is None or begun.exclusive is is_leased:
@@ -209,7 +209,7 @@ def _outdated(result: OperationResult | None) -> OperationResult | None:
 
 
 def _failures(state: ClusterState, node: NodeName) -> tuple[Block, ...]:
-    """Return the fail counts; ours tell operations together (HIS-85)."""
+    """Return the fail count attributes, summed over all operations (HIS-85)."""
     pairs: list[Pair] = []
     for count in state.status.fail_counts:
         if count.node == node:
@@ -220,7 +220,7 @@ def _failures(state: ClusterState, node: NodeName) -> tuple[Block, ...]:
 
 
 def _transient(state: ClusterState, node: NodeName) -> tuple[Block, ...]:
-    """Return what is known of a running node: promotion scores above all (PLC-110)."""
+    """Return the transient attributes, such as promotion scores (PLC-110)."""
     known = _attributes(state, node, AttributeKind.TRANSIENT)
     return block(f"{node}-status", sorted(known.items()))
 
@@ -239,7 +239,7 @@ def _attributes(
 def _instance_promotion_scores(
     state: ClusterState, node: NodeName, known: Mapping[str, str]
 ) -> Iterator[Pair]:
-    """Give the copy that is on `node` the promotion score of whatever copy is there."""
+    """Give the named instances on `node` the node's shared promotion score."""
     for top in state.configuration.resources:
         if not isinstance(top, Clone) or not top.copies:
             continue

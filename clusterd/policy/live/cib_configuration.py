@@ -1,8 +1,8 @@
-"""What is wanted, as a CIB says it: options, resources, constraints.
+"""Convert the live cluster's options, resources and constraints to CIB form.
 
-Where our semantics are not the scheduler's defaults, it is written out here. Without a
-fence device a failed stop blocks and `on_fail: fence` stops (HIS-62, HIS-64); what
-waits for fencing is decided resource by resource (`proof`).
+Settings where clusterd differs from the scheduler's defaults are written explicitly.
+Without a fence device, a failed stop blocks and `on_fail: fence` only stops (HIS-62,
+HIS-64). Whether a resource waits for fencing is decided per resource in `fencing`.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -54,25 +54,9 @@ SUPPORTED_OPTIONS = frozenset(
     | {"node-health-green", "node-health-yellow", "node-health-red"}
     | {"stop-removed-resources", "cancel-removed-actions", "enable-startup-probes"}
 )
-"""Options beyond the common ones that mean something without fencing."""
+"""Further cluster options that are passed on to the scheduler."""
 IGNORED_META = frozenset({"container", "notify", "provides", "remote-node", "requires"})
-"""Meta-attributes for what nothing here can carry out yet, or decides otherwise."""
-
-
-def options(state: ClusterState) -> tuple[Block, ...]:
-    """Return the cluster's options (INP-19).
-
-    The watchdog stands for whatever proves that a lost node holds nothing: with it
-    fencing is possible (ACT-82).
-    """
-    properties = state.configuration.properties
-    held = properties.maintenance or cluster_maintenance(state) is not None
-    choices = (
-        (each.when, {k: v for k, v in each.meta.items() if k in SUPPORTED_OPTIONS})
-        for each in properties.rules
-    )
-    return blocks("cluster-options", _options(state, properties, held=held), choices)
-
+"""Meta-attributes that are unsupported, or that clusterd sets itself."""
 
 _WITHOUT_QUORUM = {
     NoQuorumPolicy.STOP: NoQuorumPolicy.STOP,
@@ -81,7 +65,22 @@ _WITHOUT_QUORUM = {
     NoQuorumPolicy.FREEZE: NoQuorumPolicy.FREEZE,
     NoQuorumPolicy.IGNORE: NoQuorumPolicy.FREEZE,
 }
-"""What each comes to: a part without quorum decides nothing (`model.exclusive`)."""
+"""The effective policy: a partition without quorum cannot dispatch operations."""
+
+
+def options(state: ClusterState) -> tuple[Block, ...]:
+    """Return the cluster options (INP-19).
+
+    `have-watchdog` is always set. It stands for any proof that a lost node has released
+    its resources, and makes fencing possible without a device (ACT-82).
+    """
+    properties = state.configuration.properties
+    held = properties.maintenance or cluster_maintenance(state) is not None
+    choices = (
+        (each.when, {k: v for k, v in each.meta.items() if k in SUPPORTED_OPTIONS})
+        for each in properties.rules
+    )
+    return blocks("cluster-options", _options(state, properties, held=held), choices)
 
 
 def _options(
@@ -115,7 +114,7 @@ def resources(state: ClusterState) -> tuple[CibResource, ...]:
 
 
 def defaults(state: ClusterState) -> tuple[Block, ...]:
-    """Return the meta-attributes of what does not say otherwise."""
+    """Return the resource defaults."""
     configuration = state.configuration
     meta, rules = configuration.resource_defaults, configuration.resource_default_rules
     return meta_blocks("rsc-options", meta, rules)
@@ -127,15 +126,15 @@ class _Writer:
     held: frozenset[ResourceName]
     """Primitives in maintenance by an operator's hold."""
     anti_colocated: frozenset[ResourceName]
-    """Clones that shall stay away from other clones."""
+    """Clones that have a negative colocation with another clone."""
     may_fence: bool
     needs: Mapping[str, Mapping[str, str]]
-    """What resources take of a node, as their agents found out."""
+    """Resource utilization as set by the agents."""
 
     def resource(self, resource: Resource) -> CibResource | None:
-        """Return a resource; None for what nothing here can carry out yet.
+        """Convert a resource; None if the live cluster does not support it.
 
-        Above all for a remote node: others would be sent there, and never arrive.
+        In particular, resources placed on a remote node would never start.
         """
         match resource:
             case Primitive(agent=agent) if agent.is_remote_node:
@@ -148,13 +147,13 @@ class _Writer:
                 return None
 
     def clone(self, clone: Clone) -> CibClone:
-        """Return a clone; copies without names of their own are one on a node."""
+        """Convert a clone; an anonymous clone has at most one instance per node."""
         interleave = clone.interleave and clone.name not in self.anti_colocated
         own: list[Pair] = [
             ("globally-unique", boolean(bool(clone.copies))),
             ("interleave", boolean(interleave)),
         ]
-        if clone.ordered:  # Said only if so: a group inside would inherit a no.
+        if clone.ordered:  # Omit false, which a cloned group would inherit.
             own.append(("ordered", "true"))
         if clone.copies:
             own.append(("clone-max", str(len(clone.copies))))
@@ -221,7 +220,7 @@ class _Writer:
 
 
 def _needs(state: ClusterState) -> dict[str, dict[str, str]]:
-    """Return what agents say that their resources take of a node."""
+    """Return the resource utilization that agents have set."""
     found: dict[str, dict[str, str]] = {}
     for each in state.status.attributes:
         if each.kind is AttributeKind.NEED and each.value is not None:
@@ -240,10 +239,10 @@ def _promotion(clone: Clone) -> Iterator[Pair]:
 
 
 def _anti_colocated_clones(configuration: Configuration) -> Iterator[ResourceName]:
-    """Yield the clones that a constraint keeps away from other clones.
+    """Yield the clones that have a negative colocation with another clone.
 
-    They are not interleaved: matched copy by copy (PLC-101), each sees only the other
-    on its own node, and the two change places for ever.
+    They are not interleaved: with per-instance matching (PLC-101) each instance sees
+    only the other one on its own node, and the two would swap places indefinitely.
     """
     for each in configuration.constraints:
         if isinstance(each, Colocation) and each.score < 0:
@@ -259,12 +258,12 @@ def meta_blocks(
     rules: Iterable[Ruled] = (),
     own: Iterable[Pair] = (),
 ) -> tuple[Block, ...]:
-    """Return meta-attributes; `own` outweighs what is configured, by rule or not."""
+    """Return meta-attribute blocks; `own` overrides configured values and rules."""
     values = dict(own)
     choices: list[Choice] = [
         (each.when, _supported_meta(each.meta.items())) for each in rules if each.meta
     ]
-    if choices:  # What a rule says outweighs the plain block.
+    if choices:  # Rules override the plain block, so `own` needs a block above them.
         choices.insert(0, (None, values))
     return blocks(
         identity, {**_supported_meta(meta_pairs(meta)), **values}.items(), choices
@@ -283,7 +282,7 @@ def node_names(state: ClusterState) -> list[str]:
 
 
 def constraints(state: ClusterState) -> tuple[CibConstraint, ...]:
-    """Return the configured constraints, then what operators wish: it is newest."""
+    """Return the configured constraints, followed by those of holds and moves."""
     return (
         *map(constraint, state.configuration.constraints),
         *map(_hold_constraint, hold_locations(state)),

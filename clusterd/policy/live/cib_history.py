@@ -1,9 +1,9 @@
-"""What nodes remember, as a CIB says it: the status section (02-history).
+"""Convert operation histories to the status section of a CIB.
 
-An entry says what happened; what it means now is for the scheduler to say. Three
-things it could not know are put into its words: a result that was lost is no entry
-at all, so somebody looks again; a recurring operation in force counts as answered
-from the moment it was ordered; and what is under way is pending (D10).
+Entries record what happened; the scheduler interprets them. Three cases need
+translation. A lost result produces no entry, so the resource is probed again. An active
+recurring operation counts as successful until its first result. An operation in
+progress becomes a pending entry.
 """
 
 from collections.abc import Iterator
@@ -35,18 +35,18 @@ _HARD_ERRORS = frozenset(
         ExitCode.NOT_CONFIGURED,
     }
 )
-"""What also counts if nothing could be executed; anything else is just an error."""
+"""Exit codes that are kept even if the agent could not be executed."""
 _UUID = "clusterd"
 _CHANGES = ("start", "promote", "migrate_from")
-"""Pending, these alone make the scheduler think that something is active (HIS-54)."""
+"""The only pending operations that the scheduler treats as active (HIS-54)."""
 
 
 def history_resource(
     history: NodeHistory, primitive: Primitive | None
 ) -> HistoryResource:
-    """Return what one node did with one primitive; None: it is not configured.
+    """Return the CIB history of a primitive; `primitive` is None if it was removed.
 
-    Raises ValueError if it is neither configured nor `remembered`.
+    Raises ValueError if it was removed and no operation was recorded.
     """
     name = history_name(history.instance)
     agent = primitive.agent if primitive is not None else recorded_agent(history)
@@ -64,18 +64,18 @@ def history_resource(
 
 
 def recorded_agent(history: NodeHistory) -> AgentName:
-    """Return the agent that started what is no longer configured.
+    """Return the agent that started a removed resource.
 
-    Raises ValueError if nobody knows.
+    Raises ValueError if unknown.
     """
     order = recorded_operation(history)
     if order is None:
-        raise ValueError(f"nobody knows the agent of {history.instance}")
+        raise ValueError(f"the agent of {history.instance} is unknown")
     return AgentName.parse(order.agent)
 
 
 def recorded_operation(history: NodeHistory) -> Operation | None:
-    """Return an order that tells how it was started, or None."""
+    """Return an operation that has the agent and parameters in use, or None."""
     known = [history.recurring[key] for key in sorted(history.recurring)]
     started = () if history.started is None else (history.started,)
     orders = (*started, *known, *history.pending)
@@ -83,10 +83,10 @@ def recorded_operation(history: NodeHistory) -> Operation | None:
 
 
 def results_in_order(history: NodeHistory) -> Iterator[tuple[str, OperationResult]]:
-    """Yield the results that count, oldest first, each with the name of its entry.
+    """Yield each relevant result once, oldest first, with its entry name.
 
-    An older failure, the last start, the last change, monitors, an open failure. A
-    failure is filed beside the result it came from; each result counts once.
+    The order is: an older failure, the last start, the last change, the monitors, and
+    the current failure.
     """
     monitors = [history.monitors[key] for key in sorted(history.monitors)]
     recent = [history.last, *monitors]
@@ -117,9 +117,9 @@ class _HistoryWriter:
 
     def entries(self, history: NodeHistory) -> Iterator[HistoryOp]:
         if self.primitive is None and history.needs_probe:
-            # Nobody can look for it any more: what may run on is stopped.
+            # A removed resource cannot be probed, so assume it runs and stop it.
             order = recorded_operation(history)
-            assert order is not None, "`history_resource` asks for it"
+            assert order is not None, "checked by `history_resource`"
             yield self._assumed_start(history, order)
             return
         if _is_last_result_lost(history):
@@ -134,7 +134,7 @@ class _HistoryWriter:
     ) -> Iterator[HistoryOp]:
         if result.interval:
             result = self._in_force(history, result)
-        if result.operation == RELOAD:  # Failed: else it is no entry of its own.
+        if result.operation == RELOAD:  # Only a failed reload has an entry.
             result = replace(result, operation="monitor")
         if result.outcome in (Outcome.PENDING, Outcome.CANCELLED, Outcome.LOST):
             return
@@ -150,13 +150,13 @@ class _HistoryWriter:
         )
         if identity.startswith("last_failure") or result != history.last_failure:
             return
-        # The failure is filed once more: it outlives the operation (HIS-45).
+        # Record the failure separately as well: it outlives the operation (HIS-45).
         yield from self._result("last_failure_0", history, result)
 
     def _in_force(
         self, history: NodeHistory, result: OperationResult
     ) -> OperationResult:
-        """Return a recurring operation as answered, if it was not until now."""
+        """Replace a recurring operation's pending result with the expected one."""
         if result.outcome is not Outcome.PENDING:
             return result
         key = monitor_key(result.operation, result.interval)
@@ -182,7 +182,7 @@ class _HistoryWriter:
         return spec is not None and spec.role is Role.STOPPED
 
     def _pending(self, history: NodeHistory) -> Iterator[HistoryOp]:
-        """Yield what the node has not answered; its state is unknown until then."""
+        """Yield the entries of the pending changes."""
         changes = [
             each
             for each in history.pending
@@ -197,7 +197,7 @@ class _HistoryWriter:
             yield self._entry(f"pending_{number}", result, details)
 
     def _assumed_start(self, history: NodeHistory, order: Operation) -> HistoryOp:
-        """Return a start nobody remembers: what is about to change may be active."""
+        """Return a synthetic start entry for a resource that may be active."""
         result = _synthetic_result(history, order, ExitCode.SUCCESS, operation="start")
         details = {
             "rc-code": "0",
@@ -233,7 +233,7 @@ class _HistoryWriter:
 
 
 def _migration_nodes(result: OperationResult) -> dict[str, str]:
-    """Return both ends of a live migration (HIS-115)."""
+    """Return the source and target of a live migration (HIS-115)."""
     if not result.peer:
         return {}
     here, there = "source", "target"
@@ -243,7 +243,7 @@ def _migration_nodes(result: OperationResult) -> dict[str, str]:
 
 
 def _is_last_result_lost(history: NodeHistory) -> bool:
-    """Tell whether the last answer was lost: then nobody knows anything."""
+    """Tell whether the last result was lost, which leaves the state unknown."""
     return history.last is not None and history.last.outcome is Outcome.LOST
 
 
@@ -275,7 +275,7 @@ def _synthetic_result(
 
 
 def _code(result: OperationResult) -> int:
-    """Return the exit code that counts (HIS-51): without an answer there is none."""
+    """Return the effective exit code; a generic error without an exit (HIS-51)."""
     if result.outcome is Outcome.DONE or (
         result.outcome is Outcome.ERROR and result.code in _HARD_ERRORS
     ):

@@ -1,4 +1,4 @@
-"""Configured operations as a CIB says them (INP-90 to INP-94)."""
+"""Convert configured operations to CIB `<op>` elements (INP-90 to INP-94)."""
 
 from collections.abc import Iterator, Mapping
 
@@ -10,14 +10,14 @@ from clusterd.policy.to_cib.blocks import Choice, blocks
 
 _ON_FAIL_NAME = "on-fail"
 _STOP_ON_FAIL_WITHOUT_FENCING = (OnFail.IGNORE, OnFail.BLOCK)
-"""All that a failed stop can lead to without fencing (HIS-61, HIS-64)."""
+"""The only possible responses to a failed stop without fencing (HIS-61, HIS-64)."""
 
 
 def configured_operations(primitive: Primitive, *, may_fence: bool) -> tuple[Op, ...]:
-    """Return the operations as configured; the stop is always among them.
+    """Return the configured operations, always including a stop.
 
-    Unless its node `may_fence` for it, a failed stop blocks, and what would lead to
-    fencing leads to a stop (HIS-62).
+    Unless `may_fence`, a failed stop blocks and `on-fail: fence` becomes `stop`
+    (HIS-62).
     """
     listed = list(primitive.operations)
     if not any(each.name == "stop" and not each.interval for each in listed):
@@ -34,7 +34,8 @@ def _op(identity: str, spec: OperationSpec, *, may_fence: bool) -> Op:
         and not may_fence
         and spec.on_fail not in _STOP_ON_FAIL_WITHOUT_FENCING
     )
-    # Not an attribute: failures of what nobody wrote would never expire (HIS-88).
+    # A meta-attribute, because an XML attribute would keep the failure from expiring
+    # (HIS-88).
     implied = [(_ON_FAIL_NAME, OnFail.BLOCK.value)] if blocks_silently else []
     on_fail = None if blocks_silently else spec.on_fail
     if on_fail is OnFail.FENCE and not may_fence:
@@ -58,7 +59,7 @@ def _op(identity: str, spec: OperationSpec, *, may_fence: bool) -> Op:
 
 def _choice(spec: OperationSpec, ruled: Ruled, *, may_fence: bool) -> Choice:
     values = _without_fencing(ruled.meta, may_fence=may_fence)
-    if spec.name == "stop":  # What it leads to is said already, rule or no rule.
+    if spec.name == "stop":  # A rule must not override its on-fail.
         values.pop(_ON_FAIL_NAME, None)
     return ruled.when, values
 
@@ -66,7 +67,7 @@ def _choice(spec: OperationSpec, ruled: Ruled, *, may_fence: bool) -> Choice:
 def operation_defaults(
     configuration: Configuration, *, may_fence: bool
 ) -> tuple[Block, ...]:
-    """Return the options of operations that do not say otherwise."""
+    """Return the operation defaults."""
     defaults = configuration.operation_defaults
     return blocks(
         "op-options",
@@ -79,7 +80,7 @@ def operation_defaults(
 
 
 def _without_fencing(meta: Mapping[str, str], *, may_fence: bool) -> dict[str, str]:
-    """Return the options, with a milder word for fencing where there is none."""
+    """Return the options, with `on-fail: fence` as `stop` if fencing is impossible."""
     found = dict(meta)
     if found.get(_ON_FAIL_NAME) == OnFail.FENCE.value and not may_fence:
         found[_ON_FAIL_NAME] = OnFail.STOP.value

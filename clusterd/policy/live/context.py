@@ -1,4 +1,4 @@
-"""The state and what was decided about it, side by side."""
+"""`DecisionContext`: the cluster state and the scheduler's decision, with indexes."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -18,19 +18,19 @@ from clusterd.policy.world.world import World
 
 
 def base_name(resource: Resource) -> ResourceName:
-    """Return the primitive a leaf is, or is a copy of."""
+    """Return the name of a primitive without its instance number."""
     return history_name(InstanceName(resource.id))
 
 
 def leaves(w: World) -> Iterator[Resource]:
-    """Yield every primitive and copy, in the order of the resources."""
+    """Yield every primitive and primitive instance, in resource order."""
     for top in w.resources:
         yield from top.leaves()
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
 class DecisionContext:
-    """Where to look things up while a decision becomes a transition."""
+    """Lookups that are shared while a decision is converted to a transition."""
 
     state: ClusterState
     decision: Decision
@@ -38,12 +38,12 @@ class DecisionContext:
     members: dict[NodeName, Member] = field(init=False)
     primitives: dict[ResourceName, Primitive] = field(init=False)
     clones: dict[ResourceName, Clone] = field(init=False)
-    """The clone a primitive is in."""
+    """The clone that contains each cloned primitive."""
     loss_policies: dict[ResourceName, LeaseLossPolicy | None] = field(init=False)
     _proofs: dict[tuple[ResourceName, str], bool] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
-        """Index what is looked up by name."""
+        """Build the indexes."""
         tops = self.state.configuration.resources
         self.names = instance_names(self.state, self.world)
         self.members = {each.name: each for each in self.state.members}
@@ -58,24 +58,24 @@ class DecisionContext:
 
     @property
     def world(self) -> World:
-        """Return the scheduler's working memory."""
+        """The scheduler's working state."""
         return self.decision.world
 
     def name(self, resource: Resource) -> InstanceName:
-        """Return what people and nodes call a resource."""
+        """Return the stable instance name that users and nodes see."""
         return self.names.get(resource, InstanceName(resource.id))
 
     def member_state(self, node: Node) -> MemberState:
-        """Return where a node stands; what never joined is offline."""
+        """Return a node's membership state; a node that never joined is offline."""
         member = self.members.get(NodeName(node.name))
         return member.state if member is not None else MemberState.OFFLINE
 
     def is_lost(self, node: Node) -> bool:
-        """Tell whether nobody can reach it, and nothing proves that it is down."""
+        """Tell whether the node is lost: evicted, and not yet proven to be down."""
         return self.member_state(node) is MemberState.LOST
 
     def is_fenced_while_online(self, node: Node) -> bool:
-        """Tell whether a node is to be fenced although it answers: a stop failed."""
+        """Tell whether an online node is to be fenced, as after a failed stop."""
         return (
             node.unclean
             and self.member_state(node) is MemberState.ONLINE
@@ -83,7 +83,7 @@ class DecisionContext:
         )
 
     def is_stopped_by_fencing(self, resource: Resource, node: Node) -> bool:
-        """Tell whether only the fencing of a condemned node ends `resource` there."""
+        """Tell whether only the fencing of online `node` stops `resource` there."""
         member = self.members.get(NodeName(node.name))
         return (
             member is not None
@@ -94,7 +94,7 @@ class DecisionContext:
         )
 
     def history(self, resource: Resource, node: Node) -> NodeHistory | None:
-        """Return what a node remembers of a leaf."""
+        """Return a primitive's operation history on a node."""
         return self.state.status.of(NodeName(node.name), base_name(resource))
 
     def awaits_proof(self, resource: Resource, node: Node) -> bool:

@@ -1,8 +1,8 @@
-"""Parameters in force as a CIB tells them (HIS-105).
+"""Translate clusterd's parameter digests into the scheduler's (HIS-105).
 
-A node records our digest (`policy.digest`). The scheduler compares its own. So the
-one is translated: what matches today becomes the scheduler's digest of today, and
-what differs becomes a word that no digest equals.
+Nodes record `policy.digest` values, but the scheduler compares Pacemaker-style digests.
+A digest that matches the current configuration becomes the scheduler's current digest;
+any other becomes a value that never matches.
 """
 
 import hashlib
@@ -16,7 +16,7 @@ from clusterd.policy.live.notation import milliseconds
 
 CHANGED = "changed"
 DEFAULT_TIMEOUT = 20.0
-"""Seconds an operation may take if nothing says otherwise (INP-14)."""
+"""The default operation timeout, in seconds (INP-14)."""
 
 _UNCOUNTED = frozenset(
     {
@@ -51,7 +51,7 @@ def op_digests(primitive: Primitive | None, result: OperationResult) -> dict[str
 def spec_of(
     primitive: Primitive, operation: str, interval: float
 ) -> OperationSpec | None:
-    """Return what is configured for an operation, disabled or not (HIS-60)."""
+    """Return an operation's configuration, even if it is disabled (HIS-60)."""
     wanted = (operation, milliseconds(interval))
     return next(
         (
@@ -77,7 +77,7 @@ def current_digest(primitive: Primitive, spec: OperationSpec | None) -> str:
 
 
 def effective_timeout(spec: OperationSpec) -> float:
-    """Return the seconds an operation may take (INP-14)."""
+    """Return an operation's timeout in seconds (INP-14)."""
     return spec.timeout if spec.timeout > 0 else DEFAULT_TIMEOUT
 
 

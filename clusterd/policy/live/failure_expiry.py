@@ -1,4 +1,4 @@
-"""Fail counts to clear, and when time alone changes the plan (HIS-45, HIS-89)."""
+"""Find expired fail counts and the time of the next recheck (HIS-45, HIS-89)."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -11,12 +11,12 @@ from clusterd.policy.unpack.values import seconds
 from clusterd.policy.world.resource import Resource
 
 _EXPIRED = "it expired"
-"""The scheduler's reason for clearing what is old."""
+"""The scheduler's reason for clearing an expired failure; it must match exactly."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ExpiredFailCount:
-    """A fail count that counts no longer."""
+    """A fail count to clear."""
 
     node: NodeName
     name: ResourceName
@@ -29,10 +29,10 @@ class ExpiredFailCount:
 
 
 def expired_fail_counts(context: DecisionContext) -> list[ExpiredFailCount]:
-    """Return what is cleared, in a stable order, each count once.
+    """Return the fail counts to clear, sorted and without duplicates.
 
-    The scheduler clears where it meets a failure in a history. What has expired, or
-    counts for nothing that exists, is cleared also where the history is gone.
+    The scheduler clears only failures that it finds in the operation history. Counts
+    that have expired, or whose resource was removed, are cleared even without one.
     """
     found: dict[tuple[NodeName, ResourceName], ExpiredFailCount] = {}
     for each in (*_decided(context), *_overdue(context)):
@@ -41,9 +41,9 @@ def expired_fail_counts(context: DecisionContext) -> list[ExpiredFailCount]:
 
 
 def next_recheck(context: DecisionContext) -> float | None:
-    """Return when to plan again though nothing happens, or None.
+    """Return when to plan again even if nothing happens, or None.
 
-    A hold ends, or a failure expires: the second after it has (HIS-44).
+    That is when a hold ends, or one second after a failure expires (HIS-44).
     """
     now = context.state.now_wall
     times = [hold.until_wall for hold in context.state.status.holds]
@@ -56,7 +56,7 @@ def next_recheck(context: DecisionContext) -> float | None:
 
 
 def _decided(context: DecisionContext) -> Iterator[ExpiredFailCount]:
-    """Yield what the scheduler clears, as far as there is anything to clear."""
+    """Yield the existing fail counts that the scheduler clears."""
     counted = {
         (each.node, history_name(each.instance))
         for each in context.state.status.fail_counts
@@ -67,7 +67,7 @@ def _decided(context: DecisionContext) -> Iterator[ExpiredFailCount]:
                 continue
             node, name = NodeName(action.node.name), base_name(leaf)
             if action.reason == _EXPIRED and not leaf.failure_timeout:
-                continue  # What blocks waits for a person, not for a clock (HIS-87).
+                continue  # A blocking failure needs a manual cleanup (HIS-87).
             if (node, name) in counted:
                 reason = Reason(text=action.reason, rule="HIS-45")
                 yield ExpiredFailCount(node=node, name=name, reason=reason)
@@ -89,7 +89,7 @@ def _overdue(context: DecisionContext) -> Iterator[ExpiredFailCount]:
 
 
 def _expiry(context: DecisionContext, count: FailCount) -> float | None:
-    """Return the instant from which a count counts no more, None: it stays."""
+    """Return when a fail count expires, or None if it does not."""
     leaf = _leaf(context, history_name(count.instance))
     timeout = seconds(leaf.failure_timeout) if leaf is not None else 0
     return float(int(count.last_wall) + timeout + 1) if timeout > 0 else None

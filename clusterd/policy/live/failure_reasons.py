@@ -1,4 +1,4 @@
-"""Failures in words, and which one is behind a ban."""
+"""Describe failures, and find the failure behind a ban or a standby."""
 
 from collections.abc import Iterator
 
@@ -23,7 +23,7 @@ def failure_text(result: OperationResult) -> str:
 
 
 def open_failures(context: DecisionContext, leaf: Resource) -> list[Reason]:
-    """Return what failed where a leaf is active, and is not over (HIS-56)."""
+    """Describe the unresolved failures on the nodes where it is active (HIS-56)."""
     if not (leaf.failed or leaf.blocked or leaf.failures_ignored):
         return []
     return [
@@ -46,11 +46,11 @@ def ban_text(context: DecisionContext, source: str, node: Node) -> str | None:
 
 
 def standby_text(context: DecisionContext, node: Node) -> str:
-    """Return why a node is in standby since something failed there (HIS-68)."""
+    """Return the failure that put a node in standby (HIS-68)."""
     for leaf in leaves(context.world):
         for place, failure in _open(context, leaf):
             if place is node and _causes_standby(context, leaf, failure):
-                return f"standby, as {failure_text(failure)}"
+                return f"standby because {failure_text(failure)}"
     return "standby after a failure"
 
 
@@ -81,5 +81,5 @@ def _last_failure(
         return None
     last = history.last
     if last is not None and last.operation == "monitor" and last.is_failure:
-        return last  # A probe that could not look is nobody's failure (HIS-53).
+        return last  # A failed probe is not recorded as a failure (HIS-53).
     return history.failure or history.last_failure

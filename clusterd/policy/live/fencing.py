@@ -1,8 +1,8 @@
-"""What has to wait until a lost node is proven to hold nothing (D5, D10).
+"""Decide which resources wait for a lost node, and whether a node may be fenced.
 
-The scheduler knows two answers: a resource waits for the fencing of every node, or
-for none. We know more: what was on which node, how it leaves a node without lease,
-and which release classes are certainly gone.
+In the scheduler, a resource waits for the fencing of all nodes or of none. The live
+state is more precise: it records what ran on each node, its release class, and which
+classes the node has released.
 """
 
 from clusterd.model.cluster import ClusterState
@@ -13,10 +13,10 @@ from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import NodeHistory
 
 _NOT_THERE = (ExitCode.NOT_RUNNING, ExitCode.NOT_INSTALLED, ExitCode.BAD_ARGUMENTS)
-"""What a probe says of what it did not find, or could not even look for (HIS-43)."""
+"""Probe exit codes that count as stopped (HIS-43)."""
 
 READ_ONLY_OPERATIONS = ("monitor", "notify")
-"""Operations that leave a resource as it is."""
+"""Operations that do not change a resource."""
 
 
 def awaits_some_proof(state: ClusterState, name: ResourceName) -> bool:
@@ -25,18 +25,18 @@ def awaits_some_proof(state: ClusterState, name: ResourceName) -> bool:
 
 
 def may_fence(state: ClusterState) -> bool:
-    """Tell whether a node that answers may be fenced at all.
+    """Tell whether an online node may be fenced.
 
-    Not if the others were no majority without it: all would stop for the sake of one.
+    It may not if that would cost the cluster its quorum.
     """
     return state.configuration.has_fencing and state.can_lose_one
 
 
 def may_fence_for(state: ClusterState, name: ResourceName) -> bool:
-    """Tell whether a node may be fenced, if any may, because `name` failed there.
+    """Tell whether a failure of `name` may lead to fencing.
 
-    Not for what never ran: a first start that fails, and then does not stop, is a
-    mistake in the configuration, and would fence one node after another.
+    It may not if the resource never started. A first start that fails and then fails to
+    stop is a configuration error, and would fence one node after another.
     """
     histories = (state.status.of(each.name, name) for each in state.members)
     return not any(
@@ -46,16 +46,15 @@ def may_fence_for(state: ClusterState, name: ResourceName) -> bool:
 
 
 def awaits_proof(state: ClusterState, name: ResourceName, member: Member) -> bool:
-    """Tell whether a start of `name` elsewhere waits for the fencing of `member`.
+    """Tell whether a start of `name` elsewhere waits for the release of `member`.
 
-    Nothing waits that may run more than once: a copy of a clone is bound to its
-    node, and of what is kept in doubt rather two run than none.
+    Anonymous clone instances and resources with `on_doubt: keep` never wait.
     """
     return member.state is MemberState.LOST and may_hold(state, name, member)
 
 
 def may_hold(state: ClusterState, name: ResourceName, member: Member) -> bool:
-    """Tell whether `member` may have `name` so that no second one may start."""
+    """Tell whether exclusive resource `name` may still be active on `member`."""
     if release_of(state.configuration, name) is None:
         return False
     history = state.status.of(member.name, name)
@@ -65,7 +64,7 @@ def may_hold(state: ClusterState, name: ResourceName, member: Member) -> bool:
 
 
 def is_surely_stopped(history: NodeHistory) -> bool:
-    """Tell whether the node itself said last that it does not run there."""
+    """Tell whether the node's last result shows the resource as stopped."""
     last = history.last
     if last is None or any(
         p.operation not in READ_ONLY_OPERATIONS for p in history.pending

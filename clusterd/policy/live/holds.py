@@ -1,7 +1,7 @@
-"""What operators asked for beyond the configuration: holds and moves (D11).
+"""Express holds and moves in the scheduler's terms.
 
-In the scheduler's terms a ban, a pin or a move under way is a location constraint,
-standby and maintenance are attributes of nodes and resources.
+Bans, pins and moves become location constraints. Standby and maintenance become node
+attributes and resource meta-attributes.
 """
 
 from collections.abc import Iterator
@@ -18,28 +18,28 @@ from clusterd.model.status import Hold, HoldKind, Move
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HoldLocation:
-    """A ban, a pin or a move as the score of one resource on one node."""
+    """The location score that represents a ban, pin, shutdown lock or move."""
 
     id: str
-    """Of the location constraint that stands for it."""
+    """The id of the generated location constraint."""
     what: str
     author: str
     resource: ResourceName
     node: NodeName
     score: int
     is_promotion: bool = False
-    """It is about the promoted role alone."""
+    """It applies only to the promoted role."""
 
 
 def active_holds(state: ClusterState) -> Iterator[Hold]:
-    """Yield the holds in force."""
+    """Yield the holds that have not expired."""
     for hold in state.status.holds:
         if hold.until_wall is None or hold.until_wall > state.now_wall:
             yield hold
 
 
 def hold_locations(state: ClusterState) -> Iterator[HoldLocation]:
-    """Yield what operators wish of placement, oldest first."""
+    """Yield the location scores of holds and then of moves, oldest first."""
     for number, hold in enumerate(active_holds(state)):
         for location in _of_hold(number, hold, state):
             yield replace(
@@ -50,7 +50,7 @@ def hold_locations(state: ClusterState) -> Iterator[HoldLocation]:
 
 
 def _constraint_target(state: ClusterState, name: ResourceName) -> ResourceName:
-    """Return the clone for what its copies have in common, which runs nowhere."""
+    """Map the template of named instances, which never runs, to its clone."""
     top = state.configuration.top_of(name)
     is_common = isinstance(top, Clone) and top.copies and name == top.child.name
     return top.name if top and is_common else name
@@ -98,7 +98,7 @@ def _of_move(number: int, move: Move) -> HoldLocation | None:
 
 
 def standby(state: ClusterState, node: NodeName) -> Reason | None:
-    """Return why a node shall not run resources, or None (INP-25)."""
+    """Return why a node is in standby, or None (INP-25)."""
     settings = settings_of(state, node)
     if settings is not None and settings.standby:
         return Reason(text="standby (configured)", rule="INP-25")
@@ -106,7 +106,7 @@ def standby(state: ClusterState, node: NodeName) -> Reason | None:
 
 
 def maintenance(state: ClusterState, node: NodeName) -> Reason | None:
-    """Return why nothing on a node is touched, or None (INP-25)."""
+    """Return why a node is in maintenance, or None (INP-25)."""
     settings = settings_of(state, node)
     if settings is not None and settings.maintenance:
         return Reason(text="maintenance (configured)", rule="INP-25")
@@ -114,7 +114,7 @@ def maintenance(state: ClusterState, node: NodeName) -> Reason | None:
 
 
 def settings_of(state: ClusterState, node: NodeName) -> NodeSettings | None:
-    """Return what is configured for a node, or None."""
+    """Return a node's configuration, or None."""
     named = (each for each in state.configuration.nodes if each.name == node)
     return next(named, None)
 
@@ -128,7 +128,7 @@ def cluster_maintenance(state: ClusterState) -> Reason | None:
 
 
 def resources_in_maintenance(state: ClusterState) -> dict[ResourceName, Reason]:
-    """Return the resources in maintenance by a hold of themselves (INP-45)."""
+    """Return the resources that a maintenance hold names directly (INP-45)."""
     return {
         hold.resource: _reason(hold)
         for hold in active_holds(state)
@@ -137,7 +137,7 @@ def resources_in_maintenance(state: ClusterState) -> dict[ResourceName, Reason]:
 
 
 def primitives_in_maintenance(state: ClusterState) -> dict[ResourceName, Reason]:
-    """Return the primitives in maintenance by a hold of them or what contains them."""
+    """Return the primitives under a maintenance hold, their own or a parent's."""
     held = resources_in_maintenance(state)
     found: dict[ResourceName, Reason] = {}
     for top in state.configuration.resources if held else ():

@@ -1,4 +1,4 @@
-"""`plan_again`: the next plan, without thinking again about what rests."""
+"""Plan the live cluster incrementally, reusing the placement of unchanged resources."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
@@ -18,7 +18,7 @@ from clusterd.policy.live.transition import to_transition
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Planned:
-    """A plan, and what the next one may rely on."""
+    """A transition, with the input and cache that the next plan can reuse."""
 
     state: ClusterState
     transition: Transition
@@ -26,7 +26,7 @@ class Planned:
 
 
 def plan_incrementally(state: ClusterState, before: Planned | None) -> Planned:
-    """Return what `plan(state)` returns, whatever was planned before."""
+    """Return the same transition as `plan(state)`, reusing `before` where possible."""
     cib = to_cib(state)
     is_alike = before is not None and _same_global_state(before.state, state)
     known = before.memory if before is not None and is_alike else None
@@ -41,7 +41,7 @@ def plan_incrementally(state: ClusterState, before: Planned | None) -> Planned:
 
 
 def _same_global_state(old: ClusterState, new: ClusterState) -> bool:
-    """Tell whether all is equal that the words about every resource may speak of."""
+    """Tell whether everything that can appear in any resource's reasons is equal."""
     configuration = replace(
         new.configuration,
         resources=old.configuration.resources,
@@ -63,7 +63,7 @@ def _same_global_state(old: ClusterState, new: ClusterState) -> bool:
 def _merge_unchanged(
     state: ClusterState, found: IncrementalDecision, before: Planned
 ) -> Transition | None:
-    """Add the placements of what was left out; None: there is more to say of it."""
+    """Add the placements of skipped resources; None if a full plan is needed."""
     unchanged = {
         each.name: each
         for top in state.configuration.resources
@@ -86,7 +86,7 @@ def _merge_unchanged(
 def _is_outdated(
     history: NodeHistory, unchanged: Mapping[ResourceName, Primitive]
 ) -> bool:
-    """Tell whether it rests with parameters that may be another's by now (`heirs`)."""
+    """Tell whether a skipped resource has old parameters (`address_conflicts`)."""
     primitive = unchanged.get(history_name(history.instance))
     started = history.started
     return not (
@@ -97,7 +97,7 @@ def _is_outdated(
 def _affected_primitives(
     state: ClusterState, before: Planned
 ) -> Iterator[ResourceName]:
-    """Yield the primitives with a new history, or with a line in the last summary."""
+    """Yield the primitives whose history changed or that were in the last summary."""
     old, new = before.state.status.history, state.status.history
     for key in old.keys() | new.keys():
         if old.get(key) != new.get(key):

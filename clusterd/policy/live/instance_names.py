@@ -1,8 +1,8 @@
-"""What copies of clones are called.
+"""Give anonymous clone instances stable numbers.
 
-Copies are interchangeable, and the scheduler numbers them anew each time, in the order
-of the nodes (HIS-20). A copy that runs keeps its name here, whatever its number is
-there: names that stay are easier to read.
+The scheduler renumbers instances in node order on every run (HIS-20). Here a running
+instance keeps the number it was started with, so that its name does not change in the
+status and logs.
 """
 
 from collections.abc import Iterator
@@ -21,7 +21,7 @@ from clusterd.policy.world.world import World
 
 
 def instance_names(state: ClusterState, w: World) -> dict[Resource, InstanceName]:
-    """Return the names of interchangeable copies, leaves and groups alike."""
+    """Return the names of anonymous clone instances and their group members."""
     names: dict[Resource, InstanceName] = {}
     for top in w.resources:
         if top.is_clone and not top.unique:
@@ -33,10 +33,9 @@ def instance_names(state: ClusterState, w: World) -> dict[Resource, InstanceName
 
 
 def _numbers(state: ClusterState, w: World, clone: Resource) -> dict[Resource, int]:
-    """Give every copy a number: the one it has, else the lowest free one.
+    """Give every instance its existing number, or else the lowest free one.
 
-    No good number is spent on a dead node (HIS-21): who answers comes first, and what
-    is too much comes last.
+    Instances on online nodes have priority (HIS-21), and surplus instances come last.
     """
     taken: dict[int, Resource] = {}
     for online in (True, False):
@@ -63,7 +62,7 @@ def _keep(taken: dict[int, Resource], instance: Resource, known: Iterator[int]) 
 def _recorded_numbers(
     state: ClusterState, instance: Resource, node: Node
 ) -> Iterator[int]:
-    """Yield the numbers under which a node knows what of the copy is active there."""
+    """Yield the numbers that `node` has recorded for this instance."""
     for leaf in instance.leaves():
         if node not in leaf.active:
             continue

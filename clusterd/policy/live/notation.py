@@ -1,4 +1,4 @@
-"""How values are written in a CIB (INP-10 to INP-16)."""
+"""Format values as CIB strings (INP-10 to INP-16)."""
 
 from collections.abc import Iterable
 
@@ -9,20 +9,20 @@ from clusterd.model.score import INFINITY
 Pair = tuple[str, str]
 
 
-def boolean(value: bool) -> str:  # noqa: FBT001  # It is what is written.
+def boolean(value: bool) -> str:  # noqa: FBT001  # The value to format.
     """Return `true` or `false`."""
     return "true" if value else "false"
 
 
 def score(value: int) -> str:
-    """Return a score; what saturates is a word."""
+    """Return a score as a number, `INFINITY` or `-INFINITY`."""
     if abs(value) >= INFINITY:
         return "INFINITY" if value > 0 else "-INFINITY"
     return str(value)
 
 
 def milliseconds(seconds: float) -> int:
-    """Return a duration in the unit the scheduler counts in."""
+    """Convert seconds to the scheduler's unit, milliseconds."""
     return round(seconds * 1000)
 
 
@@ -37,9 +37,9 @@ def role(value: Role) -> str:
 
 
 def block(identity: str, pairs: Iterable[Pair]) -> tuple[Block, ...]:
-    """Return the container of these pairs; nothing if there are none.
+    """Return a block of these pairs, or none if there are no pairs.
 
-    Of a name that is there twice the first counts (INP-17).
+    The first value of a repeated name wins (INP-17).
     """
     table: dict[str, str] = {}
     for name, value in pairs:

@@ -1,4 +1,4 @@
-"""What a node is told: complete operations (INP-90 to INP-93)."""
+"""Build the `Operation` that a node runs for a scheduler action (INP-90 to INP-93)."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
@@ -27,28 +27,10 @@ _NOTIFY_KEYS = (
 _NOTIFIED_TASKS = ("notify", "start", "stop", "promote", "demote")
 
 
-def _notify_meta(context: DecisionContext, action: Action) -> Iterator[Pair]:
-    """Yield the notify_* values of one operation; none where nobody asked for them.
-
-    An empty list is one blank, as agents expect.
-    """
-    if action.task not in _NOTIFIED_TASKS or not action.notify_tables:
-        return
-    for key in _NOTIFY_KEYS:
-        if key in action.meta:
-            yield key, action.meta[key]
-    names = {leaf.id: str(context.name(leaf)) for leaf in leaves(context.world)}
-    for key, text in action.notify_tables.items():
-        if key.endswith("_resource") and text.strip():
-            yield key, " ".join(names.get(each, each) for each in text.split(" "))
-        else:
-            yield key, text
-
-
 def build_operation(context: DecisionContext, action: Action) -> Operation | None:
-    """Return what the node is told for an action; None if nothing.
+    """Return the operation for an action, or None if it has none.
 
-    The operation_id, session and transition are filled in by the coordinator.
+    The coordinator fills in `operation_id`, `session` and `transition`.
     """
     resource, node = action.resource, action.node
     if resource is None or node is None:
@@ -107,7 +89,7 @@ class _OperationBuilder:
         )
 
     def cancelled(self) -> Operation | None:
-        """Return the recurring operation that ends, as it was ordered."""
+        """Return the recurring operation to cancel, as it was dispatched."""
         history = self.history
         if history is None:
             return None
@@ -131,7 +113,7 @@ class _OperationBuilder:
         return primitive.operation(self.action.task)
 
     def _timeout(self, spec: OperationSpec | None) -> float:
-        """Return seconds; a probe may take those of the busiest monitor (INP-90)."""
+        """Return the timeout; a probe uses the most frequent monitor's (INP-90)."""
         if spec is not None:
             return effective_timeout(spec)
         primitive = self.primitive
@@ -146,7 +128,7 @@ class _OperationBuilder:
         return self.resource.meta.get(name, default)
 
     def _agent(self) -> str:
-        """Return the agent; of what is no longer configured the one it began with."""
+        """Return the agent; for a removed resource, the one that started it."""
         if self.primitive is not None:
             return str(self.primitive.agent)
         order = recorded_operation(self.history) if self.history is not None else None
@@ -199,7 +181,7 @@ class _OperationBuilder:
 
 
 def _promotable_meta(clone: Clone) -> Iterator[Pair]:
-    """Yield how many may be promoted, also under the names of old agents."""
+    """Yield the promotion limits, also under their legacy `master_*` names."""
     numbers = {
         "max": clone.promoted_maximum,
         "node_max": clone.promoted_maximum_per_node,
@@ -220,3 +202,21 @@ def _operation_meta(spec: OperationSpec) -> Iterator[Pair]:
         yield "on_fail", spec.on_fail.value
     if spec.start_delay > 0:
         yield "start_delay", str(milliseconds(spec.start_delay))
+
+
+def _notify_meta(context: DecisionContext, action: Action) -> Iterator[Pair]:
+    """Yield an operation's notify_* values, with stable instance names (ACT-105).
+
+    An empty list is a single space, as agents expect.
+    """
+    if action.task not in _NOTIFIED_TASKS or not action.notify_tables:
+        return
+    for key in _NOTIFY_KEYS:
+        if key in action.meta:
+            yield key, action.meta[key]
+    names = {leaf.id: str(context.name(leaf)) for leaf in leaves(context.world)}
+    for key, text in action.notify_tables.items():
+        if key.endswith("_resource") and text.strip():
+            yield key, " ".join(names.get(each, each) for each in text.split(" "))
+        else:
+            yield key, text

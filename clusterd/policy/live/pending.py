@@ -1,9 +1,9 @@
-"""Operations that nodes were told to carry out and have not answered: facts (D10).
+"""Find the pending operations and the actions that must wait for them.
 
-The scheduler assumes that nothing is under way. So what it decides again is left out,
-and what needs the outcome waits, also where the scheduler sees no need to act: while
-a stop is under way, the start it would have kept optional is in the way of what
-depends on it.
+The scheduler assumes that no operation is in progress. Actions that repeat a pending
+operation or depend on its outcome are therefore held back. This includes dependents of
+optional actions: while a stop is pending, the scheduler still sees the resource as
+running and would start its dependents.
 """
 
 from collections.abc import Iterator
@@ -21,7 +21,7 @@ from clusterd.policy.world.resource import Resource
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """What is, or will be, done to a resource on a node."""
+    """An operation on a resource and node, pending or planned."""
 
     leaf: Resource | None
     node: Node | None
@@ -30,16 +30,16 @@ class Change:
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class PendingOperation:
-    """An operation under way on a node that answers."""
+    """An operation in progress on an online node."""
 
     operation: Operation
     leaf: Resource | None
-    """What it is done to, as far as the scheduler knows it there."""
+    """Its resource, if the scheduler considers that active on the node."""
     node: Node
 
     @property
     def change(self) -> Change:
-        """What is being done."""
+        """The change that the operation makes."""
         return Change(self.leaf, self.node, self.operation.operation)
 
     @property
@@ -52,17 +52,17 @@ class PendingOperation:
 
 @dataclass(slots=True, kw_only=True, eq=False)
 class PendingOperations:
-    """All that is under way, and what it holds up."""
+    """All pending operations, and the actions that they block."""
 
     context: DecisionContext
     by_place: dict[tuple[ResourceName, str], list[PendingOperation]] = field(
         default_factory=dict
     )
     held: dict[Action, list[PendingOperation]] = field(default_factory=dict)
-    """Actions in the graph that would follow what the scheduler keeps optional."""
+    """Required actions that follow an optional action of a changing resource."""
 
     def __post_init__(self) -> None:
-        """Find what is under way, and what it holds up unseen."""
+        """Index the pending operations and the actions that they block."""
         for pending_operation in _find_pending(self.context):
             place = (
                 history_name(pending_operation.operation.instance),
@@ -73,9 +73,9 @@ class PendingOperations:
                 self.held.setdefault(action, []).append(pending_operation)
 
     def before(self, action: Action) -> list[PendingOperation]:
-        """Return what has to end before `action`, of its own resource and node.
+        """Return the pending operations on the same resource and node as `action`.
 
-        A node carries out one operation of a resource at a time.
+        A node runs one operation per resource at a time.
         """
         if action.resource is None or action.node is None or action.pseudo:
             return []
@@ -84,12 +84,12 @@ class PendingOperations:
         return self.by_place.get((base_name(action.resource), action.node.name), [])
 
     def can_ignore(self, action: Action, change: Change) -> bool:
-        """Tell whether `action` need not wait for a copy that changes elsewhere.
+        """Tell whether `action` need not wait for a clone instance on another node.
 
-        Where a copy runs already, or is promoted if that is needed, nobody waits for a
-        slow one on another node. But one is not promoted before the other is demoted;
-        and copies that are told of each other change in turn: one that is just starting
-        hears nothing.
+        It need not if an instance on its own node is already running, and promoted if
+        that is required. There are two exceptions. A promotion waits for a demotion.
+        Instances of a clone with notifications change in turn, because a starting
+        instance would miss a notification.
         """
         if change.leaf is None or not change.leaf.in_clone:
             return False
@@ -99,7 +99,7 @@ class PendingOperations:
         own = action.resource
         if own is not None and own.top_below_bundle is clone:
             if action.task == "monitor":
-                return True  # It looks at nothing but its own copy.
+                return True  # A monitor concerns only its own instance.
             if clone.notify:
                 return False
         return change.task != "demote" and any(
@@ -128,10 +128,9 @@ def _find_pending(context: DecisionContext) -> Iterator[PendingOperation]:
 
 
 def _blocked_by(pending_operation: PendingOperation) -> Iterator[Action]:
-    """Yield what follows the start or promotion that is, or seems to be, done already.
+    """Yield the successors of the start or promotion that the scheduler takes as done.
 
-    Also by way of the points of groups and clones, which the scheduler leaves out
-    where it has nothing to do.
+    The search continues through optional pseudo-actions of groups and clones.
     """
     operation = pending_operation.operation.operation
     if pending_operation.leaf is None or operation == "notify":
@@ -157,7 +156,7 @@ def _blocked_by(pending_operation: PendingOperation) -> Iterator[Action]:
 
 
 def _propagates(edge: Edge, *, strict: bool) -> bool:
-    """Tell whether an edge carries the question on (05 section 1)."""
+    """Tell whether waiting propagates along an ordering edge."""
     first, then = edge.first.resource, edge.then.resource
     if not edge.flags or then is None or first is None:
         return False

@@ -1,4 +1,4 @@
-"""What speaks for and against a node, in words: the first check that fails."""
+"""Explain why a resource can or cannot run on a node, and why it moves."""
 
 import re
 from collections.abc import Iterator
@@ -30,10 +30,9 @@ _AS_DEPENDENT = "colocation with"
 
 
 class PlacementReasons:
-    """Finds the words for one picture."""
+    """Produces the placement reasons for one decision."""
 
     def __init__(self, context: DecisionContext) -> None:
-        """Look up what operators asked for."""
         state = context.state
         self.context = context
         self._hold_locations = {
@@ -48,7 +47,7 @@ class PlacementReasons:
         self._all_held = cluster_maintenance(state)
 
     def unavailable(self, node: Node) -> Reason | None:
-        """Return why a node may run nothing at all, or None (PLC-10)."""
+        """Return why a node cannot run any resource, or None (PLC-10)."""
         name, state = NodeName(node.name), self.context.member_state(node)
         if state is not MemberState.ONLINE:
             return Reason(text=state.value, rule="PLC-10")
@@ -58,7 +57,7 @@ class PlacementReasons:
         return asked or maintenance(self.context.state, name)
 
     def why_not_on(self, resource: Resource, node: Node) -> Reason | None:
-        """Return why a leaf may not run on a node, or None if it may."""
+        """Return why a primitive cannot run on a node, or None if it can."""
         general = self.unavailable(node)
         if general is not None:
             verb = ":" if node.online else " is"
@@ -66,7 +65,7 @@ class PlacementReasons:
             return Reason(text=text, rule="PLC-10", source=general.source)
         score = resource.table.scores.get(node)
         if score is None:
-            text = f"{node.name}: not named by any location"
+            text = f"{node.name}: no location constraint allows it"
             return Reason(text=text, rule="PLC-7")
         if score >= 0:
             return None
@@ -76,7 +75,7 @@ class PlacementReasons:
         return Reason(text=text, rule="PLC-39", source=ban.source)
 
     def parts(self, resource: Resource, node: Node) -> Iterator[ScorePart]:
-        """Yield what a node's score for a leaf is made of, each once."""
+        """Yield the distinct components of a primitive's score on a node."""
         seen: set[ScorePart] = set()
         for where, what, score, source in resource.score_parts:
             if where is not None and where is not node:
@@ -106,38 +105,38 @@ class PlacementReasons:
     def _describe_colocation(
         self, constraint: Colocation, what: str, score: int
     ) -> str:
-        """Return what a colocation did to a node, seen from either side."""
+        """Describe a colocation's effect on a node, for either of its resources."""
         if not what.startswith(_AS_DEPENDENT):
-            return what.replace("colocation of", "wishes of")
+            return what.replace("colocation of", "preferences of")
         other = constraint.with_resource
         if constraint.score < 0:
-            return f"not with {other}"
+            return f"anti-colocated with {other}"
         if score > -INFINITY:
-            return f"with {other}"
+            return f"colocated with {other}"
         partner = self.context.world.by_id.get(other)
         if partner is not None and assigned_nodes(partner):
-            return f"no {other} there"
-        return f"with {other}, which runs nowhere"
+            return f"{other} is not placed there"
+        return f"colocated with {other}, which cannot run"
 
     def why_move(self, resource: Resource, current: Node, new: Node) -> Reason:
-        """Return why a leaf leaves one node for another (PLC-33)."""
+        """Return why a primitive moves from one node to another (PLC-33)."""
         against = self.why_not_on(resource, current)
         if against is not None:
             return against
         here = resource.table.scores.get(current, 0)
         there = resource.table.scores.get(new, 0)
         if there > here:
-            scores = f"{score_text(there)} against {score_text(here)}"
+            scores = f"{score_text(there)} vs {score_text(here)}"
             text = f"{new.name} scores higher ({scores})"
         else:
             text = f"{new.name} has fewer resources"
         return Reason(text=text, rule="PLC-33")
 
     def why_nowhere(self, resource: Resource) -> list[Reason]:
-        """Return why a leaf runs on no node, the first blocking check first."""
+        """Return why a primitive cannot run on any node, the main reason first."""
         w, notes = self.context.world, self.notes(resource)
         if w.options.stop_all:
-            text = "all resources are to stop"
+            text = "all resources are disabled"
             return [Reason(text=text, rule="PLC-31", source="stop_all")]
         if resource.meta.get("target-role", "").lower() == "stopped":
             source = str(base_name(resource))
@@ -156,7 +155,7 @@ class PlacementReasons:
         return list(dict.fromkeys([*failures, *objections, *notes]))
 
     def notes(self, resource: Resource) -> list[Reason]:
-        """Return what matters to a leaf's placement: holds, then failures."""
+        """Return the maintenance holds and failures that affect a primitive."""
         found = [*self._why_unmanaged(resource)]
         found += open_failures(self.context, resource)
         if resource.removed and base_name(resource) not in self.context.primitives:

@@ -1,4 +1,4 @@
-"""Where each instance is and shall be, with the scores and the reasons."""
+"""Build each instance's `Placement`: its node, its scores and the reasons."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -21,7 +21,7 @@ from clusterd.policy.world.resource import Resource
 def place_instances(
     context: DecisionContext, action_order: ActionOrder, causes: ActionReasons
 ) -> tuple[Placement, ...]:
-    """Return the placement of every primitive and copy that matters."""
+    """Return the placement of every configured or still active instance."""
     placer = _Placer(context=context, action_order=action_order, causes=causes)
     found = (
         placer.placement(leaf)
@@ -34,7 +34,7 @@ def place_instances(
 def as_configured(
     state: ClusterState, placements: Iterable[Placement]
 ) -> tuple[Placement, ...]:
-    """Return them in the order of the configuration; what is not in it comes last."""
+    """Sort placements in configuration order, with removed resources last."""
     tops = state.configuration.resources
     ranks = {p.name: rank for rank, top in enumerate(tops) for p in primitives_of(top)}
 
@@ -61,7 +61,7 @@ class _Placer:
         )
 
     def _score(self, leaf: Resource, node: Node) -> NodeScore:
-        """Return a node's score; first what keeps the node from running anything."""
+        """Return a node's score; if the node is unavailable, that comes first."""
         name = NodeName(node.name)
         why = self.causes.placement.unavailable(node)
         score = leaf.table.scores.get(node)
@@ -70,7 +70,7 @@ class _Placer:
             part = ScorePart(what=why.text, score=-INFINITY, source=why.source)
             return NodeScore(node=name, total=-INFINITY, parts=(part, *parts))
         if score is None:
-            part = ScorePart(what="not named by any location", score=-INFINITY)
+            part = ScorePart(what="no location constraint allows it", score=-INFINITY)
             return NodeScore(node=name, total=-INFINITY, parts=(part,))
         return NodeScore(node=name, total=score, parts=parts)
 
@@ -79,8 +79,8 @@ class _Placer:
         notes, node = self.causes.placement.notes(leaf), leaf.assigned_node
         if not leaf.managed:
             text = "stays: blocked after a failure" if leaf.blocked else ""
-            hands_off = Reason(text=text or "stays: unmanaged", rule="PLC-161")
-            return [hands_off, *notes], node
+            unmanaged = Reason(text=text or "stays: unmanaged", rule="PLC-161")
+            return [unmanaged, *notes], node
         if node is None or leaf.next_role is Role.STOPPED:
             return self.causes.placement.why_nowhere(leaf), None
         start = _start_on(leaf, node)
@@ -98,7 +98,7 @@ class _Placer:
         return found or [Reason(text="it cannot start", rule="ACT-5")]
 
     def _chosen(self, leaf: Resource, node: Node) -> Reason:
-        """Say what decided between the nodes (PLC-33, PLC-37)."""
+        """Return why this node was chosen (PLC-33, PLC-37)."""
         scores = {
             each: score
             for each, score in leaf.table.scores.items()
@@ -110,9 +110,9 @@ class _Placer:
         if sum(1 for score in scores.values() if score == best) == 1:
             return Reason(text="chosen: the highest score", rule="PLC-33")
         if node is current_of(leaf):
-            text = "chosen: as good as any, and it runs there"
+            text = "chosen: equal score, and already running there"
             return Reason(text=text, rule="PLC-37")
-        text = "chosen: as good as any, with the fewest resources"
+        text = "chosen: equal score, and the fewest resources"
         return Reason(text=text, rule="PLC-33")
 
 

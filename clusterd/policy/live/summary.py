@@ -1,4 +1,4 @@
-"""What happens to whom and why, one line each (04, section 12)."""
+"""Build the transition summary: one line per change, with its reasons."""
 
 from collections.abc import Iterable, Iterator
 
@@ -109,7 +109,7 @@ class _Summarizer:
     def _causes(
         self, leaf: Resource, line: ResourceLine, actions: list[Action]
     ) -> Iterator[Reason]:
-        """Yield why it is due: an obstacle first, then what made it due."""
+        """Yield a line's reasons: obstacles first, then the cause of the change."""
         for action in actions:
             if action.task == "stop" and self._is_lost(action):
                 yield from self._lost(action)
@@ -139,9 +139,9 @@ class _Summarizer:
 
 
 def _actions(leaf: Resource, line: ResourceLine) -> Iterator[Action]:
-    """Yield what a line is about: a change of role, or starts and stops, starts first.
+    """Yield the actions behind a line: a role change, or starts and then stops.
 
-    Also a start that cannot be carried out, and so was never required.
+    This includes an unrunnable start, although it is not marked as required.
     """
     places = {"start": line.target, "stop": line.source}
     if line.verb is Word.PROMOTE:
@@ -160,7 +160,7 @@ def _actions(leaf: Resource, line: ResourceLine) -> Iterator[Action]:
 
 
 def _once(reasons: Iterable[Reason]) -> tuple[Reason, ...]:
-    """Return the reasons, of each text the first one."""
+    """Return the reasons without repeated texts."""
     found: dict[str, Reason] = {}
     for reason in reasons:
         found.setdefault(reason.text, reason)

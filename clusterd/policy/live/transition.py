@@ -1,4 +1,4 @@
-"""What was decided, as a transition: orders, places, and what is told of them."""
+"""Convert the scheduler's decision to a `Transition` with numbered actions."""
 
 from collections.abc import Iterator
 
@@ -30,7 +30,7 @@ _KINDS = {
 
 
 def to_transition(state: ClusterState, decision: Decision) -> Transition:
-    """Return what was decided about `state` in the words of the live cluster."""
+    """Return the transition for the scheduler's decision about `state`."""
     context = DecisionContext(state=state, decision=decision)
     action_order, causes = order_actions(context), ActionReasons(context)
     return Transition(
@@ -43,7 +43,7 @@ def to_transition(state: ClusterState, decision: Decision) -> Transition:
 
 
 class _Numbering:
-    """Numbers the actions: forgetting, fencing, then the agenda in its order."""
+    """Numbers the actions: fail count expiry, then fencing, then operations."""
 
     def __init__(
         self, context: DecisionContext, action_order: ActionOrder, causes: ActionReasons
@@ -110,7 +110,7 @@ class _Numbering:
     ) -> Action:
         operation = build_operation(self.context, action)
         if operation is None:
-            raise ValueError(f"nobody can be told to do {action!r}")
+            raise ValueError(f"no operation can be built for {action!r}")
         return Action(
             number=number,
             kind=_kind(action),
@@ -123,7 +123,7 @@ class _Numbering:
 
 
 def _kind(action: Decided) -> ActionKind:
-    """Return the kind of an action. Raises ValueError for what nobody can do here."""
+    """Return the kind of an action. Raises ValueError if it is unsupported."""
     if action.interval and action.task != "cancel":
         return ActionKind.MONITOR
     if action.task == "monitor":

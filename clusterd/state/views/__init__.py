@@ -1,1 +1,1 @@
-"""TODO."""
+"""Read-only views that build the JSON documents for users from the state."""

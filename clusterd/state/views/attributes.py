@@ -1,4 +1,4 @@
-"""Attributes as users and agents see them: those of the log, of the text, and news."""
+"""List attributes for users and agents: configured, committed and dampened."""
 
 from collections.abc import Iterable, Iterator
 
@@ -8,18 +8,18 @@ from clusterd.state.documents import AttributeDocument
 from clusterd.state.replicated import Replicated
 
 CONFIGURATION = "configuration"
-"""The author of what stands in the configuration."""
+"""The author shown for attributes that come from the configuration."""
 STANDBY = "standby"
-"""The attribute by which the field's tools keep a node empty; here it is a hold."""
+"""The attribute that Pacemaker's tools use for standby; here it reflects a hold."""
 
 
 def attribute_documents(
     state: Replicated, dampened: Iterable[AttributeChange] = ()
 ) -> list[AttributeDocument]:
-    """Return every attribute once, by node, name and kind.
+    """Return every attribute once, sorted by node, name and kind.
 
-    What was set outweighs what is configured, and what this node was told last
-    outweighs both. `value` None: deleted.
+    A committed value overrides a configured one, and a dampened value that this node
+    has not yet proposed overrides both. `value` None means deleted.
     """
     found: dict[tuple[str, str, str], AttributeDocument] = {}
     for each in (
@@ -33,7 +33,7 @@ def attribute_documents(
 
 
 def option_document(name: str, value: str) -> AttributeDocument:
-    """Return an option of the cluster as one of its attributes."""
+    """Return a cluster option as a cluster attribute."""
     return {
         "node": "",
         "name": name,

@@ -1,7 +1,7 @@
-"""Where a resource may live, as far as its locations and bans say.
+"""Tell whether location constraints or bans keep a resource off a node.
 
-For views: what the scheduler makes of a configuration it says itself. A condition about
-more than the equality of node attributes selects no node here.
+This is an approximation for the status; the scheduler makes the real decision. Rules
+that need more than equality of node attributes match no node here.
 """
 
 import re
@@ -34,7 +34,7 @@ def is_banned(resource: Resource, node: NodeName, state: Replicated) -> bool:
 def _scores(
     names: frozenset[ResourceName], node: NodeName, state: Replicated
 ) -> Iterator[int]:
-    """Yield what the locations of a resource add for a node."""
+    """Yield the location scores of these resources on a node."""
     for each in state.configuration.constraints:
         match each:
             case Location():
@@ -68,7 +68,7 @@ def _selects(location: RuledLocation, node: NodeName, state: Replicated) -> bool
 
 
 def _evaluate(condition: Condition, attributes: Mapping[str, str]) -> bool | None:
-    """Tell whether a condition holds; None: that needs more than equality."""
+    """Evaluate a condition; None if it needs more than an equality test."""
     match condition:
         case Rule(conditions=parts, boolean_op=joined):
             found = [_evaluate(each, attributes) for each in parts]

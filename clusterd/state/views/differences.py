@@ -1,4 +1,4 @@
-"""What is different between two moments of a cluster, in sentences."""
+"""Describe the differences between two planner inputs, one line each."""
 
 from collections.abc import Iterator
 
@@ -9,7 +9,7 @@ from clusterd.state.activity import is_active
 
 
 def differences(old: ClusterState, new: ClusterState) -> list[str]:
-    """Return what changed from `old` to `new`; nothing: the same for the policy."""
+    """Return what changed from `old` to `new`; empty if nothing relevant did."""
     return [
         *_configuration(old, new),
         *_members(old, new),
@@ -23,14 +23,14 @@ def _configuration(old: ClusterState, new: ClusterState) -> Iterator[str]:
     if old.version != new.version:
         yield f"configuration v{old.version} → v{new.version}"
     if old.has_quorum != new.has_quorum:
-        yield "quorum won" if new.has_quorum else "quorum lost"
+        yield "quorum gained" if new.has_quorum else "quorum lost"
 
 
 def _members(old: ClusterState, new: ClusterState) -> Iterator[str]:
     before = {each.name: each.state.value for each in old.members}
     after = {each.name: each.state.value for each in new.members}
     for name in dict.fromkeys([*before, *after]):
-        was, now = before.get(name, "no member"), after.get(name, "no member")
+        was, now = before.get(name, "not a member"), after.get(name, "not a member")
         if was != now:
             yield f"node {name}: {was} → {now}"
 
@@ -66,4 +66,6 @@ def _holds(old: ClusterState, new: ClusterState) -> Iterator[str]:
 
 def _describe_hold(hold: Hold) -> str:
     target = " ".join(each for each in (hold.resource, hold.node) if each)
-    return f"{hold.kind.value} {target or 'cluster'} by {hold.author or 'somebody'}"
+    return (
+        f"{hold.kind.value} {target or 'cluster'} by {hold.author or 'an unknown user'}"
+    )

@@ -1,4 +1,4 @@
-"""What failed and is still remembered, as users see it."""
+"""Recorded resource failures, as shown in the status."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -10,26 +10,26 @@ from clusterd.state.documents import FailureDocument
 from clusterd.state.replicated import Replicated
 
 OUTPUT_TAIL_MAX = 200
-"""Characters of what an agent said last, where it gave no reason."""
+"""Characters of agent output to show when the agent gave no exit reason."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Failure:
-    """A failure that is still remembered: the count, and the last result of it."""
+    """A fail count and the last failed result behind it."""
 
     count: FailCount
     result: OperationResult | None
     is_current: bool
-    """Nothing has superseded it: the resource is failed there now."""
+    """No later success has cleared it: the resource is still failed on that node."""
 
 
 def failures(state: Replicated) -> tuple[Failure, ...]:
-    """Return what failed, the latest first."""
+    """Return the recorded failures, newest first."""
     return latest_first(_failure(each, state) for each in state.status.fail_counts)
 
 
 def latest_first(found: Iterable[Failure]) -> tuple[Failure, ...]:
-    """Return failures in the order in which they matter to who looks now."""
+    """Sort failures, newest first."""
     return tuple(sorted(found, key=lambda each: -each.count.last_wall))
 
 
@@ -43,7 +43,7 @@ def _failure(count: FailCount, state: Replicated) -> Failure:
 
 
 def failure_document(failure: Failure) -> FailureDocument:
-    """Return one remembered failure as users see it."""
+    """Return the document for one failure."""
     result, count = failure.result, failure.count
     return {
         "resource": history_name(count.instance),
@@ -63,18 +63,18 @@ def _reason(result: OperationResult | None) -> str:
         return result.reason
     code = result.code
     said = f"exit {code.value} ({code.name.lower().replace('_', ' ')})"
-    # Without a reason in the standard's form the last thing said is the best guess.
+    # Without an OCF exit reason, the last line of output is the best guess.
     last = result.output.strip().rpartition("\n")[2]
     words = "".join(filter(str.isprintable, last)).strip()[-OUTPUT_TAIL_MAX:]
     return f"{said}: {words}" if words else said
 
 
 def describe_failure(failure: Failure) -> str:
-    """Return what failed, how often, where and why, without the resource's name."""
+    """Describe a failure (operation, count, node, reason) without the resource name."""
     result = failure.result
     times = failure.count.count
     often = "" if times <= 1 or times >= INFINITY else f" {times} times"
-    if result is None:  # The node came back since: only the count is remembered.
-        return f"it failed{often} on {failure.count.node} before"
+    if result is None:  # The node has rejoined; only the count is left.
+        return f"it previously failed{often} on {failure.count.node}"
     where = f"on {failure.count.node}"
     return f"{result.operation} failed{often} {where}: {_reason(result)}"

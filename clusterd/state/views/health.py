@@ -1,4 +1,4 @@
-"""The findings of a health check: what is wrong or will be, and what to do."""
+"""The checks behind `clusterctl cluster health`, each with a suggested fix."""
 
 from collections.abc import Callable, Iterator, Sequence
 from typing import TypeAlias
@@ -13,21 +13,21 @@ from clusterd.state.views.protection_text import summaries
 from clusterd.state.vitals import Vitals, VitalsResponse
 
 CLOCK_SKEW_MAX = 1.0
-"""Seconds. Nothing decides by the wall clock, but people compare logs by it."""
+"""Seconds. Safety does not depend on wall clocks, but comparing logs does."""
 CERTIFICATE_DAYS = 30
 DISK_LOW, DISK_FULL = 500 * 2**20, 50 * 2**20
 _DAY = 86_400.0
 _FENCES = ("fence", "stonith")
 
 Finding: TypeAlias = tuple[Verdict, str, str]
-"""How bad, what, and what to do."""
+"""Severity, description and suggested fix."""
 Check: TypeAlias = Callable[[Replicated, Sequence[Vitals]], Iterator[Finding]]
 
 
 def health_document(
     state: Replicated, found: Sequence[VitalsResponse], timing: str = ""
 ) -> HealthDocument:
-    """Judge what the nodes said; `found` begins with the answering node itself."""
+    """Evaluate the nodes' reports; `found` starts with the responding node."""
     vitals = [each.vitals for each in found if each.vitals is not None]
     checks: list[HealthCheckDocument] = []
     for name, ok_text, check in _CHECKS:
@@ -56,7 +56,7 @@ def health_document(
 def removed_health_document(
     state: Replicated, node: NodeName, removal: str
 ) -> HealthDocument:
-    """Return the health of a removed node; `removal` is as in `Live`."""
+    """Return the health of a removed node; `removal` is as in `LocalView`."""
     text = f"{removed_text(node)}: {removal}"
     return {
         "cluster": state.cluster,
@@ -81,37 +81,38 @@ def _clock_skew(found: Sequence[VitalsResponse]) -> Iterator[Finding]:
         ):
             continue
         word = "ahead of" if each.clock_offset > 0 else "behind"
-        text = f"the clock of {each.node} is {abs(each.clock_offset):.1f} s {word} {here}'s"
+        skew = abs(each.clock_offset)
+        text = f"the clock of {each.node} is {skew:.1f} s {word} {here}'s"
         yield "warning", text, f"on {each.node}: chronyc makestep"
 
 
 def _unreachable(found: Sequence[VitalsResponse]) -> Iterator[Finding]:
     for each in found:
         if each.vitals is None:
-            text = f"{each.node} was not examined: {each.error}"
+            text = f"{each.node} could not be checked: {each.error}"
             yield "error", text, f"on {each.node}: clusterctl cluster health"
 
 
 def _missing_votes(
     state: Replicated, found: Sequence[VitalsResponse]
 ) -> Iterator[Finding]:
-    """Yield what the silence of some means for the votes of three or more."""
+    """Report the effect of unreachable voters on quorum (three voters or more)."""
     non_voters = {each.name for each in state.members if not each.has_vote}
     votes = [each for each in found if each.node not in non_voters]
     voters, there = len(votes), sum(each.vitals is not None for each in votes)
     if voters < 3 or there > voters // 2 + 1 or there == voters:
         return
-    told, next_ = f"{there} of {voters} nodes answer", "clusterctl node list"
+    count, next_ = f"{there} of {voters} voters respond", "clusterctl node list"
     if there > voters // 2:
-        yield "warning", f"{told}: the loss of one more stops everything", next_
+        yield "warning", f"{count}: losing one more would lose quorum", next_
     else:
-        yield "error", f"{told}: no majority", next_
+        yield "error", f"{count}: no quorum", next_
 
 
 def _clocks(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
     for each in vitals:
         if each.is_synchronised is False:
-            text = f"nothing keeps the clock of {each.node} right"
+            text = f"the clock of {each.node} is not synchronized (no NTP)"
             yield "warning", text, f"on {each.node}: apt-get install chrony"
 
 
@@ -119,9 +120,9 @@ def _links(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
     for each in vitals:
         for peer, error in each.links.items():
             if error:
-                text = f"{each.node} does not reach {peer}: {error}"
+                text = f"{each.node} cannot reach {peer}: {error}"
                 ports = "open TCP ports 7447 and 7448 between all nodes"
-                is_down = "refused" in error  # The way there is open.
+                is_down = "refused" in error  # No firewall is in the way.
                 start = f"on {peer}: systemctl start clusterd"
                 yield "error", text, start if is_down else ports
 
@@ -130,9 +131,8 @@ def _packets(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
     for each in vitals:
         for peer, size in each.lost_sizes.items():
             text = f"packets of {size} bytes from {each.node} do not reach {peer}"
-            hint = (
-                f"on {each.node}: ip link set dev NIC mtu {size - 100}, or mend the way"
-            )
+            lower = f"ip link set dev NIC mtu {size - 100}"
+            hint = f"on {each.node}: {lower}, or fix the path MTU"
             yield "error", text, hint
 
 
@@ -144,10 +144,10 @@ def _agents(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
                 for part in state.configuration.primitives()
                 if str(part.agent) == agent
             )
-            text = f"{each.node} has no agent {agent}, which {users} needs"
+            text = f"agent {agent} is not installed on {each.node} (used by {users})"
             yield "error", text, f"install it on {each.node}, or ban {users} there"
         for name in each.missing_secrets:
-            text = f"{each.node} has no secret {name}, which a resource needs"
+            text = f"secret {name} is missing on {each.node}, but a resource uses it"
             yield "error", text, f"clusterctl secret set {name}"
 
 
@@ -188,11 +188,11 @@ def _has_device(state: Replicated) -> bool:
 def _votes(state: Replicated, _: Sequence[Vitals]) -> Iterator[Finding]:
     voters = len(voting(state.members))
     if voters == 2 and _has_device(state):
-        return  # The survivor fences the other one, and goes on alone.
+        return  # The survivor fences its peer and continues alone.
     if state.cluster and voters < 3:
-        word = "one node" if voters == 1 else f"{voters} nodes"
-        text = f"{word}: the loss of one leaves no majority, and everything stops"
-        yield "warning", text, "clusterctl cluster token, and join a third machine"
+        word = "one voter" if voters == 1 else f"{voters} voters"
+        text = f"only {word}: losing a node loses quorum and stops the cluster"
+        yield "warning", text, "clusterctl cluster token, then join a third node"
 
 
 def _versions(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
@@ -200,7 +200,7 @@ def _versions(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
     newest = max(versions.values(), key=_numbers, default="")
     for node, version in versions.items():
         if version != newest:
-            text = f"{node} runs {version}, others {newest}"
+            text = f"{node} runs version {version}; other nodes run {newest}"
             yield (
                 "warning",
                 text,
@@ -209,8 +209,8 @@ def _versions(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
     for each in vitals:
         if each.outdated:
             text = (
-                f"{each.node} has the {' and '.join(each.outdated)} of an earlier"
-                " version: after a lost lease it only kills, and stops nothing"
+                f"{each.node} still runs the {' and '.join(each.outdated)} of an older"
+                " version: if its lease expires, resources are killed, not stopped"
             )
             hint = (
                 f"clusterctl standby {each.node} --wait; on {each.node}:"
@@ -219,7 +219,7 @@ def _versions(state: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
             )
             yield "warning", text, hint
     if state.members and state.format < FORMAT and len({*versions.values()}) == 1:
-        text = "an upgrade is not finalized: older versions may still come back"
+        text = "the upgrade is not finalized: nodes can still be downgraded"
         yield "warning", text, "clusterctl cluster upgrade finalize"
 
 
@@ -233,11 +233,11 @@ def _certificates(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
         if end is None or end - each.wall > CERTIFICATE_DAYS * _DAY:
             continue
         days = int((end - each.wall) / _DAY)
-        hint = f"on {each.node}: look at the clock, then systemctl restart clusterd"
+        hint = f"on {each.node}: check the clock, then systemctl restart clusterd"
         if end <= each.wall:
             yield "error", f"the certificate of {each.node} has expired", hint
         else:
-            text = f"the certificate of {each.node} ends in {days} days"
+            text = f"the certificate of {each.node} expires in {days} days"
             yield "warning", text, hint
 
 
@@ -245,31 +245,31 @@ def _disk(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
     for each in vitals:
         if each.disk_free < DISK_LOW:
             verdict: Verdict = "error" if each.disk_free < DISK_FULL else "warning"
-            free = f"{each.disk_free // 2**20} MiB free for the log of {each.node}"
+            free = f"only {each.disk_free // 2**20} MiB free for the log on {each.node}"
             yield verdict, free, f"on {each.node}: df -h /var/lib/clusterd"
 
 
 def _timing(_: Replicated, vitals: Sequence[Vitals]) -> Iterator[Finding]:
     for each in vitals:
         if not each.is_punctual:
-            text = f"the daemon of {each.node} has no real-time priority"
+            text = f"the daemon on {each.node} has no real-time priority"
             hint = f"on {each.node}: start it with the packaged clusterd.service"
             yield "warning", text, hint
         if not each.has_filter:
-            text = f"{each.node} has no nftables: its addresses are given up later"
+            text = f"{each.node} has no nftables: its addresses fail over more slowly"
             yield "warning", text, f"on {each.node}: apt-get install nftables"
 
 
 _CHECKS: tuple[tuple[str, str, Check], ...] = (
     ("links", "every node reaches every other", _links),
-    ("packets", "no full packet was lost", _packets),
-    ("clocks", "synchronised, and the same everywhere", _clocks),
-    ("votes", "a majority survives the loss of a node", _votes),
-    ("agents", "every node has the agents that are configured", _agents),
+    ("packets", "no full-size packet was lost", _packets),
+    ("clocks", "synchronized on every node", _clocks),
+    ("votes", "quorum survives the loss of a node", _votes),
+    ("agents", "every configured agent is installed on every node", _agents),
     ("units", "no systemd unit of an exclusive resource is enabled", _units),
-    ("fencing", "nothing waits for a fencing device", _fencing),
+    ("fencing", "no resource lacks a fencing device that it needs", _fencing),
     ("versions", "the same on every node", _versions),
-    ("certificates", f"good for more than {CERTIFICATE_DAYS} days", _certificates),
-    ("disk", "room for the log", _disk),
+    ("certificates", f"valid for more than {CERTIFICATE_DAYS} days", _certificates),
+    ("disk", "enough free space for the log", _disk),
     ("timing", "real-time priority and nftables everywhere", _timing),
 )

@@ -1,7 +1,7 @@
-"""History as people remember it: a cause, and everything that followed from it.
+"""Group history entries into incidents: an event and its consequences.
 
-What belongs together is not written in the log, so it is inferred: by the
-transition, by the node that was lost, and else by coming soon after the rest.
+The log does not record causality, so it is inferred from the transition id, from the
+lost node, and otherwise from closeness in time.
 """
 
 from collections.abc import Iterable
@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from clusterd.state.documents import HistoryDocument, IncidentDocument
 
 INCIDENT_GAP = 2.0
-"""Seconds without anything after which what comes next has a cause of its own."""
+"""Seconds without an event after which the next one starts a new incident."""
 
 _CONSEQUENCES = frozenset(
     {
@@ -25,7 +25,7 @@ _RELEASE_KINDS = frozenset({"node-released", "node-cleared"})
 
 @dataclass
 class _Incident:
-    """An incident while its entries are gathered."""
+    """An incident that is being collected."""
 
     entries: list[HistoryDocument] = field(default_factory=list)
     ends: float = 0.0
@@ -33,7 +33,7 @@ class _Incident:
     lost: set[str] = field(default_factory=set)
 
     def add(self, entry: HistoryDocument) -> None:
-        """Add what happened next."""
+        """Append the next entry."""
         self.entries.append(entry)
         self.ends = max(self.ends, entry["at_wall"])
         if entry["transition"]:
@@ -43,7 +43,7 @@ class _Incident:
 
 
 def incidents(entries: Iterable[HistoryDocument]) -> list[IncidentDocument]:
-    """Return what happened (`entries` in the order of the log), the oldest first."""
+    """Group `entries`, which are in log order, into incidents, oldest first."""
     found: list[_Incident] = []
     latest: _Incident | None = None
     for entry in entries:
@@ -59,7 +59,7 @@ def incidents(entries: Iterable[HistoryDocument]) -> list[IncidentDocument]:
 def _find_incident(
     entry: HistoryDocument, found: list[_Incident], latest: _Incident | None
 ) -> _Incident | None:
-    """Return the incident that `entry` belongs to, or None: it begins one."""
+    """Return the incident that `entry` belongs to; None if it starts a new one."""
     for each in reversed(found):
         if entry["transition"] in each.transitions:
             return each
@@ -72,7 +72,7 @@ def _find_incident(
         return None
     if not _is_cause(entry):
         return latest
-    # One request in several parts, or one fault that several things suffer from.
+    # Keep a multi-part request, or one fault with several victims, together.
     causes = [each for each in latest.entries if _is_cause(each)]
     if causes and _cause_key(causes[-1]) != _cause_key(entry):
         return None
@@ -80,9 +80,9 @@ def _find_incident(
 
 
 def _is_cause(entry: HistoryDocument) -> bool:
-    """Tell whether nothing that is known has led to this.
+    """Tell whether an entry is an initial event rather than a consequence.
 
-    What failed within a transition follows from it; a monitor found out by itself.
+    A failure within a transition is a consequence; a failed recurring monitor is not.
     """
     return entry["kind"] not in _CONSEQUENCES and not entry["transition"]
 
@@ -116,7 +116,7 @@ def incident_concerns(incident: IncidentDocument, names: frozenset[str]) -> bool
 def entry_concerns(entry: HistoryDocument, names: frozenset[str]) -> bool:
     """Tell whether an entry is about one of these nodes or resources.
 
-    A decision has no fields, only words: the second is the resource.
+    A `decided` entry has no such fields, so the names are taken from its text.
     """
     named = {entry["node"], entry["resource"], entry["resource"].partition(":")[0]}
     if entry["kind"] == "decided":

@@ -1,4 +1,4 @@
-"""What is not as it should be, worst first, each with the next thing to type."""
+"""The errors and warnings in `clusterctl status`, each with a suggested command."""
 
 from collections.abc import Iterator, Mapping, Sequence
 
@@ -27,13 +27,13 @@ from clusterd.state.views.resources import presence_by_node
 
 _KEEP_RUNNING = (NoQuorumPolicy.FREEZE, NoQuorumPolicy.IGNORE)
 LOSSY = 0.1
-"""Part of the heartbeats a link may lose before it is worth a line."""
+"""The fraction of lost heartbeats at which a link is reported."""
 STALE_AFTER = 5.0
-"""Seconds without a leader after which the answer is called old."""
+"""Seconds without contact with a leader after which the status is stale."""
 
 
 Failed = Mapping[ResourceName, Sequence[Failure]]
-"""What failed of each primitive, the latest first."""
+"""The failures of each primitive, newest first."""
 
 
 def problems(
@@ -42,7 +42,7 @@ def problems(
     resources: list[ResourceDocument],
     known: Sequence[Failure],
 ) -> list[ProblemDocument]:
-    """Return everything that is wrong, errors before warnings. `known`: `failures`."""
+    """Return all problems, errors first. `known` is the result of `failures`."""
     if live.removal:  # Everything else that this node knows is out of date.
         text = removed_text(live.node)
         return [_problem("error", "membership", text, live.removal, REMOVED_HINT)]
@@ -91,7 +91,7 @@ def _quorum_problems(state: Replicated, live: LocalView) -> Iterator[ProblemDocu
     policy = state.configuration.properties.no_quorum_policy
     if live.has_quorum:
         if live.freshness is None or live.freshness > STALE_AFTER:
-            text = "this view is old: no leader was heard"
+            text = "this status may be stale: no recent contact with the leader"
             yield _problem("warning", "freshness", text)
         return
     yield _no_coordinator(live) if live.has_majority else _no_quorum(live)
@@ -99,8 +99,8 @@ def _quorum_problems(state: Replicated, live: LocalView) -> Iterator[ProblemDocu
         return
     if policy in _KEEP_RUNNING:
         text = (
-            f"{live.node} lets run on what it runs (no-quorum-policy:"
-            f" {policy.value}), and starts nothing"
+            f"{live.node} keeps its resources running (no-quorum-policy:"
+            f" {policy.value}) but starts no others"
         )
         yield _problem("warning", f"node {live.node}", text)
     else:
@@ -123,7 +123,7 @@ def _lease_ended(state: Replicated, live: LocalView) -> str:
 
 def _no_coordinator(live: LocalView) -> ProblemDocument:
     seen = live.reachable_voters()
-    text = f"no coordinator: {len(seen)} of {len(live.voters)} votes are electing one"
+    text = f"no coordinator: {len(seen)} of {len(live.voters)} voters are electing one"
     return _problem("warning", "coordinator", text)
 
 
@@ -141,9 +141,10 @@ def _no_quorum(live: LocalView) -> ProblemDocument:
 
 
 def _no_quorum_hint(live: LocalView, unseen: list[NodeName]) -> str:
-    """Return what to do without quorum: of two nodes one may go on by a human word."""
+    """Return the hint for lost quorum; one of two nodes can continue manually."""
     if len(live.voters) == 2 and len(unseen) == 1:
-        return f"if it is off for certain: clusterctl node confirm-off {unseen[0]}"
+        command = f"clusterctl node confirm-off {unseen[0]}"
+        return f"if you are certain that it is off: {command}"
     return "clusterctl node list"
 
 
@@ -165,7 +166,7 @@ def _member(member: Member) -> Iterator[ProblemDocument]:
                 "warning" if released else "error",
                 name,
                 f"{name} is offline",
-                "it left in good order" if released else member.reason,
+                "it shut down cleanly" if released else member.reason,
                 f"clusterctl node show {member.name}",
                 member.since_wall,
             )
@@ -176,7 +177,7 @@ def _member(member: Member) -> Iterator[ProblemDocument]:
 
 
 def _fencing(member: Member, state: Replicated) -> Iterator[ProblemDocument]:
-    """Say why a node that is not there could not be fenced, or is not let in."""
+    """Report a failed fencing or unfencing of a node that is not online."""
     ended = [
         each
         for each in state.fencings
@@ -188,9 +189,7 @@ def _fencing(member: Member, state: Replicated) -> Iterator[ProblemDocument]:
     last = ended[-1]
     if last.state is FencingState.FAILED:
         what = (
-            "could not be fenced"
-            if last.stops_resources
-            else "is kept out by a fence device"
+            "could not be fenced" if last.stops_resources else "could not be unfenced"
         )
         yield _problem(
             "error",
@@ -203,21 +202,23 @@ def _fencing(member: Member, state: Replicated) -> Iterator[ProblemDocument]:
 
 
 def _links(member: Member, live: LocalView) -> Iterator[ProblemDocument]:
-    """Name the ways to a node that is there; one that is not has other troubles."""
+    """Report link problems to an online node."""
     name = member.name
     if member.state is not MemberState.ONLINE or name == live.node:
         return
     if not live.has_quorum:
-        return  # It is this node that others do not hear.
+        return  # This node is the one that is cut off.
     hint = "clusterctl node link list"
     if not live.reaches(name):
-        text = f"{live.node} does not hear {name}, which others do"
-        yield _problem("warning", f"node {name}", text, "the path between them", hint)
+        text = f"{live.node} receives no heartbeats from {name}, but other nodes do"
+        yield _problem(
+            "warning", f"node {name}", text, "check the network between them", hint
+        )
         return
     for link in live.links:
         if link.peer != name or (link.state == "up" and link.loss < LOSSY):
             continue
-        how = f"loses {link.loss:.0%}" if link.state == "up" else f"is {link.state}"
+        how = f"has {link.loss:.0%} loss" if link.state == "up" else f"is {link.state}"
         text = f"link {link.address} to {name} {how}"
         yield _problem("warning", f"link {link.address}", text, link.trouble, hint)
 
@@ -260,17 +261,17 @@ def _down_in_maintenance(
     )
     if lost := next((e.node for e in seen if e.presence is Presence.UNKNOWN), None):
         how = f"last ran on {lost}, which is lost"
-    text = f"{name} {how}, and the cluster does not start it"
+    text = f"{name} {how}, and the cluster will not start it"
     hint = f"clusterctl explain {name}"
     return _problem("warning", name, text, document["note"], hint)
 
 
 def _merge_clone_problems(alike: list[ProblemDocument], absent: str) -> ProblemDocument:
-    """Say once what one lost node does to many clones."""
+    """Merge the problems of clones that lack instances because of the same nodes."""
     names = [each["what"] for each in alike]
     others = f" and {len(names) - 2} more" if len(names) > 2 else ""
-    told = f"{', '.join(names[:2])}{others}" if others else " and ".join(names)
-    text = f"{told} have not all their copies"
+    listed = f"{', '.join(names[:2])}{others}" if others else " and ".join(names)
+    text = f"{listed} are missing instances"
     return _problem("error", names[0], text, absent, alike[0]["next"])
 
 
@@ -278,12 +279,12 @@ def _not_running(
     resource: Resource, document: ResourceDocument, state: Replicated, failed: Failed
 ) -> ProblemDocument:
     word = document["state"]
-    share = f"{document['running']} of {document['expected']} copies"
+    share = f"{document['running']} of {document['expected']} instances"
     text = f"{resource.name} {word}"
     if isinstance(resource, Clone):
         text = f"{resource.name}: {share} running"
     cause = _cause(resource, state, failed)
-    # Only a failure keeps it away: until somebody says that it is mended.
+    # Only failures prevent it from running, so suggest a cleanup.
     verb = (
         "cleanup"
         if cause and cause == _recorded_failures(resource, failed)
@@ -327,7 +328,7 @@ def _multiply_active(
 
 
 def _cause(resource: Resource, state: Replicated, failed: Failed) -> str:
-    """Return the first reason the log knows why `resource` is not running."""
+    """Return the first reason in the replicated state why `resource` is not running."""
     for part in primitives_of(resource):
         for each in presence_by_node(part, state):
             cause = _cause_at(part.name, each.node, each.presence, failed)
@@ -341,11 +342,11 @@ def _cause(resource: Resource, state: Replicated, failed: Failed) -> str:
         return "; ".join(known)
     if not any(m.state is MemberState.ONLINE for m in state.members):
         return "no node is online"
-    return "a member is not running" if isinstance(resource, Group) else ""
+    return "a group member is not running" if isinstance(resource, Group) else ""
 
 
 def _failover_condition(state: Replicated, name: ResourceName, node: NodeName) -> str:
-    """Say what ends a wait that takes longer than a few seconds."""
+    """Say what a failover waits for, if it takes more than a few seconds."""
     member = state.member(node)
     release = release_in_force(state.configuration, name, state.status.of(node, name))
     if member is None or release is None:
@@ -354,14 +355,16 @@ def _failover_condition(state: Replicated, name: ResourceName, node: NodeName) -
         return ""
     if release_bound(state, member, release) is not None:
         until = "its stop timeouts" if release is Release.STOP else "the watchdog reset"
-        return f"; it fails over by itself after {until}"
+        return f"; it fails over automatically after {until}"
     if state.configuration.has_fencing:
         return f"; it fails over when {node} is fenced"
-    return f"; if {node} is off for certain: clusterctl node confirm-off {node}"
+    return (
+        f"; if you are certain that {node} is off: clusterctl node confirm-off {node}"
+    )
 
 
 def _recorded_failures(resource: Resource, failed: Failed) -> str:
-    """Return the failures that keep it from its nodes, the latest first."""
+    """Describe the resource's three most recent failures."""
     found = [f for part in primitives_of(resource) for f in failed.get(part.name, ())]
     return "; ".join(describe_failure(each) for each in latest_first(found)[:3])
 
@@ -381,7 +384,7 @@ def _cause_at(
 ) -> str:
     match presence:
         case Presence.UNKNOWN:
-            return f"waits for proof that {node} has released it (it ran there)"
+            return f"it may still be running on lost node {node}"
         case Presence.BLOCKED | Presence.FAILED:
             for failure in failed.get(name, ()):
                 if failure.count.node == node:
@@ -392,12 +395,12 @@ def _cause_at(
 
 
 def _recovered_failures(
-    known: Sequence[Failure], told: str
+    known: Sequence[Failure], reported: str
 ) -> Iterator[ProblemDocument]:
-    """Yield failures that were overcome, and are no cause of what is `told` already."""
+    """Yield recovered failures that are not already part of `reported`."""
     for failure in known:
         sentence = describe_failure(failure)
-        if failure.is_current or sentence in told:
+        if failure.is_current or sentence in reported:
             continue
         name = history_name(failure.count.instance)
         yield _problem(

@@ -1,4 +1,4 @@
-"""What protects each exclusive resource, how long its failover waits, and advice."""
+"""Describe how each exclusive resource is protected and how long a failover waits."""
 
 import math
 from collections.abc import Iterator
@@ -28,7 +28,7 @@ _MECHANISMS = {
     Release.KERNEL: "the kernel drops the address when the lease ends",
     Release.PROCESS: "the guard kills it when the lease ends",
     Release.STOP: "its agent stops it when the lease ends",
-    Release.FENCE: "only fencing or a watchdog reset ends it for certain",
+    Release.FENCE: "only fencing or a watchdog reset reliably stops it",
 }
 _WATCHDOG = "`clusterd --watchdog`"
 
@@ -194,7 +194,7 @@ class _View:
         if basis == "maintenance":
             return "end the maintenance to get failover back"
         if basis == "assumed":
-            return "`clusterctl cluster upgrade finalize` has the nodes inspect it"
+            return "`clusterctl cluster upgrade finalize` makes the nodes inspect it"
         if basis == "pending":
             return "set `release:`, or declare the class in the agent's metadata"
         if basis == "unleased":
@@ -203,7 +203,9 @@ class _View:
             return "add a fence device; after a loss: `clusterctl node confirm-off`"
         match release:
             case Release.KERNEL:
-                return "" if member.has_filter else "install nftables to wait less"
+                return (
+                    "" if member.has_filter else "install nftables to shorten the wait"
+                )
             case Release.PROCESS:
                 return "" if member.watchdog else f"{_WATCHDOG} covers a frozen guard"
             case Release.STOP if self._has_fencing:
@@ -228,10 +230,10 @@ def _mechanism(release: Release, basis: ProtectionBasis) -> str:
         case "maintenance":
             return "it keeps running without a lease, and is not started elsewhere"
         case "unleased":
-            return "it keeps running without a lease; only fencing ends it"
+            return "it keeps running without a lease; only fencing stops it"
         case "pending":
             return "not inspected yet, so it is both killed and stopped by its agent"
         case "assumed":
-            return "the guard kills its processes, but nobody checked that it has any"
+            return "the guard kills its processes (not verified that it has any)"
         case _:
             return _MECHANISMS[release]

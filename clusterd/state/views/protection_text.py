@@ -1,4 +1,4 @@
-"""Sentences about release protection. Light, because `clusterctl status` imports it."""
+"""Text about release protection; kept small because `clusterctl status` imports it."""
 
 from collections.abc import Iterable, Iterator
 

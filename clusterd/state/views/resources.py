@@ -1,4 +1,4 @@
-"""Resources as users see them: one word, where, how many, and why not."""
+"""Build the status document of a resource: state, nodes, instance counts and note."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -56,7 +56,7 @@ _DOMINANT_STATES: tuple[ResourceStateName, ...] = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodePresence:
-    """One primitive on one node."""
+    """The state of one primitive on one node."""
 
     node: NodeName
     presence: Presence
@@ -66,7 +66,7 @@ class NodePresence:
 def presence_by_node(
     primitive: Primitive, state: Replicated
 ) -> tuple[NodePresence, ...]:
-    """Return how the primitive is present on each member, in member order."""
+    """Return the state of the primitive on each member, in member order."""
     return tuple(_node_presence(primitive, member, state) for member in state.members)
 
 
@@ -82,7 +82,7 @@ def _node_presence(
 
 
 def resource_document(resource: Resource, state: Replicated) -> ResourceDocument:
-    """Return what users see of one top-level resource."""
+    """Return the status document of one top-level resource."""
     wanted = desired_state(resource, state)
     return _with_desired_state(_observed(resource, state), resource, wanted, state)
 
@@ -144,7 +144,7 @@ def _primitive(
 def _group(
     group: Group, name: str, node: NodeName | None, state: Replicated
 ) -> ResourceDocument:
-    """Describe a group; `node`: only its copy there (below a clone)."""
+    """Describe a group; with `node`, only that node's instance of a cloned group."""
     members = [
         _primitive(each, _on(node, presence_by_node(each, state)), state)
         for each in group.members
@@ -169,7 +169,7 @@ def _group(
 
 
 def _bundle(bundle: Bundle, state: Replicated) -> ResourceDocument:
-    """Describe a bundle that could not be made a clone: nothing of it runs."""
+    """Describe a bundle that could not be converted to a clone and does not run."""
     inside = bundle.child
     members = [] if inside is None else [_primitive(inside, (), state)]
     return {
@@ -183,7 +183,7 @@ def _bundle(bundle: Bundle, state: Replicated) -> ResourceDocument:
         "running": 0,
         "address": None,
         "since_wall": None,
-        "note": "a bundle of this kind is not run by this version",
+        "note": "this version does not support this kind of bundle",
         "release": "none",
         "members": members,
     }
@@ -222,13 +222,13 @@ def _clone(clone: Clone, state: Replicated) -> ResourceDocument:
 
 
 def _anonymous_instances(clone: Clone, state: Replicated) -> list[ResourceDocument]:
-    """Describe interchangeable copies, one for each node."""
+    """Describe the instances of an anonymous clone, one per node."""
     copy = _instance_describer(clone, state)
     return [copy(name, node) for node, name in _instance_names(clone, state).items()]
 
 
 def _named_instances(clone: Clone, state: Replicated) -> list[ResourceDocument]:
-    """Describe copies that are somebody wherever they run."""
+    """Describe the named instances of a clone, wherever they run."""
 
     def described(copy: Primitive) -> ResourceDocument:
         document = _primitive(copy, presence_by_node(copy, state), state)
@@ -243,7 +243,7 @@ def _named_instances(clone: Clone, state: Replicated) -> list[ResourceDocument]:
 
 
 def _instance_names(clone: Clone, state: Replicated) -> dict[NodeName, str]:
-    """Return the name of each node's copy; one that never ran there gets a free one."""
+    """Return each node's instance name; a node without history gets a free one."""
     hosts, child = _hosts(clone, state), clone.child.name
     histories = {node: state.status.of(node, child) for node in hosts}
     known = {node: each.instance for node, each in histories.items() if each}
@@ -283,7 +283,7 @@ def _role(
 
 
 def _hosts(clone: Clone, state: Replicated) -> list[NodeName]:
-    """Return the members where a copy belongs or is known, in member order."""
+    """Return the members that may run or do run an instance, in member order."""
     parts = list(primitives_of(clone))
 
     def known(node: NodeName) -> bool:
@@ -299,10 +299,9 @@ def _hosts(clone: Clone, state: Replicated) -> list[NodeName]:
 
 
 def expected_instances(clone: Clone, state: Replicated) -> int:
-    """Return how many copies should run: lost and offline nodes still count.
+    """Return how many instances should run; lost and offline nodes still count.
 
-    Nodes in standby and nodes that a constraint forbids do not: that is somebody's
-    wish and no defect.
+    Standby and banned nodes do not count, because that is intentional.
     """
     homes = sum(_may_host(clone, member, state) for member in state.members)
     room = homes * clone.maximum_per_node
@@ -323,7 +322,7 @@ def _primitive_state(seen: Sequence[Presence]) -> ResourceStateName:
 
 
 def _group_state(words: Sequence[ResourceStateName]) -> ResourceStateName:
-    """Return the one word for several members of which all are needed."""
+    """Return the state of a group, given the states of its members."""
     if len(set(words)) == 1:
         return words[0]
     return next((loud for loud in _DOMINANT_STATES if loud in words), "partial")
@@ -351,7 +350,7 @@ def _address(primitive: Primitive) -> str | None:
 
 
 def _release(primitive: Primitive, state: Replicated) -> ReleaseName:
-    """Return its class; `node` for `fence` where the watchdog of each host ends it."""
+    """Return the release class; `node` instead of `fence` if watchdogs cover it."""
     configuration, name = state.configuration, primitive.name
     histories = (state.status.of(each.name, name) for each in state.hosts)
     active = (e for e in histories if e and (e.protection or is_active(e)))
@@ -368,7 +367,11 @@ def _release(primitive: Primitive, state: Replicated) -> ReleaseName:
     return "none" if release is None else release.value
 
 
-_HOLD_TEXT = {HoldKind.BAN: "ban", HoldKind.PIN: "pin", HoldKind.WAIT: "waits for"}
+_HOLD_TEXT = {
+    HoldKind.BAN: "banned from",
+    HoldKind.PIN: "pinned to",
+    HoldKind.WAIT: "waits for",
+}
 
 
 def _note(
@@ -382,7 +385,7 @@ def _note(
     move = next((m for m in state.status.moves if m.resource == resource.name), None)
     if move is not None:
         whom = f" by {move.author}" if move.author else ""
-        return f"moving {move.source or '?'} → {move.node or 'elsewhere'}{whom}"
+        return f"moving {move.source or '?'} → {move.node or 'another node'}{whom}"
     if wanted.why_stopped:
         return wanted.why_stopped
     if document["state"] == "unmanaged":
@@ -398,7 +401,7 @@ def _note(
 def _moved_note(
     resource: Resource, document: ResourceDocument, state: Replicated
 ) -> str:
-    """Say who moved it here, while it has not been started anew since."""
+    """Say who moved the resource here, unless it has restarted since."""
     since = document["since_wall"]
     starts = 0
     for event in reversed(state.history):

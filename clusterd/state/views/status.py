@@ -1,7 +1,7 @@
-"""Read models: what users are told of the replicated state. Pure.
+"""Build the documents for `clusterctl status` and `clusterctl history`.
 
-`status_document` answers "is everything fine?" from what this node has, also
-without quorum; how fresh that is, it says itself.
+The status is built from this node's replica, even without quorum, and reports how fresh
+it is.
 """
 
 from collections.abc import Iterable
@@ -33,35 +33,6 @@ from clusterd.state.views.failures import failure_document, failures
 from clusterd.state.views.problems import STALE_AFTER, problems
 from clusterd.state.views.protection import protection_documents
 from clusterd.state.views.resources import resource_document
-
-
-def operation_documents(state: Replicated) -> list[OperationDocument]:
-    """Return the one-off operations under way, those decided first at the top."""
-    decided: dict[str, float] = {}
-    for event in state.history:
-        if event.transition:
-            decided.setdefault(event.transition, event.at_wall)
-    found = [
-        _operation_document(each, decided.get(each.transition))
-        for history in state.status.history.values()
-        for each in history.pending
-    ]
-    return sorted(found, key=lambda each: (each["since_wall"] or 0.0, each["id"]))
-
-
-def _operation_document(
-    operation: Operation, since_wall: float | None
-) -> OperationDocument:
-    return {
-        "id": operation.operation_id,
-        "resource": operation.instance,
-        "node": operation.node,
-        "operation": operation.operation,
-        "timeout": operation.timeout,
-        "transition": operation.transition,
-        "since_wall": since_wall,
-    }
-
 
 _NODE_STATES: dict[MemberState, NodeStateName] = {
     MemberState.PENDING: "pending",
@@ -106,7 +77,10 @@ def status_document(
 
 
 def _without_ended(replicated: Replicated, live: LocalView) -> Replicated:
-    """Return the state without what ended here with the lease: no log can tell that."""
+    """Hide the local resources that the guard stopped when the lease ended.
+
+    Without quorum, the log cannot record those stops.
+    """
     if live.has_quorum or live.lease_valid:
         return replicated
     status = replicated.status
@@ -134,13 +108,13 @@ def _health(
 
 
 def _is_down(resource: ResourceDocument) -> bool:
-    """Tell whether nothing of a wanted resource runs, and nobody is at it."""
+    """Tell whether a resource that should run is neither running nor changing."""
     idle = resource["state"] in ("stopped", "failed", "blocked")
     return idle and resource["expected"] > 0 and resource["running"] == 0
 
 
 def is_recovering(replicated: Replicated, live: LocalView) -> bool:
-    """Tell whether the cluster still has something to do that it knows of."""
+    """Tell whether a transition, move, operation or node loss is in progress."""
     return (
         bool(live.transition)
         or bool(replicated.status.moves)
@@ -156,7 +130,7 @@ def _stable_since(replicated: Replicated, live: LocalView) -> float | None:
 
 
 def _coordinator(replicated: Replicated, live: LocalView) -> NodeName | None:
-    """Return who coordinates now: nobody that this node knows of without quorum."""
+    """Return the coordinator; None if this node has no quorum."""
     return replicated.coordinator if live.has_quorum else None
 
 
@@ -211,7 +185,7 @@ def _node(
 
 
 def node_state_name(member: Member, replicated: Replicated) -> NodeStateName:
-    """Return the one word for a node; a wish shows only while the node is there."""
+    """Return a node's displayed state; standby and maintenance only while online."""
     if member.state is not MemberState.ONLINE:
         return _NODE_STATES[member.state]
     if member.is_witness:
@@ -222,7 +196,7 @@ def node_state_name(member: Member, replicated: Replicated) -> NodeStateName:
 
 
 def _instance_nodes(resources: Iterable[ResourceDocument]) -> list[str]:
-    """Return one node name for each running primitive copy."""
+    """Return one node name for each running primitive instance."""
     homes: list[str] = []
     for each in resources:
         inner = each["members"]
@@ -231,7 +205,7 @@ def _instance_nodes(resources: Iterable[ResourceDocument]) -> list[str]:
 
 
 def hold_document(hold: Hold) -> HoldDocument:
-    """Return one hold with the command that ends it (empty: none exists)."""
+    """Return a hold together with the command that clears it."""
     return {
         "kind": hold.kind.value,
         "node": hold.node,
@@ -285,7 +259,7 @@ def history_since(
 ) -> list[HistoryDocument]:
     """Return the newest `limit` matching entries, oldest first.
 
-    `resource` also matches the copies of a clone (`haproxy` finds `haproxy:1`).
+    `resource` also matches the instances of a clone (`haproxy` finds `haproxy:1`).
     """
     kept = [
         history_document(each)
@@ -295,3 +269,31 @@ def history_since(
         and (node is None or each.node == node)
     ]
     return kept[-limit:] if limit > 0 else []
+
+
+def operation_documents(state: Replicated) -> list[OperationDocument]:
+    """Return the pending one-off operations, oldest first."""
+    decided: dict[str, float] = {}
+    for event in state.history:
+        if event.transition:
+            decided.setdefault(event.transition, event.at_wall)
+    found = [
+        _operation_document(each, decided.get(each.transition))
+        for history in state.status.history.values()
+        for each in history.pending
+    ]
+    return sorted(found, key=lambda each: (each["since_wall"] or 0.0, each["id"]))
+
+
+def _operation_document(
+    operation: Operation, since_wall: float | None
+) -> OperationDocument:
+    return {
+        "id": operation.operation_id,
+        "resource": operation.instance,
+        "node": operation.node,
+        "operation": operation.operation,
+        "timeout": operation.timeout,
+        "transition": operation.transition,
+        "since_wall": since_wall,
+    }

@@ -1,4 +1,4 @@
-"""Live clusters to state laws about: drawn, brought up and troubled."""
+"""Hypothesis strategies for live clusters: fresh, running and with failures."""
 
 from dataclasses import replace
 
@@ -39,7 +39,7 @@ SCORES = (-INFINITY, -30, 50, 200, INFINITY)
 
 @st.composite
 def metas(draw: st.DrawFn) -> Meta:
-    """Draw what users set most."""
+    """Draw the most common meta-attributes."""
     return Meta(
         priority=draw(st.sampled_from([None, 0, 5])),
         migration_threshold=draw(st.sampled_from([None, 1, 3])),
@@ -120,7 +120,7 @@ def constraints(draw: st.DrawFn, listed: list[Resource]) -> list[Constraint]:
 
 @st.composite
 def clusters(draw: st.DrawFn) -> Cluster:
-    """Draw a cluster about which nothing is known yet; what runs sticks (D9)."""
+    """Draw an unprobed cluster with default stickiness."""
     listed = draw(resources())
     properties = Properties(
         symmetric=True,
@@ -137,7 +137,7 @@ def clusters(draw: st.DrawFn) -> Cluster:
 
 @st.composite
 def troubled(draw: st.DrawFn) -> Cluster:
-    """Draw a cluster in trouble: lost nodes, work under way, failures."""
+    """Draw a cluster with lost nodes, pending operations and failures."""
     drawn = draw(clusters())
     drawn.settle()
     for _ in range(draw(st.integers(0, 3))):
@@ -180,7 +180,7 @@ def _fail_a_monitor(draw: st.DrawFn, drawn: Cluster) -> None:
 
 
 def _begin_some(draw: st.DrawFn, drawn: Cluster) -> None:
-    """Tell nodes what is ready, and let only some of them answer (D10)."""
+    """Dispatch the ready actions, and complete only some of them."""
     for action in drawn.plan().actions:
         operation = action.operation
         if action.after or operation is None or action.kind is ActionKind.CANCEL:
@@ -192,7 +192,7 @@ def _begin_some(draw: st.DrawFn, drawn: Cluster) -> None:
 
 @st.composite
 def courses(draw: st.DrawFn) -> list[ClusterState]:
-    """Draw what becomes of a cluster while plans are carried out and things fail."""
+    """Draw a sequence of states as plans are executed and failures occur."""
     drawn = draw(clusters())
     found = [drawn.state()]
     for _ in range(8):
@@ -213,5 +213,5 @@ def courses(draw: st.DrawFn) -> list[ClusterState]:
 
 
 def text_of(transition: Transition) -> str:
-    """Return everything a plan says, as text."""
+    """Render a whole plan as text."""
     return render_plan(transition) + render_summary(transition) + repr(transition)

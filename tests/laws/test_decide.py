@@ -1,4 +1,4 @@
-"""Laws of `decide` over random CIBs with every kind of resource and constraint."""
+"""Properties of `decide` on random CIBs with every kind of resource and constraint."""
 
 import re
 from random import Random
@@ -28,7 +28,7 @@ _UNREST = {"resource-stickiness", "placement-strategy", "collocated"}
 @given(seed=SEEDS)
 @settings(max_examples=40, deadline=None)
 def test_equal_input_gives_equal_output(seed: int) -> None:
-    """Scores, actions, edges and words, line by line (OVR-1)."""
+    """Rule OVR-1."""
     cib = _fresh(seed)
 
     first, second = (decide(cib, NOW, scores=True) for _ in range(2))
@@ -40,8 +40,7 @@ def test_equal_input_gives_equal_output(seed: int) -> None:
 
 @given(seed=SEEDS)
 @settings(max_examples=40, deadline=None)
-def test_a_ban_is_never_broken(seed: int) -> None:
-    """Nothing starts on a node that a location forbids, whatever attracts it there."""
+def test_resource_never_starts_on_a_banned_node(seed: int) -> None:
     document = _document(seed)
     banned = Random(seed).choice(  # noqa: S311  # Reproducible on purpose.
         [each.get("id", "") for each in document.iter("primitive")]
@@ -68,8 +67,7 @@ def test_a_ban_is_never_broken(seed: int) -> None:
 
 @given(seed=SEEDS)
 @settings(max_examples=40, deadline=None)
-def test_renamed_nodes_give_a_renamed_plan(seed: int) -> None:
-    """Names mean nothing, as long as their order stays."""
+def test_renaming_nodes_in_order_only_renames_the_plan(seed: int) -> None:
     document = ET.tostring(_document(seed))
     renamed = re.sub(rb"node(\d+)", rb"nodf\1", document)
 
@@ -81,8 +79,7 @@ def test_renamed_nodes_give_a_renamed_plan(seed: int) -> None:
 
 @given(seed=SEEDS)
 @settings(max_examples=25, deadline=None)
-def test_carrying_out_plans_ends_in_an_empty_plan(seed: int) -> None:
-    """A few plans later nothing is left to do (no needless move, no ping-pong)."""
+def test_executing_plans_converges_to_an_empty_plan(seed: int) -> None:
     cib = _calm(seed)
 
     for _ in range(ROUNDS):
@@ -98,7 +95,7 @@ def _said(decision: Decision) -> list[str]:
 
 
 def _document(seed: int) -> Element:
-    """Return a cluster of which nothing is known yet; all its nodes are online."""
+    """Return an unprobed cluster with all nodes online."""
     shape = configuration(Random(seed))  # noqa: S311  # Reproducible on purpose.
     status = shape.section("status")
     for number, name in enumerate(shape.nodes, start=1):
@@ -114,11 +111,11 @@ def _fresh(seed: int) -> Cib:
 
 
 def _calm(seed: int) -> Cib:
-    """Return the cluster without what goes in circles by the rules themselves.
+    """Return the cluster without the settings that legitimately never converge.
 
-    Resources that do not mind to move, or wish more than they mind; nodes too small
-    for all (who runs has a say in who is placed first); copies that must be apart from
-    copies that run everywhere; members of a cloned group that may be apart.
+    These are: stickiness that is zero or lower than a preference; nodes too small for
+    all resources (running resources are placed first); clones anti-colocated with
+    clones that run everywhere; and cloned groups that are not colocated.
     """
     document = _document(seed)
     for parent in document.iterfind(".//*[nvpair]"):

@@ -1,4 +1,4 @@
-"""What the executor keeps whatever happens, in whatever order."""
+"""Executor invariants under random sequences of inputs."""
 
 from hypothesis import settings
 from hypothesis import strategies as st
@@ -28,7 +28,7 @@ CHANGES = ("start", "stop", "promote", "demote")
 
 
 class Executions(RuleBasedStateMachine):
-    """An executor with a runner that may die, answer late, or be away."""
+    """An executor with a runner that may die, respond late or disconnect."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -75,7 +75,7 @@ class Executions(RuleBasedStateMachine):
         interval=st.sampled_from([0.0, 0.0, 5.0, 10.0]),
     )
     def order(self, what: str, instance: InstanceName, interval: float) -> None:
-        """Order something; changes end the monitors."""
+        """Dispatch an operation; a change cancels the monitors."""
         self.count += 1
         operation = Operation(
             operation_id=str(self.count),
@@ -127,7 +127,7 @@ class Executions(RuleBasedStateMachine):
 
     @rule(seconds=st.floats(0, 40))
     def let_time_pass(self, seconds: float) -> None:
-        """Wake the machine whenever it wants to be woken."""
+        """Advance time, waking the machine at each deadline."""
         until = self.now + seconds
         for _ in range(2000):
             due = self.machine.deadline()
@@ -141,7 +141,7 @@ class Executions(RuleBasedStateMachine):
 
     @rule(instance=st.sampled_from(INSTANCES))
     def notice(self, instance: InstanceName) -> None:
-        """Tell of an event."""
+        """Deliver an event."""
         self.tell(Noticed(instance=instance, what="process 7 exited"))
 
     @rule()
@@ -160,7 +160,7 @@ class Executions(RuleBasedStateMachine):
 
     @rule()
     def restart(self) -> None:
-        """Start the daemon anew: it knows what the log says, and nothing else."""
+        """Restart the daemon with only the state in the log."""
         self.now += 0.01
         self.is_attached = False
         self.machine = ExecutorMachine(NODE)
@@ -194,13 +194,13 @@ class Executions(RuleBasedStateMachine):
 
     @invariant()
     def it_wants_to_be_woken_later(self) -> None:
-        """Never give a deadline that has passed: the node would spin."""
+        """The deadline is never in the past, which would cause a busy loop."""
         self.tell(Wake())
         due = self.machine.deadline()
         assert due is None or due > self.now
 
     def teardown(self) -> None:
-        """Every operation that was ordered ends in a result, whatever happened."""
+        """Every dispatched operation ends with a result."""
         self.attach(dies=False)
         for _ in range(3 * self.count + 3):
             self.let_time_pass(31.0)

@@ -1,4 +1,4 @@
-"""The live planner keeps its last plan: nobody must notice."""
+"""Incremental planning gives the same transition as a full plan."""
 
 from hypothesis import given
 
@@ -10,8 +10,7 @@ from tests.laws.live_clusters import LAW, courses, text_of
 
 @LAW
 @given(courses())
-def test_a_plan_does_not_depend_on_the_one_before(course: list[ClusterState]) -> None:
-    """What rests is left out, and the plan is the same to the last word."""
+def test_incremental_plan_equals_the_full_plan(course: list[ClusterState]) -> None:
     planned = None
     for state in course:
         planned = plan_incrementally(state, planned)

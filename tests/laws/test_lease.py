@@ -1,7 +1,7 @@
-"""The lease inequality with random clocks, delays, quorums: never two holders.
+"""The lease inequality with random clocks, delays and quorums: never two holders.
 
-Source: docs/explanation/leases.md; the holder is at its most stubborn (it uses the
-whole lease and the whole release bound), the taker at its most eager.
+The holder uses its whole lease and release bound, and the successor starts as early as
+it may. See docs/explanation/leases.md.
 """
 
 import random
@@ -46,7 +46,7 @@ class Answer:
 
 
 class Trial:
-    """One history: renewals, an eviction, a taking over. Real time begins at 0."""
+    """One run of renewals, an eviction and a takeover. Real time starts at 0."""
 
     def __init__(self, chance: random.Random, rules: Rules) -> None:
         self._chance = chance
@@ -140,15 +140,14 @@ def _slacks(rules: Rules) -> list[float]:
 
 
 @given(st.integers(min_value=0, max_value=2**32))
-def test_the_taker_never_begins_before_the_holder_has_released(seed: int) -> None:
+def test_takeover_never_begins_before_the_holder_has_released(seed: int) -> None:
     """W >= (D + S)(1 + r)/(1 - r) from the last acknowledgement is enough."""
     slack = Trial(random.Random(seed), Rules()).slack()  # noqa: S311  # Repeatable.
 
     assert slack >= -1e-9
 
 
-def test_the_inequality_wastes_little() -> None:
-    """A bound that was never nearly reached would only cost time."""
+def test_inequality_is_nearly_tight() -> None:
     slacks = _slacks(Rules())
 
     assert min(slacks) >= -1e-9
@@ -176,8 +175,7 @@ def test_the_inequality_wastes_little() -> None:
         if getattr(rules, name) != getattr(Rules(), name)
     ),
 )
-def test_without_any_one_of_the_rules_there_are_two_holders(rules: Rules) -> None:
-    """Each rule is needed: the same histories overlap without it."""
+def test_omitting_any_rule_allows_two_holders(rules: Rules) -> None:
     overlapping: Callable[[float], bool] = lambda slack: slack < -1e-6  # noqa: E731
 
     assert any(overlapping(each) for each in _slacks(rules))

@@ -1,4 +1,4 @@
-"""One moment as the coordinator n1 of three nodes sees it."""
+"""A three-node fixture from the point of view of coordinator n1."""
 
 from dataclasses import replace
 
@@ -14,7 +14,7 @@ VOTERS = (frozenset({1, 2, 3}),)
 
 
 class Scene:
-    """A log, what n1 heard, and the time; `at` is all the duties look at."""
+    """A replicated log, n1's membership view and a clock; `at` is the context."""
 
     def __init__(self, log: Log | None = None) -> None:
         if log is None:
@@ -29,7 +29,7 @@ class Scene:
 
     @property
     def at(self) -> Context:
-        """The present moment."""
+        """The coordinator's current context."""
         self.membership.view(self.log.state.members)
         return Context(
             node=N1,
@@ -42,7 +42,7 @@ class Scene:
         )
 
     def hear(self, sender: NodeName, **more: object) -> None:
-        """Hear a renewal of another node now."""
+        """Receive a lease renewal from another node."""
         member = self.log.member(sender)
         renew = Renew(
             sender=sender,
@@ -54,7 +54,7 @@ class Scene:
         self.membership.receive(sender, replace(renew, **more), self.now)  # type: ignore[arg-type]
 
     def hear_all(self, until: float, *names: NodeName, released: int = 0) -> None:
-        """Hear these nodes (all others) at every heartbeat up to `until`."""
+        """Receive every heartbeat of these nodes (default: all) up to `until`."""
         while self.now < until:
             self.now = min(until, self.now + FAST.heartbeat)
             for name in names or (N2, N3):
@@ -62,13 +62,13 @@ class Scene:
                 self.hear(name, heard=heard, released=released)
 
     def lose(self, name: NodeName) -> int:
-        """Let the log evict a node; return the index of the eviction."""
+        """Evict a node and return the log index of the eviction."""
         member = self.log.member(name)
         self.log.accepted(Evict(node=name, session=member.session, reason="silent"))
         self.membership.view(self.log.state.members)
         return self.log.state.index
 
     def refusal(self, name: NodeName, index: int, age: float) -> Refusal:
-        """Return what a voter reports that refuses an evicted node."""
+        """Return a voter's report that it refuses an evicted session."""
         session = self.log.member(name).session
         return Refusal(node=name, session=session, index=index, ack_age=age)

@@ -1,4 +1,4 @@
-"""A plan that needs a node fenced: ordered once, awaited, and told to people."""
+"""Fence actions in a transition: requesting, awaiting and reporting them."""
 
 from clusterd.coordinator.membership import check_admission, next_release_time
 from clusterd.coordinator.progress import summary_lines
@@ -21,13 +21,12 @@ WANTED = StartFencing(target=N2, action=FenceAction.OFF, reason="a person asked"
 
 
 def a_release(scene: Scene, node: NodeName) -> Release:
-    """Return the word that a lost node is off."""
+    """Return the command that releases a lost node."""
     session = scene.log.member(node).session
     return Release(node=node, session=session, proof=Proof.CONFIRMED)
 
 
-def test_a_node_that_answers_is_fenced_for_the_reason_of_the_plan() -> None:
-    """The log wants it from then on, whoever coordinates."""
+def test_online_node_is_fenced_with_the_reason_from_the_plan() -> None:
     office = Office()
     office.take_office()
 
@@ -37,8 +36,7 @@ def test_a_node_that_answers_is_fenced_for_the_reason_of_the_plan() -> None:
     assert (fencing.target, fencing.reason) == (N2, "a stop failed")
 
 
-def test_a_node_that_is_lost_already_is_fenced_without_a_plan() -> None:
-    """What the log wants of a lost node does not depend on resources."""
+def test_plan_requests_no_fencing_for_a_lost_node() -> None:
     office = Office()
     office.take_office()
     office.scene.lose(N2)
@@ -48,8 +46,7 @@ def test_a_node_that_is_lost_already_is_fenced_without_a_plan() -> None:
     assert not any(isinstance(each, StartFencing) for each in commands)
 
 
-def test_what_waited_for_the_release_of_a_node_goes_on_without_a_new_plan() -> None:
-    """That it would be released was part of the plan."""
+def test_expected_release_continues_the_transition_without_replanning() -> None:
     office = Office()
     office.take_office()
     office.scene.lose(N2)
@@ -62,8 +59,7 @@ def test_what_waited_for_the_release_of_a_node_goes_on_without_a_new_plan() -> N
     assert len(proposed(effects)) == 1
 
 
-def test_a_release_that_no_action_waited_for_is_planned_with() -> None:
-    """Another node can take over what was there."""
+def test_unexpected_release_triggers_a_new_plan() -> None:
     office = Office()
     office.take_office()
     office.planned(1)
@@ -72,8 +68,7 @@ def test_a_release_that_no_action_waited_for_is_planned_with() -> None:
     assert plans(office.commit(a_release(office.scene, N3))) == [2]
 
 
-def test_a_fencing_that_failed_frees_nobody() -> None:
-    """Only a success proves that the node has lost what it ran."""
+def test_failed_fencing_does_not_release_the_node() -> None:
     office = Office()
     office.take_office()
     office.planned(1)
@@ -89,8 +84,7 @@ def test_a_fencing_that_failed_frees_nobody() -> None:
     assert plans(office.commit(end)) == []
 
 
-def test_who_is_being_fenced_is_not_admitted() -> None:
-    """It would come back with what the agent is about to end."""
+def test_node_with_pending_fencing_is_not_admitted() -> None:
     scene = Scene()
     scene.lose(N2)
     scene.log.put(a_release(scene, N2))
@@ -100,8 +94,7 @@ def test_who_is_being_fenced_is_not_admitted() -> None:
     assert check_admission(scene.at, scene.log.member(N2)) is None
 
 
-def test_the_coordinator_wakes_when_a_lease_ends() -> None:
-    """Not at the next heartbeat: somebody waits for the address."""
+def test_coordinator_wakes_exactly_when_a_lease_wait_ends() -> None:
     office = Office()
     office.scene.log.do(N2, "start", VIP)
     office.take_office()
@@ -118,8 +111,7 @@ def test_the_coordinator_wakes_when_a_lease_ends() -> None:
     assert office.machine.deadline() == over
 
 
-def test_people_hear_of_changes_and_not_of_probes() -> None:
-    """What moves, from where to where, and why."""
+def test_summary_lists_changes_but_not_probes() -> None:
     start = Summary(
         verb=Verb.START, subject=VIP, target=N2, reasons=(Reason(text="n1 is lost"),)
     )

@@ -1,4 +1,4 @@
-"""Planning, ordering, watching, planning again: no barrier, nothing remembered."""
+"""The coordinator state machine: planning, dispatching and replanning."""
 
 from dataclasses import replace
 
@@ -59,45 +59,44 @@ def proposed(effects: list[Effect]) -> list[Command]:
 
 
 def plans(effects: list[Effect]) -> list[int]:
-    """Return the tickets of the plans asked for."""
+    """Return the correlation ids of the requested plans."""
     return [each.correlation_id for each in effects if isinstance(each, Plan)]
 
 
 def notes(effects: list[Effect]) -> list[str]:
-    """Return the names of the facts for the journal."""
+    """Return the names of the log notes."""
     return [each.note.name for each in effects if isinstance(each, LogNote)]
 
 
 class Office:
-    """A coordinator with the scene it looks at; commands go through the log."""
+    """A coordinator and its scene; commands are applied through the log."""
 
     def __init__(self) -> None:
         self.scene = Scene()
         self.machine = CoordinatorMachine(N1, FAST)
 
     def take_office(self) -> list[Effect]:
-        """Lead and be in charge."""
+        """Become leader and commit the takeover."""
         (command,) = proposed(self.machine.lead(TERM, 0.0))
         return self.commit(command)
 
     def commit(self, command: Command) -> list[Effect]:
-        """Apply a command, and tell the machine."""
+        """Apply a command and pass it to the machine."""
         self.scene.log.put(command)
         return self.machine.applied(command, self.scene.at)
 
     def planned(self, ticket: int, *actions: Action, **more: float) -> list[Effect]:
-        """Answer with a plan."""
+        """Deliver a plan."""
         index = self.scene.log.state.index
         transition = Transition(index=index, actions=actions, **more)  # type: ignore[arg-type]
         return self.machine.planned(ticket, transition, self.scene.at)
 
     def tick(self) -> list[Effect]:
-        """Let the machine look at the clock."""
+        """Call `tick`."""
         return self.machine.tick(self.scene.at)
 
 
-def test_a_leader_is_in_charge_when_its_taking_over_is_committed() -> None:
-    """Before, it may not know all that is committed."""
+def test_leader_coordinates_only_after_its_takeover_is_committed() -> None:
     office = Office()
 
     effects = office.machine.lead(TERM, 5.0)
@@ -109,8 +108,7 @@ def test_a_leader_is_in_charge_when_its_taking_over_is_committed() -> None:
     assert office.machine.is_in_charge
 
 
-def test_the_taking_over_of_another_term_puts_nobody_in_charge() -> None:
-    """It was proposed in an earlier term of this or another node."""
+def test_takeover_of_another_term_is_ignored() -> None:
     office = Office()
     office.machine.lead(TERM, 0.0)
 
@@ -120,15 +118,13 @@ def test_the_taking_over_of_another_term_puts_nobody_in_charge() -> None:
     assert effects == []
 
 
-def test_who_takes_over_plans() -> None:
-    """From the state alone: a coordinator remembers nothing of its predecessor."""
+def test_takeover_requests_a_plan() -> None:
     office = Office()
 
     assert plans(office.take_office()) == [1]
 
 
-def test_a_follower_does_nothing() -> None:
-    """Whatever is committed, another one sees to it."""
+def test_follower_returns_no_effects() -> None:
     office = Office()
 
     assert office.commit(SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N1))) == []
@@ -136,8 +132,7 @@ def test_a_follower_does_nothing() -> None:
     assert office.machine.deadline() is None
 
 
-def test_an_empty_plan_is_the_proof_that_all_is_well() -> None:
-    """Then the cluster is settled."""
+def test_empty_plan_settles_the_coordinator() -> None:
     office = Office()
     office.take_office()
 
@@ -147,8 +142,7 @@ def test_an_empty_plan_is_the_proof_that_all_is_well() -> None:
     assert office.machine.is_settled
 
 
-def test_nothing_is_planned_while_orders_are_on_their_way_into_the_log() -> None:
-    """Each change while the disks are slow would order it all once more."""
+def test_no_plan_is_requested_while_a_dispatch_is_uncommitted() -> None:
     office = Office()
     office.take_office()
     (order,) = proposed(office.planned(1, a_start()))
@@ -159,8 +153,7 @@ def test_nothing_is_planned_while_orders_are_on_their_way_into_the_log() -> None
     assert (plans(meanwhile), plans(then)) == ([], [2])
 
 
-def test_orders_that_never_reach_the_log_are_not_waited_for_for_ever() -> None:
-    """Whatever became of them: another plan finds out what is still to do."""
+def test_uncommitted_dispatch_times_out() -> None:
     office = Office()
     office.take_office()
     office.planned(1, a_start())
@@ -171,8 +164,7 @@ def test_orders_that_never_reach_the_log_are_not_waited_for_for_ever() -> None:
     assert plans(office.tick()) == [2]
 
 
-def test_what_is_ready_is_ordered_in_one_command() -> None:
-    """With the session that holds now, and an id that nobody else makes."""
+def test_ready_actions_are_dispatched_in_one_command() -> None:
     office = Office()
     office.take_office()
 
@@ -184,8 +176,7 @@ def test_what_is_ready_is_ordered_in_one_command() -> None:
     assert intend.transition == f"{TERM}-1"
 
 
-def test_a_plan_is_asked_for_under_the_id_it_will_have_in_history() -> None:
-    """So that the planner saves its input where people look for it."""
+def test_plan_request_carries_the_transition_id() -> None:
     office = Office()
 
     (plan,) = [each for each in office.take_office() if isinstance(each, Plan)]
@@ -195,8 +186,7 @@ def test_a_plan_is_asked_for_under_the_id_it_will_have_in_history() -> None:
     assert intend.transition == plan.transition
 
 
-def test_the_last_answer_leads_to_one_more_plan() -> None:
-    """To see that nothing is left, or what is."""
+def test_last_result_triggers_one_more_plan() -> None:
     office = Office()
     office.take_office()
     (intend,) = proposed(office.planned(1, a_start()))
@@ -208,8 +198,7 @@ def test_the_last_answer_leads_to_one_more_plan() -> None:
     assert plans(effects) == [2]
 
 
-def test_a_failure_is_planned_anew_at_once() -> None:
-    """Without waiting for the rest of the transition (D10)."""
+def test_failure_triggers_a_new_plan_immediately() -> None:
     office = Office()
     office.take_office()
     (intend,) = proposed(office.planned(1, a_start(), a_start(2, after=(1,))))
@@ -223,8 +212,7 @@ def test_a_failure_is_planned_anew_at_once() -> None:
     assert proposed(effects) == []
 
 
-def test_a_plan_of_a_state_that_has_moved_on_is_thrown_away() -> None:
-    """What it counted on may not be true any more."""
+def test_plan_for_an_outdated_state_is_discarded() -> None:
     office = Office()
     office.take_office()
     office.commit(SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N2)))
@@ -235,16 +223,14 @@ def test_a_plan_of_a_state_that_has_moved_on_is_thrown_away() -> None:
     assert plans(effects) == [2]
 
 
-def test_an_answer_to_another_plan_is_ignored() -> None:
-    """It was asked for before this node followed and led again."""
+def test_plan_with_another_correlation_id_is_ignored() -> None:
     office = Office()
     office.take_office()
 
     assert office.planned(99, a_start()) == []
 
 
-def test_an_order_that_the_last_check_dropped_is_planned_anew() -> None:
-    """The plan was mistaken, or too old."""
+def test_rejected_operation_triggers_a_new_plan() -> None:
     office = Office()
     office.take_office()
     (intend,) = proposed(office.planned(1, a_start()))
@@ -253,8 +239,7 @@ def test_an_order_that_the_last_check_dropped_is_planned_anew() -> None:
     assert plans(office.commit(intend)) == [2]
 
 
-def test_a_planner_that_fails_is_told_and_asked_again() -> None:
-    """With what is true then; a plan is never missing for good."""
+def test_planner_failure_is_logged_and_retried() -> None:
     office = Office()
     office.take_office()
 
@@ -264,8 +249,7 @@ def test_a_planner_that_fails_is_told_and_asked_again() -> None:
     assert plans(office.tick()) == [2]
 
 
-def test_a_duty_is_not_proposed_at_every_tick() -> None:
-    """It is on its way; after a while it is proposed again."""
+def test_membership_command_is_retried_only_after_a_delay() -> None:
     office = Office()
     office.take_office()
     office.scene.hear_all(1.0)
@@ -282,8 +266,7 @@ def test_a_duty_is_not_proposed_at_every_tick() -> None:
     assert [type(each) for each in proposed(third)] == [Evict]
 
 
-def test_moves_end_and_holds_expire_when_nothing_is_left_to_do() -> None:
-    """A move is an action: what the empty plan does not do will never be done."""
+def test_empty_plan_ends_moves_and_expired_holds() -> None:
     office = Office()
     office.scene.log.put(StartMove(move=Move(resource=VIP, node=N2, source=None)))
     expired = Hold(kind=HoldKind.BAN, node=N3, resource=VIP, until_wall=999.0)
@@ -298,8 +281,7 @@ def test_moves_end_and_holds_expire_when_nothing_is_left_to_do() -> None:
     assert not isinstance(commands[1], ClearHold) or commands[1].kind is HoldKind.BAN
 
 
-def test_time_alone_can_make_a_new_plan_due() -> None:
-    """A failure or a hold expires."""
+def test_recheck_time_triggers_a_new_plan() -> None:
     office = Office()
     office.take_office()
     office.planned(1, recheck_wall=1002.0)
@@ -310,8 +292,7 @@ def test_time_alone_can_make_a_new_plan_due() -> None:
     assert plans(office.tick()) == [2]
 
 
-def test_a_count_that_expired_is_cleared() -> None:
-    """FORGET needs no node: the log is told."""
+def test_expired_fail_count_is_cleared() -> None:
     office = Office()
     office.take_office()
     forget = Action(
@@ -323,8 +304,7 @@ def test_a_count_that_expired_is_cleared() -> None:
     assert any(isinstance(each, Forget) for each in commands)
 
 
-def test_a_monitor_that_is_not_wanted_any_more_is_cancelled() -> None:
-    """In the same command as the orders: the node ends it by itself."""
+def test_obsolete_monitor_is_cancelled() -> None:
     office = Office()
     office.take_office()
     monitor = replace(START, operation="monitor", interval=10.0)
@@ -337,16 +317,14 @@ def test_a_monitor_that_is_not_wanted_any_more_is_cancelled() -> None:
     assert intend.operations == ()
 
 
-def test_the_fault_of_another_plan_is_ignored() -> None:
-    """Its state is of no interest any more."""
+def test_failure_of_an_outdated_plan_is_ignored() -> None:
     office = Office()
     office.take_office()
 
     assert office.machine.plan_failed(99, "a bug") == []
 
 
-def test_who_is_deposed_forgets_everything() -> None:
-    """Orders in flight belong to the next coordinator."""
+def test_deposed_coordinator_drops_its_state() -> None:
     office = Office()
     office.take_office()
     office.planned(1, a_start())
@@ -359,7 +337,7 @@ def test_who_is_deposed_forgets_everything() -> None:
 
 
 def ordered(office: Office, effects: list[Effect]) -> list[Operation]:
-    """Commit what is proposed; return what nodes are told to do."""
+    """Commit the proposals and return the dispatched operations."""
     found: list[Operation] = []
     for command in proposed(effects):
         office.commit(command)
@@ -368,13 +346,12 @@ def ordered(office: Office, effects: list[Effect]) -> list[Operation]:
 
 
 def score(value: str, kind: AttributeKind = AttributeKind.TRANSIENT) -> SetAttributes:
-    """Return what an agent says of n1."""
+    """Return the command with which an agent sets n1's promotion score."""
     change = AttributeChange(node=N1, name="master-db", kind=kind, value=value)
     return SetAttributes(changes=(change,), agent="db")
 
 
-def test_an_attribute_that_changed_makes_a_new_plan_due() -> None:
-    """Scores decide who is promoted."""
+def test_changed_attribute_triggers_a_new_plan() -> None:
     office = Office()
     office.take_office()
     office.planned(1)
@@ -383,7 +360,7 @@ def test_an_attribute_that_changed_makes_a_new_plan_due() -> None:
 
 
 def promoted_db() -> Office:
-    """Return an office that has planned with a promoted copy of db on n1."""
+    """Return a coordinator that has planned with db promoted on n1."""
     office = Office()
     office.take_office()
     change = replace(START, instance=InstanceName("db"), exclusive=False, release="")
@@ -397,8 +374,8 @@ def promoted_db() -> Office:
     return office
 
 
-def test_who_is_promoted_rates_all_copies_before_that_counts() -> None:
-    """The agent of PostgreSQL rates the replicas first, and its own copy then."""
+def test_scores_from_a_promoted_instance_are_debounced() -> None:
+    """The PostgreSQL agent scores the replicas first and its own instance last."""
     office = promoted_db()
 
     half = office.commit(score("10"))
@@ -413,8 +390,7 @@ def test_who_is_promoted_rates_all_copies_before_that_counts() -> None:
     assert len(plans(office.tick())) == 1
 
 
-def test_what_is_half_said_does_not_slip_into_another_plan() -> None:
-    """Something else may need one in between."""
+def test_debounced_scores_are_hidden_from_unrelated_plans() -> None:
     office = promoted_db()
     office.commit(score("10"))
 
@@ -423,8 +399,7 @@ def test_what_is_half_said_does_not_slip_into_another_plan() -> None:
     assert plan.state.status.attributes == ()
 
 
-def test_an_attribute_that_is_set_again_does_not() -> None:
-    """Agents repeat it at each monitor."""
+def test_unchanged_attribute_triggers_no_plan() -> None:
     office = Office()
     office.take_office()
     office.planned(1)
@@ -434,8 +409,7 @@ def test_an_attribute_that_is_set_again_does_not() -> None:
     assert plans(office.commit(score("10"))) == []
 
 
-def test_what_agents_tell_each_other_is_no_news_for_the_scheduler() -> None:
-    """It does not look at it, so it need not think again."""
+def test_private_attribute_triggers_no_plan() -> None:
     office = Office()
     office.take_office()
     office.planned(1)
@@ -443,8 +417,7 @@ def test_what_agents_tell_each_other_is_no_news_for_the_scheduler() -> None:
     assert plans(office.commit(score("10", AttributeKind.PRIVATE))) == []
 
 
-def test_copies_are_told_of_a_start_although_its_plan_is_over() -> None:
-    """While it started, its agent set a score, and that made a new plan."""
+def test_post_notification_survives_replanning() -> None:
     told = replace(START, node=N2, operation="notify", meta={"notify_type": "post"})
     after = Action(
         number=2, kind=ActionKind.NOTIFY, node=N2, operation=told, after=(1,)

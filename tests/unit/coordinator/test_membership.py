@@ -1,4 +1,4 @@
-"""What the coordinator owes the members, as a function of one moment."""
+"""Eviction, release and admission decisions of the coordinator."""
 
 from dataclasses import replace
 
@@ -34,20 +34,18 @@ LONG = FAST.loss + 0.1
 
 
 def owed(scene: Scene) -> list[Command]:
-    """Return what must be proposed now."""
+    """Return the membership commands that are due."""
     return list(due_commands(scene.at))
 
 
-def test_while_everybody_is_heard_nothing_is_owed() -> None:
-    """The usual moment."""
+def test_no_command_while_all_members_send_heartbeats() -> None:
     scene = Scene()
     scene.hear_all(3.0)
 
     assert owed(scene) == []
 
 
-def test_a_node_that_a_majority_does_not_hear_is_evicted() -> None:
-    """This node and one witness are two of three."""
+def test_member_silent_towards_a_majority_is_evicted() -> None:
     scene = Scene()
     scene.hear_all(1.0)
     scene.hear_all(1.0 + LONG, N3)
@@ -60,8 +58,7 @@ def test_a_node_that_a_majority_does_not_hear_is_evicted() -> None:
     assert command.reason == "silent for 0.7 s"
 
 
-def test_the_own_silence_is_not_enough() -> None:
-    """Then the path is broken, not the node: its lease goes on by the others."""
+def test_member_silent_only_towards_the_coordinator_is_not_evicted() -> None:
     scene = Scene()
     scene.hear_all(1.0)
     scene.hear_all(1.0 + LONG, N3)
@@ -70,8 +67,7 @@ def test_the_own_silence_is_not_enough() -> None:
     assert owed(scene) == []
 
 
-def test_a_coordinator_that_is_cut_off_evicts_nobody() -> None:
-    """It has heard nobody, and nobody's word is fresh enough to agree."""
+def test_isolated_coordinator_evicts_no_member() -> None:
     scene = Scene()
     scene.hear_all(1.0)
     for step in range(20):
@@ -80,8 +76,7 @@ def test_a_coordinator_that_is_cut_off_evicts_nobody() -> None:
         assert owed(scene) == []
 
 
-def test_a_member_whose_lease_ended_gets_a_new_session() -> None:
-    """Its old one holds nothing for ever, so it must be closed first."""
+def test_member_whose_lease_ended_is_evicted() -> None:
     scene = Scene()
     scene.hear_all(1.0)
     scene.hear(N2, forfeited=1)
@@ -92,8 +87,7 @@ def test_a_member_whose_lease_ended_gets_a_new_session() -> None:
     assert command.node == N2
 
 
-def test_the_coordinator_evicts_itself_when_its_lease_ended() -> None:
-    """Its lease ended like anybody's may."""
+def test_coordinator_evicts_itself_when_its_lease_ended() -> None:
     scene = Scene()
     scene.hear_all(1.0)
     scene.membership.forfeited = 1
@@ -104,8 +98,7 @@ def test_the_coordinator_evicts_itself_when_its_lease_ended() -> None:
     assert command.node == N1
 
 
-def test_a_lost_node_is_released_on_its_own_word() -> None:
-    """Its guard took everything away: no need to wait."""
+def test_lost_node_is_released_on_its_own_report() -> None:
     scene = Scene()
     scene.hear_all(1.0)
     scene.lose(N2)
@@ -117,8 +110,7 @@ def test_a_lost_node_is_released_on_its_own_word() -> None:
     assert command.proof is Proof.RELEASED
 
 
-def test_the_word_about_an_earlier_session_is_no_proof() -> None:
-    """It says nothing of what the present one brought up."""
+def test_release_report_for_an_earlier_session_is_ignored() -> None:
     log = admitted(N1, N2, N3)
     log.accepted(Evict(node=N2, session=1, reason="silent"))
     log.accepted(Released(node=N2, session=1, proof=Proof.LEASE))
@@ -131,8 +123,7 @@ def test_the_word_about_an_earlier_session_is_no_proof() -> None:
     assert owed(scene) == []
 
 
-def test_a_lost_node_is_released_when_its_lease_is_certainly_over() -> None:
-    """The wait counts from the last acknowledgement of the refusing majority."""
+def test_lost_node_is_released_after_the_takeover_wait() -> None:
     log = admitted(N1, N2, N3)
     log.probe()
     log.do(N2, "start", DB)
@@ -155,8 +146,7 @@ def test_a_lost_node_is_released_when_its_lease_is_certainly_over() -> None:
     assert command.proof is Proof.LEASE
 
 
-def test_without_a_majority_of_refusals_nobody_knows_when_it_is_over() -> None:
-    """The silent voter may still acknowledge the lost node."""
+def test_release_time_is_unknown_without_a_majority_of_refusals() -> None:
     scene = Scene()
     scene.hear_all(1.0)
     scene.lose(N2)
@@ -166,8 +156,7 @@ def test_without_a_majority_of_refusals_nobody_knows_when_it_is_over() -> None:
     assert owed(scene) == []
 
 
-def test_what_the_kernel_takes_away_is_cleared_first() -> None:
-    """An address does not wait until processes are certainly dead."""
+def test_class_kernel_is_cleared_before_class_process() -> None:
     log = admitted(N1, N2, N3)
     log.accepted(Admit(node=N2, boot="again", has_filter=True))
     log.probe()
@@ -188,8 +177,7 @@ def test_what_the_kernel_takes_away_is_cleared_first() -> None:
     )
 
 
-def test_class_fence_waits_for_ever() -> None:
-    """No lease takes it away: fencing or the operator must prove it."""
+def test_class_fence_is_never_released_by_lease_expiry() -> None:
     log = admitted(N1, N2, N3)
     fenced = Configuration(resources=(a_primitive(DB, Release.FENCE),))
     log.accepted(Configure(text="", configuration=fenced))
@@ -205,8 +193,7 @@ def test_class_fence_waits_for_ever() -> None:
     assert owed(scene) == []
 
 
-def test_class_fence_waits_for_the_watchdog_of_a_node_that_has_one() -> None:
-    """Its machine has reset by then, whatever it did."""
+def test_class_fence_is_released_after_the_watchdog_reset() -> None:
     log = admitted(N1, N2, N3)
     log.accepted(Admit(node=N2, boot="again", watchdog=5.0))
     fenced = Configuration(resources=(a_primitive(DB, Release.FENCE),))
@@ -224,8 +211,7 @@ def test_class_fence_waits_for_the_watchdog_of_a_node_that_has_one() -> None:
     assert ends[Release.FENCE] == pytest.approx(1.0 + takeover_wait(FAST, 11.0))
 
 
-def test_a_node_with_nothing_exclusive_is_released_at_once() -> None:
-    """What it keeps running (on-doubt: keep) may run twice."""
+def test_node_without_exclusive_resources_is_released_immediately() -> None:
     log = admitted(N1, N2, N3)
     kept = replace(a_primitive(DB), meta=Meta(on_doubt=OnDoubt.KEEP))
     log.accepted(Configure(text="", configuration=Configuration(resources=(kept,))))
@@ -240,8 +226,7 @@ def test_a_node_with_nothing_exclusive_is_released_at_once() -> None:
     assert isinstance(command, Released)
 
 
-def test_a_newcomer_is_admitted_as_soon_as_it_is_heard() -> None:
-    """It was never lost: there is nothing to be careful about."""
+def test_new_member_is_admitted_on_its_first_heartbeat() -> None:
     log = joined(N1, N2, N3)
     log.accepted(Configure(text="", configuration=CONFIGURATION))
     log.accepted(Admit(node=N1, boot="n1-boot"))
@@ -255,8 +240,7 @@ def test_a_newcomer_is_admitted_as_soon_as_it_is_heard() -> None:
     assert (command.node, command.boot, command.has_filter) == (N2, "n2-boot", True)
 
 
-def test_a_newcomer_is_not_admitted_before_those_who_could_evict_it_hear_it() -> None:
-    """Else it would be lost again as soon as it is in."""
+def test_new_member_is_not_admitted_until_a_majority_reaches_it() -> None:
     log = joined(N1, N2, N3)
     log.accepted(Configure(text="", configuration=CONFIGURATION))
     log.accepted(Admit(node=N1, boot="n1-boot"))
@@ -278,8 +262,7 @@ def _offline(log: Log) -> None:
     log.accepted(Released(node=N2, session=1, proof=Proof.LEASE))
 
 
-def test_who_was_lost_must_be_heard_for_a_while() -> None:
-    """A flapping link must not admit and evict in turn."""
+def test_lost_member_is_admitted_only_after_a_stable_period() -> None:
     scene = Scene()
     _offline(scene.log)
     scene.now = 5.0
@@ -293,8 +276,7 @@ def test_who_was_lost_must_be_heard_for_a_while() -> None:
     assert [type(each) for each in after] == [Admit]
 
 
-def test_who_still_ends_what_it_held_is_not_admitted() -> None:
-    """A new session would hide what its guard cannot kill."""
+def test_member_that_has_not_released_its_session_is_not_admitted() -> None:
     scene = Scene()
     _offline(scene.log)
     scene.now = 5.0
@@ -304,12 +286,8 @@ def test_who_still_ends_what_it_held_is_not_admitted() -> None:
     assert owed(scene) == []
 
 
-def test_a_guard_cannot_speak_for_class_fence() -> None:
-    """It ends processes and addresses; who still writes to a disk it cannot see.
-
-    So the node comes back with what it runs. A machine that was started anew runs
-    nothing.
-    """
+def test_guard_report_does_not_release_class_fence() -> None:
+    """The node is admitted again with its resources, unless it has rebooted."""
     log = admitted(N1, N2, N3)
     fenced = Configuration(resources=(a_primitive(DB, Release.FENCE),))
     log.accepted(Configure(text="", configuration=fenced))
@@ -327,8 +305,7 @@ def test_a_guard_cannot_speak_for_class_fence() -> None:
     assert isinstance(booted, Released)
 
 
-def test_what_no_watchdog_ended_in_its_time_was_never_there() -> None:
-    """A start was ordered and came too late: the node must not stay out for ever."""
+def test_node_still_up_after_its_watchdog_deadline_is_released() -> None:
     log = admitted(N1, N2, N3)
     log.accepted(Admit(node=N2, boot="again", watchdog=5.0))
     fenced = Configuration(resources=(a_primitive(DB, Release.FENCE),))
@@ -347,8 +324,7 @@ def test_what_no_watchdog_ended_in_its_time_was_never_there() -> None:
     assert isinstance(command, Released)
 
 
-def test_a_machine_that_started_anew_gets_a_new_session_at_once() -> None:
-    """It was back before anybody missed it, but what it ran is gone."""
+def test_quickly_rebooted_node_is_readmitted_immediately() -> None:
     scene = Scene()
     scene.hear_all(1.0)
     scene.hear(N2, boot="another")
@@ -359,8 +335,7 @@ def test_a_machine_that_started_anew_gets_a_new_session_at_once() -> None:
     assert (command.node, command.boot) == (N2, "another")
 
 
-def test_the_coordinator_looks_after_itself_too() -> None:
-    """Its own runner may start anew."""
+def test_coordinator_readmits_itself_after_a_runner_restart() -> None:
     scene = Scene()
     scene.hear_all(1.0)
     scene.membership.boot = "another"

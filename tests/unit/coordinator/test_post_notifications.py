@@ -1,4 +1,4 @@
-"""What copies must still hear of, although the plan that said so is over."""
+"""Post-notifications outlive the transition that planned them."""
 
 from dataclasses import replace
 
@@ -27,25 +27,24 @@ TOLD = replace(
 
 
 def a_start() -> Action:
-    """Return the start of a copy."""
+    """Return the start of a clone instance."""
     return Action(number=1, kind=ActionKind.START, node=N1, operation=START)
 
 
 def told_after(number: int, operation: Operation = TOLD) -> Action:
-    """Return what another copy is told then."""
+    """Return the post-notification for another instance."""
     return Action(
         number=number, kind=ActionKind.NOTIFY, node=N2, operation=operation, after=(1,)
     )
 
 
 def begun(*actions: Action) -> tuple[TransitionProgress, Operation]:
-    """Return a transition whose first action is ordered."""
+    """Return a transition whose first action is dispatched."""
     progress = TransitionProgress("7-1", Transition(index=1, actions=actions))
     return progress, progress.dispatch(actions[0], "7.1", session=1)
 
 
-def test_a_start_under_way_is_told_when_it_has_succeeded() -> None:
-    """An agent's score, set while it starts, made a new plan in between."""
+def test_notification_is_sent_when_the_pending_start_succeeds() -> None:
     progress, start = begun(a_start(), told_after(2))
     owed = PostNotifications()
     owed.adopt(progress)
@@ -58,8 +57,7 @@ def test_a_start_under_way_is_told_when_it_has_succeeded() -> None:
     assert owed.pop_due() == []
 
 
-def test_nobody_is_told_of_what_failed() -> None:
-    """The next plan says what comes of it."""
+def test_notification_is_dropped_when_the_operation_fails() -> None:
     progress, start = begun(a_start(), told_after(2))
     owed = PostNotifications()
     owed.adopt(progress)
@@ -69,8 +67,7 @@ def test_nobody_is_told_of_what_failed() -> None:
     assert owed.pop_due() == []
 
 
-def test_nobody_is_told_of_what_failed_before_the_plan_ended() -> None:
-    """Answered is not succeeded."""
+def test_notification_is_dropped_if_the_operation_failed_before_the_abort() -> None:
     progress, start = begun(a_start(), told_after(2))
     progress.record_result(a_result(start, ExitCode.GENERIC_ERROR))
     owed = PostNotifications()
@@ -80,8 +77,7 @@ def test_nobody_is_told_of_what_failed_before_the_plan_ended() -> None:
     assert owed.pop_due() == []
 
 
-def test_what_was_not_ordered_is_owed_to_nobody() -> None:
-    """It may never happen."""
+def test_undispatched_operation_has_no_notification() -> None:
     actions = (a_start(), told_after(2))
     progress = TransitionProgress("7-1", Transition(index=1, actions=actions))
     owed = PostNotifications()
@@ -91,8 +87,7 @@ def test_what_was_not_ordered_is_owed_to_nobody() -> None:
     assert owed.pop_due() == []
 
 
-def test_announcements_end_with_their_plan() -> None:
-    """What was about to happen may not happen now."""
+def test_pre_notifications_end_with_their_transition() -> None:
     announced = replace(TOLD, meta={"notify_type": "pre"})
     progress, start = begun(a_start(), told_after(2, announced))
     progress.record_result(a_result(start))
@@ -103,8 +98,7 @@ def test_announcements_end_with_their_plan() -> None:
     assert owed.pop_due() == []
 
 
-def test_a_bad_answer_to_a_notification_changes_nothing() -> None:
-    """Agents without the action exit 3: the plan goes on."""
+def test_failed_notification_does_not_abort_the_transition() -> None:
     told = Action(number=1, kind=ActionKind.NOTIFY, node=N2, operation=TOLD)
     progress, order = begun(told)
 

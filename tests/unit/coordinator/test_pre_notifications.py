@@ -1,4 +1,4 @@
-"""Copies hear once what is to come, however many plans say it."""
+"""A pre-notification is delivered once, however often the change is replanned."""
 
 from dataclasses import replace
 
@@ -23,7 +23,7 @@ PROMOTE = replace(
 
 
 def a_plan(*operations: Operation) -> Transition:
-    """Return a plan that tells copies these things."""
+    """Return a plan with these pre-notifications."""
     actions = (
         Action(
             number=number,
@@ -38,14 +38,13 @@ def a_plan(*operations: Operation) -> Transition:
 
 
 def told(heard: PreNotifications, code: ExitCode = ExitCode.SUCCESS) -> None:
-    """Order the announcement and let the node answer."""
+    """Dispatch the notification and record its result."""
     order = replace(ANNOUNCED, operation_id="7.1", session=3, transition="7-1")
     heard.record_dispatch(order)
     heard.record_results([a_result(order, code)])
 
 
-def test_a_new_plan_says_nothing_new() -> None:
-    """An agent without the action exits 3: it was told all the same."""
+def test_delivered_notification_is_not_repeated_even_if_the_agent_failed() -> None:
     heard = PreNotifications()
     told(heard, ExitCode.UNIMPLEMENTED)
 
@@ -55,16 +54,14 @@ def test_a_new_plan_says_nothing_new() -> None:
     assert heard.already_delivered(a_plan(ANNOUNCED)) != []
 
 
-def test_what_has_not_been_answered_is_not_known() -> None:
-    """The plan that waits for it finds it among the operations under way."""
+def test_pending_notification_does_not_count_as_delivered() -> None:
     heard = PreNotifications()
     heard.record_dispatch(replace(ANNOUNCED, operation_id="7.1"))
 
     assert heard.already_delivered(a_plan(ANNOUNCED)) == []
 
 
-def test_other_news_are_told() -> None:
-    """Another node is to be promoted by now; and afterwards the first one again."""
+def test_notification_with_different_content_is_sent() -> None:
     heard = PreNotifications()
     told(heard)
     other = replace(ANNOUNCED, meta={**ANNOUNCED.meta, "notify_promote_uname": "n3"})
@@ -73,8 +70,7 @@ def test_other_news_are_told() -> None:
     assert heard.already_delivered(a_plan(ANNOUNCED)) == []
 
 
-def test_after_a_change_all_is_told_anew() -> None:
-    """The next promotion may look just like this one."""
+def test_notifications_are_sent_again_after_an_instance_changed() -> None:
     heard = PreNotifications()
     told(heard)
 

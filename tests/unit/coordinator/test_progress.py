@@ -1,4 +1,4 @@
-"""Which actions of a transition are ready, ordered, done."""
+"""Readiness, limits and batching of the actions in a transition."""
 
 import pytest
 
@@ -54,19 +54,17 @@ def a_progress(*actions: Action) -> TransitionProgress:
 def numbers(
     progress: TransitionProgress, per_node: int = 0, batch: int = 0
 ) -> list[int]:
-    """Return what is ready."""
+    """Return the numbers of the ready actions."""
     return [each.number for each in progress.ready(NOW, per_node=per_node, batch=batch)]
 
 
-def test_what_waits_for_nothing_is_ready_at_once() -> None:
-    """Independent actions run side by side."""
+def test_actions_without_predecessors_are_ready_immediately() -> None:
     progress = a_progress(an_action(1), an_action(2), an_action(3, after=(1,)))
 
     assert numbers(progress) == [1, 2]
 
 
-def test_an_action_waits_for_the_success_of_its_predecessors() -> None:
-    """Ordered is not done."""
+def test_action_waits_for_its_predecessors_to_succeed() -> None:
     first, second = an_action(1), an_action(2, after=(1,))
     progress = a_progress(first, second)
 
@@ -79,8 +77,7 @@ def test_an_action_waits_for_the_success_of_its_predecessors() -> None:
     assert numbers(progress) == [2]
 
 
-def test_an_order_is_complete() -> None:
-    """Id, session and transition are the coordinator's to fill in."""
+def test_dispatch_fills_in_id_session_and_transition() -> None:
     first = an_action(1)
 
     operation = a_progress(first).dispatch(first, "7.1", session=3)
@@ -89,8 +86,7 @@ def test_an_order_is_complete() -> None:
     assert operation.transition == "7-1"
 
 
-def test_a_failure_is_not_what_the_plan_counted_on() -> None:
-    """The coordinator plans anew."""
+def test_failure_is_an_unexpected_result() -> None:
     first = an_action(1)
     progress = a_progress(first)
     operation = progress.dispatch(first, "7.1", session=3)
@@ -102,10 +98,9 @@ def test_a_failure_is_not_what_the_plan_counted_on() -> None:
     ("code", "as_expected"),
     [(ExitCode.NOT_RUNNING, True), (ExitCode.SUCCESS, False)],
 )
-def test_a_probe_fits_only_if_it_finds_nothing(
+def test_probe_is_expected_only_if_it_finds_nothing(
     code: ExitCode, *, as_expected: bool
 ) -> None:
-    """What it finds running changes the plan."""
     probe = an_action(1, ActionKind.PROBE)
     progress = a_progress(probe)
     operation = progress.dispatch(probe, "7.1", session=3)
@@ -113,8 +108,7 @@ def test_a_probe_fits_only_if_it_finds_nothing(
     assert progress.record_result(a_result(operation, code)) is as_expected
 
 
-def test_a_probe_that_could_not_be_carried_out_does_not_fit() -> None:
-    """Whatever its exit code says."""
+def test_probe_that_did_not_complete_is_unexpected() -> None:
     probe = an_action(1, ActionKind.PROBE)
     progress = a_progress(probe)
     operation = progress.dispatch(probe, "7.1", session=3)
@@ -124,8 +118,7 @@ def test_a_probe_that_could_not_be_carried_out_does_not_fit() -> None:
     )
 
 
-def test_a_recurring_monitor_is_done_when_it_is_ordered() -> None:
-    """Nobody waits for what never ends."""
+def test_recurring_monitor_is_done_when_dispatched() -> None:
     monitor = an_action(1, ActionKind.MONITOR, interval=10.0)
     progress = a_progress(monitor)
 
@@ -134,8 +127,7 @@ def test_a_recurring_monitor_is_done_when_it_is_ordered() -> None:
     assert progress.is_finished
 
 
-def test_a_fencing_is_done_when_the_node_is_released() -> None:
-    """By lease, device or operator: the proof is what counts."""
+def test_fence_action_is_done_when_the_node_is_released() -> None:
     fence = Action(number=1, kind=ActionKind.FENCE, node=N2)
     progress = a_progress(fence, an_action(2, after=(1,)))
     progress.await_fencing(fence)
@@ -149,15 +141,13 @@ def test_a_fencing_is_done_when_the_node_is_released() -> None:
     assert numbers(progress) == [2]
 
 
-def test_a_node_is_given_so_many_operations_at_once() -> None:
-    """`node-action-limit`."""
+def test_node_action_limit_is_respected() -> None:
     progress = a_progress(an_action(1), an_action(2), an_action(3, node=N2))
 
     assert numbers(progress, per_node=1) == [1, 3]
 
 
-def test_the_cluster_is_given_so_many_operations_at_once() -> None:
-    """`batch-limit`, over all nodes and over what is out already."""
+def test_batch_limit_is_respected() -> None:
     first = an_action(1)
     progress = a_progress(first, an_action(2), an_action(3, node=N2))
     progress.dispatch(first, "7.1", session=3)
@@ -165,8 +155,7 @@ def test_the_cluster_is_given_so_many_operations_at_once() -> None:
     assert numbers(progress, batch=2) == [2]
 
 
-def test_a_cancel_is_done_at_once() -> None:
-    """It ends something; nobody answers."""
+def test_cancel_is_done_immediately() -> None:
     cancel = an_action(1, ActionKind.CANCEL, interval=10.0)
     progress = a_progress(cancel)
 
@@ -175,8 +164,7 @@ def test_a_cancel_is_done_at_once() -> None:
     assert progress.is_finished
 
 
-def test_an_answer_from_before_is_a_surprise_unless_all_is_well() -> None:
-    """A monitor that goes on succeeding changes nothing; anything else may."""
+def test_unknown_result_is_unexpected_unless_it_is_a_successful_monitor() -> None:
     monitor = an_action(9, ActionKind.MONITOR, interval=10.0).operation
     start = an_action(8).operation
     assert monitor is not None
@@ -188,8 +176,7 @@ def test_an_answer_from_before_is_a_surprise_unless_all_is_well() -> None:
     assert not progress.record_result(a_result(start))
 
 
-def test_it_is_not_finished_before_the_log_has_what_was_ordered() -> None:
-    """Where that takes long, plan after plan would order the same monitor."""
+def test_transition_is_unfinished_until_its_dispatches_are_committed() -> None:
     monitor = an_action(1, ActionKind.MONITOR, interval=10.0)
     progress = a_progress(monitor)
 
@@ -203,8 +190,7 @@ def test_it_is_not_finished_before_the_log_has_what_was_ordered() -> None:
     assert progress.is_finished
 
 
-def test_what_gets_ready_while_orders_are_on_their_way_is_ordered_together() -> None:
-    """Many answers at once must not mean as many rounds of the voters."""
+def test_actions_are_batched_while_a_dispatch_is_uncommitted() -> None:
     progress = a_progress(an_action(1), an_action(2))
     progress.proposed(1.0)
 
@@ -215,8 +201,7 @@ def test_what_gets_ready_while_orders_are_on_their_way_is_ordered_together() -> 
     assert numbers(progress) == [1, 2]
 
 
-def test_monitors_go_with_the_next_change_or_soon() -> None:
-    """Nothing waits for them."""
+def test_monitors_wait_for_the_next_change_or_the_batching_delay() -> None:
     start, other = an_action(1), an_action(2)
     monitor = an_action(3, ActionKind.MONITOR, interval=10.0)
     progress = a_progress(start, other, monitor)
@@ -228,8 +213,7 @@ def test_monitors_go_with_the_next_change_or_soon() -> None:
     assert [each.number for each in progress.ready(NOW + 1.0)] == [3]
 
 
-def test_a_node_with_much_to_do_gets_more_when_half_of_it_is_done() -> None:
-    """An order for each answer would be as many rounds of the voters."""
+def test_busy_node_gets_more_operations_when_half_are_done() -> None:
     actions = [an_action(number) for number in range(1, IN_FLIGHT_PER_NODE + 2)]
     progress = a_progress(*actions)
     ordered = order_all(progress)
@@ -245,8 +229,7 @@ def test_a_node_with_much_to_do_gets_more_when_half_of_it_is_done() -> None:
     assert patiently(progress) == [IN_FLIGHT_PER_NODE + 1]
 
 
-def test_one_order_holds_only_so_much() -> None:
-    """An entry of the log that is too large would hold up heartbeats."""
+def test_batch_size_is_limited() -> None:
     count = OPERATIONS_PER_ENTRY + 1
     nodes = [NodeName(f"n{number % 9}") for number in range(count)]
     actions = [an_action(n, node=node) for n, node in enumerate(nodes, start=1)]
@@ -260,8 +243,7 @@ def test_one_order_holds_only_so_much() -> None:
     assert patiently(progress) == [count]
 
 
-def test_what_gets_ready_little_by_little_is_ordered_together() -> None:
-    """It waits while much else is under way, but not for long."""
+def test_few_ready_actions_are_batched_while_many_are_in_flight() -> None:
     probes = [an_action(number) for number in range(1, 2 * FEW_IN_FLIGHT + 1)]
     after = [an_action(100 + each.number, after=(each.number,)) for each in probes]
     progress = a_progress(*probes, *after)
@@ -280,14 +262,14 @@ def test_what_gets_ready_little_by_little_is_ordered_together() -> None:
 
 
 def patiently(progress: TransitionProgress) -> list[int]:
-    """Return what is ready when nothing more comes."""
+    """Return the ready actions after the batching delay."""
     assert progress.ready(NOW) == []
     assert progress.due_at is not None
     return [each.number for each in progress.ready(progress.due_at)]
 
 
 def order_all(progress: TransitionProgress) -> list[Operation]:
-    """Order everything that is ready, in as many orders as it takes."""
+    """Dispatch all ready actions, in as many batches as needed."""
     ordered: list[Operation] = []
     while ready := progress.ready(NOW):
         ordered += [progress.dispatch(e, f"7.{e.number}", session=3) for e in ready]

@@ -1,4 +1,4 @@
-"""A plan that the last check refuses is not made again at once, for ever."""
+"""Planning backs off when the safety check keeps rejecting operations."""
 
 from dataclasses import replace
 
@@ -15,7 +15,7 @@ BEYOND_SESSIONS = 99
 
 
 def _refused(world: World) -> Intend:
-    """Return an order for a session that there never was."""
+    """Return a dispatch for a session that never existed."""
     operation = Operation(
         operation_id="1.1",
         node=world.holders()[0],
@@ -27,8 +27,7 @@ def _refused(world: World) -> Intend:
     return Intend(operations=(operation,), planned_at=1, transition="1-1")
 
 
-def test_after_some_refusals_the_next_plan_waits_and_says_why() -> None:
-    """A busy loop would fill the log; a pause costs a stale plan nothing."""
+def test_repeated_rejections_delay_the_next_plan_and_log_the_reason() -> None:
     world = three_with_vip()
     machine = world.machine(world.leader())
     coordinator, at = machine._coordinator, machine._situation()

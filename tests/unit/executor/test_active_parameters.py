@@ -1,4 +1,4 @@
-"""What was brought up here, and what a monitor nobody configured has to expect."""
+"""The exit code that an event-triggered monitor expects."""
 
 from clusterd.executor.active_parameters import ActiveParameters
 from clusterd.model.names import InstanceName, NodeName
@@ -8,7 +8,7 @@ DB = InstanceName("db:0")
 
 
 def operation(task: str, *, interval: float = 0.0, expected: int = 0) -> Operation:
-    """Return an operation of a copy."""
+    """Return an operation on a clone instance."""
     return Operation(
         operation_id=task,
         node=NodeName("n1"),
@@ -21,7 +21,7 @@ def operation(task: str, *, interval: float = 0.0, expected: int = 0) -> Operati
 
 
 def expects(*operations: Operation) -> int:
-    """Return what a monitor expects after these were carried out."""
+    """Return the exit code that a monitor expects after these operations."""
     inventory = ActiveParameters()
     for each in operations:
         inventory.record(each)
@@ -30,21 +30,18 @@ def expects(*operations: Operation) -> int:
     return monitor.expected
 
 
-def test_a_started_copy_runs_unpromoted() -> None:
-    """Exit code 0."""
+def test_started_instance_is_expected_unpromoted() -> None:
     assert expects(operation("start")) == 0
 
 
-def test_a_promoted_copy_is_expected_to_be_promoted() -> None:
-    """Exit code 8 is no failure then: an event would demote it otherwise."""
+def test_promoted_instance_is_expected_promoted() -> None:
     watch = operation("monitor", interval=10.0, expected=8)
 
     assert expects(operation("start"), operation("promote")) == 8
     assert expects(operation("start"), operation("promote"), watch) == 8
 
 
-def test_a_demoted_copy_is_not() -> None:
-    """It runs as it was started."""
+def test_demoted_instance_is_expected_unpromoted() -> None:
     promoted = (operation("start"), operation("promote"))
     watch = operation("monitor", interval=10.0, expected=8)
 

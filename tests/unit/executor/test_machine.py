@@ -1,4 +1,4 @@
-"""The executor as values: inputs and instants in, effects out."""
+"""The executor state machine: inputs and times in, effects out."""
 
 from dataclasses import replace
 
@@ -71,7 +71,7 @@ class Bench:
             self.tell(RunnerAttached(boot="b1"))
 
     def tell(self, what: Input, at: float | None = None) -> list[Effect]:
-        """Give one input; remember what was run and reported."""
+        """Feed one input, and record the runs and reports."""
         self.now = self.now if at is None else at
         self.effects = self.machine.handle(what, self.now)
         self.runs += [each for each in self.effects if isinstance(each, RunAgent)]
@@ -84,23 +84,22 @@ class Bench:
         self.tell(AgentExited(run=run.run, status=status, wall=self.now + 1000))
 
     def wake(self) -> None:
-        """Let time pass until the machine wants to be woken."""
+        """Advance time to the machine's deadline."""
         due = self.machine.deadline()
         assert due is not None
         self.tell(Wake(), at=max(due, self.now))
 
     def actions(self) -> list[str]:
-        """Return what was asked of the runner so far."""
+        """Return the actions requested from the runner so far."""
         return [each.action for each in self.runs]
 
 
 def kinds(effects: list[Effect]) -> list[type[Effect]]:
-    """Return the types of the effects, without what is for the journal."""
+    """Return the types of the effects, without log notes."""
     return [type(each) for each in effects if not isinstance(each, LogNote)]
 
 
-def test_a_start_is_run_and_its_result_reported() -> None:
-    """The whole way of an operation, with the environment of the standard."""
+def test_start_is_run_and_its_result_reported() -> None:
     bench = Bench()
 
     bench.tell(Begin(operation=an_operation("1", "start", exclusive=True, watch=True)))
@@ -115,8 +114,7 @@ def test_a_start_is_run_and_its_result_reported() -> None:
     assert not bench.results[0].is_failure
 
 
-def test_an_operation_ordered_twice_runs_once() -> None:
-    """The log may be applied again after a restart; also when it is done."""
+def test_duplicate_operation_runs_once() -> None:
     bench = Bench()
     start = an_operation("1", "start")
 
@@ -128,8 +126,7 @@ def test_an_operation_ordered_twice_runs_once() -> None:
     assert bench.actions() == ["start"]
 
 
-def test_one_operation_at_a_time_per_resource() -> None:
-    """The second waits for the first; another resource does not."""
+def test_operations_of_one_resource_are_serialized() -> None:
     bench = Bench()
     other = InstanceName("haproxy:1")
 
@@ -143,8 +140,7 @@ def test_one_operation_at_a_time_per_resource() -> None:
     assert [each.run for each in bench.runs] == ["1", "3", "2"]
 
 
-def test_a_stop_kills_the_running_monitor_and_does_not_wait_for_it() -> None:
-    """A monitor that hangs must not delay a stop: a late stop is a fencing."""
+def test_stop_kills_the_running_monitor_without_waiting() -> None:
     bench = Bench()
     bench.tell(Begin(operation=a_monitor()))
     monitor = bench.runs[0].run
@@ -156,8 +152,7 @@ def test_a_stop_kills_the_running_monitor_and_does_not_wait_for_it() -> None:
     assert bench.actions() == ["monitor", "stop"]
 
 
-def test_the_late_exit_of_a_cancelled_monitor_is_ignored() -> None:
-    """It says nothing any more; the runner may forget it."""
+def test_late_exit_of_a_cancelled_monitor_is_ignored() -> None:
     bench = Bench()
     bench.tell(Begin(operation=a_monitor()))
     monitor = bench.runs[0]
@@ -169,8 +164,7 @@ def test_the_late_exit_of_a_cancelled_monitor_is_ignored() -> None:
     assert bench.results == []
 
 
-def test_a_probe_under_way_is_waited_for() -> None:
-    """One-off operations cannot be cancelled: they are part of a plan."""
+def test_running_probe_is_not_cancelled() -> None:
     bench = Bench()
     bench.tell(Begin(operation=an_operation("1", "monitor", expected=7)))
 
@@ -179,8 +173,7 @@ def test_a_probe_under_way_is_waited_for() -> None:
     assert kinds(effects) == [Unwatch]
 
 
-def test_a_monitor_runs_at_once_and_then_an_interval_after_its_end() -> None:
-    """OCF.md section 4: no alignment, never two at once."""
+def test_monitor_runs_immediately_and_then_an_interval_after_each_exit() -> None:
     bench = Bench()
 
     bench.tell(Begin(operation=a_monitor()), at=100.0)
@@ -192,8 +185,7 @@ def test_a_monitor_runs_at_once_and_then_an_interval_after_its_end() -> None:
     assert bench.machine.deadline() == 113.0
 
 
-def test_a_start_delay_shifts_the_first_run_only() -> None:
-    """The limit of time counts from the start of the agent."""
+def test_start_delay_affects_only_the_first_run() -> None:
     bench = Bench()
 
     bench.tell(Begin(operation=a_monitor(start_delay=5.0)), at=100.0)
@@ -204,8 +196,7 @@ def test_a_start_delay_shifts_the_first_run_only() -> None:
     assert bench.actions() == ["monitor"]
 
 
-def test_only_changes_of_a_monitor_are_reported() -> None:
-    """A monitor that stays failed is reported once; so is its recovery."""
+def test_monitor_result_is_reported_only_when_it_changes() -> None:
     bench = Bench()
     bench.tell(Begin(operation=a_monitor()))
 
@@ -218,8 +209,7 @@ def test_only_changes_of_a_monitor_are_reported() -> None:
     assert codes == [0, 7, 0]
 
 
-def test_the_runs_of_a_monitor_have_names_of_their_own() -> None:
-    """Also after a restart of the daemon: the runner would answer with old results."""
+def test_monitor_run_ids_are_unique_across_daemon_restarts() -> None:
     first, second = Bench(), Bench(attached=False)
     second.tell(RunnerAttached(boot="b1"), at=200.0)
 
@@ -234,8 +224,7 @@ def test_the_runs_of_a_monitor_have_names_of_their_own() -> None:
     assert all(name.startswith("m@") for name in names)
 
 
-def test_a_monitor_ordered_anew_replaces_the_old_one() -> None:
-    """It runs at once, and what the old one still says does not count."""
+def test_new_monitor_replaces_the_one_with_the_same_key() -> None:
     bench = Bench()
     bench.tell(Begin(operation=a_monitor("m1")))
 
@@ -246,8 +235,7 @@ def test_a_monitor_ordered_anew_replaces_the_old_one() -> None:
     assert [each.operation_id for each in bench.results] == ["m2"]
 
 
-def test_cancel_ends_a_monitor() -> None:
-    """The one of the same name and interval; the others go on."""
+def test_cancel_ends_only_the_matching_monitor() -> None:
     bench = Bench()
     deep = a_monitor("deep", interval=60.0)
     bench.tell(Begin(operation=a_monitor()))
@@ -262,8 +250,7 @@ def test_cancel_ends_a_monitor() -> None:
     assert bench.runs[-1].run.startswith("m@")
 
 
-def test_an_event_runs_the_most_frequent_monitor_at_once() -> None:
-    """D7: failures are events first, polls second."""
+def test_event_runs_the_most_frequent_monitor_immediately() -> None:
     bench = Bench()
     bench.tell(Begin(operation=a_monitor("slow", interval=60.0)))
     bench.end(bench.runs[0])
@@ -278,8 +265,7 @@ def test_an_event_runs_the_most_frequent_monitor_at_once() -> None:
     assert bench.results[-1].is_failure
 
 
-def test_a_failure_that_an_event_found_is_reported_although_nothing_changed() -> None:
-    """The service may have come back in between, and failed a second time."""
+def test_failure_found_by_an_event_is_reported_even_if_unchanged() -> None:
     bench = Bench()
     bench.tell(Begin(operation=a_monitor()))
     bench.end(bench.runs[0], 7)
@@ -291,8 +277,7 @@ def test_a_failure_that_an_event_found_is_reported_although_nothing_changed() ->
     assert [int(each.code) for each in bench.results] == [7, 7]
 
 
-def test_a_flapping_event_cannot_make_the_node_spin() -> None:
-    """A hundred events within one second give at most six monitors."""
+def test_event_triggered_monitors_are_rate_limited() -> None:
     bench = Bench()
     bench.tell(Begin(operation=a_monitor()))
     bench.end(bench.runs[0])
@@ -309,8 +294,7 @@ def test_a_flapping_event_cannot_make_the_node_spin() -> None:
     assert 3 <= len(bench.runs) - 1 <= 6
 
 
-def test_an_event_during_a_monitor_asks_for_another_one() -> None:
-    """The monitor under way may have looked before it happened."""
+def test_event_during_a_monitor_triggers_another_run() -> None:
     bench = Bench()
     bench.tell(Begin(operation=a_monitor()))
 
@@ -320,8 +304,7 @@ def test_an_event_during_a_monitor_asks_for_another_one() -> None:
     assert bench.actions() == ["monitor", "monitor"]
 
 
-def test_an_event_without_a_monitor_runs_one_and_tells_only_of_failure() -> None:
-    """What was started is known, so it can be looked at."""
+def test_event_without_a_monitor_runs_one_and_reports_only_failure() -> None:
     bench = Bench()
     bench.tell(Begin(operation=an_operation("1", "start")))
     bench.end(bench.runs[0])
@@ -338,8 +321,7 @@ def test_an_event_without_a_monitor_runs_one_and_tells_only_of_failure() -> None
     assert len(failures) == 1
 
 
-def test_events_of_a_resource_that_is_being_stopped_are_expected() -> None:
-    """Its process exits because it shall."""
+def test_event_during_a_stop_is_ignored() -> None:
     bench = Bench()
     bench.tell(Begin(operation=an_operation("1", "start")))
     bench.end(bench.runs[0])
@@ -351,8 +333,7 @@ def test_events_of_a_resource_that_is_being_stopped_are_expected() -> None:
     assert bench.actions() == ["start", "stop"]
 
 
-def test_events_of_what_nobody_started_lead_to_nothing() -> None:
-    """There is no agent that could be asked."""
+def test_event_for_an_unknown_resource_is_ignored() -> None:
     bench = Bench()
 
     bench.tell(Noticed(instance=InstanceName("ghost"), what="process 7 exited"))
@@ -361,8 +342,7 @@ def test_events_of_what_nobody_started_lead_to_nothing() -> None:
     assert bench.machine.deadline() is None
 
 
-def test_a_stop_uses_the_parameters_of_the_start() -> None:
-    """After a change of the address the old one has to go."""
+def test_stop_uses_the_parameters_of_the_start() -> None:
     bench = Bench()
     bench.tell(Begin(operation=an_operation("1", "start")))
     bench.end(bench.runs[0], 1)
@@ -373,8 +353,7 @@ def test_a_stop_uses_the_parameters_of_the_start() -> None:
     assert bench.runs[1].environment["OCF_RESKEY_ip"] == "192.0.2.1"
 
 
-def test_a_copy_that_lost_its_number_is_stopped_as_it_was_started() -> None:
-    """The clone is no longer configured: its monitors end, its old name is let go."""
+def test_former_clone_instance_is_stopped_under_its_old_name() -> None:
     bench = Bench()
     copy = InstanceName("vip:1")
     bench.tell(Begin(operation=an_operation("s", "start", instance=copy)))
@@ -388,8 +367,7 @@ def test_a_copy_that_lost_its_number_is_stopped_as_it_was_started() -> None:
     assert (bench.runs[-1].action, bench.runs[-1].instance) == ("stop", copy)
 
 
-def test_a_result_is_reported_every_second_until_it_is_recorded() -> None:
-    """The coordinator that heard it may be gone."""
+def test_result_is_resent_every_second_until_recorded() -> None:
     bench = Bench()
     bench.tell(Begin(operation=an_operation("1", "start")))
     bench.end(bench.runs[0], at=110.0)
@@ -404,8 +382,7 @@ def test_a_result_is_reported_every_second_until_it_is_recorded() -> None:
     assert bench.machine.deadline() is None
 
 
-def test_a_second_result_survives_the_recording_of_the_first() -> None:
-    """A monitor reports under one id; the wall clock tells its results apart."""
+def test_recording_one_monitor_result_keeps_the_next() -> None:
     bench = Bench()
     bench.tell(Begin(operation=a_monitor()))
     bench.end(bench.runs[0], 0, at=101.0)
@@ -419,8 +396,7 @@ def test_a_second_result_survives_the_recording_of_the_first() -> None:
     assert bench.results[-1].code is ExitCode.NOT_RUNNING
 
 
-def test_an_answer_that_never_comes_is_a_timeout_ten_seconds_late() -> None:
-    """The runner ends agents in time; if it hangs, the stop must still run."""
+def test_missing_runner_result_times_out_after_the_grace_period() -> None:
     bench = Bench()
     bench.tell(Begin(operation=an_operation("1", "start")), at=100.0)
     bench.tell(Begin(operation=an_operation("2", "stop")), at=101.0)
@@ -433,8 +409,7 @@ def test_an_answer_that_never_comes_is_a_timeout_ten_seconds_late() -> None:
     assert bench.actions() == ["start", "stop"]
 
 
-def test_nothing_is_asked_while_the_runner_is_away() -> None:
-    """What is in flight waits for it; so does what is ordered meanwhile."""
+def test_no_run_is_requested_while_the_runner_is_detached() -> None:
     bench = Bench()
     bench.tell(Begin(operation=an_operation("1", "start")))
     bench.tell(RunnerLost())
@@ -450,8 +425,7 @@ def test_nothing_is_asked_while_the_runner_is_away() -> None:
     assert [each.operation_id for each in bench.results] == ["1"]
 
 
-def test_a_run_that_the_same_runner_does_not_know_is_asked_for_again() -> None:
-    """The order was lost with the connection; the runner runs each id once."""
+def test_run_unknown_to_the_same_runner_is_requested_again() -> None:
     bench = Bench()
     bench.tell(Begin(operation=an_operation("1", "start")))
     bench.tell(RunnerLost())
@@ -461,8 +435,7 @@ def test_a_run_that_the_same_runner_does_not_know_is_asked_for_again() -> None:
     assert [each.run for each in bench.runs] == ["1", "1"]
 
 
-def test_what_a_dead_runner_was_doing_is_lost() -> None:
-    """Nobody knows how far it came. A monitor is simply run again."""
+def test_runs_of_a_restarted_runner_are_lost() -> None:
     bench = Bench()
     other = InstanceName("other")
     bench.tell(Begin(operation=an_operation("1", "start")))
@@ -490,10 +463,9 @@ def test_what_a_dead_runner_was_doing_is_lost() -> None:
         ),
     ],
 )
-def test_a_new_daemon_adopts_what_was_pending(
+def test_restarted_daemon_adopts_pending_operations(
     runner: RunnerAttached, runs: list[str], outcomes: list[Outcome]
 ) -> None:
-    """Asking again is harmless with the same runner, and forbidden with another."""
     bench = Bench(attached=False)
     bench.tell(
         Adopt(pending=(an_operation("1", "start"),), recurring=(), boot="b1"),
@@ -505,8 +477,7 @@ def test_a_new_daemon_adopts_what_was_pending(
     assert [each.outcome for each in bench.results] == outcomes
 
 
-def test_a_new_daemon_goes_on_monitoring_and_knows_what_was_reported() -> None:
-    """First runs are spread over the interval: all would be due at once."""
+def test_restarted_daemon_resumes_monitors_without_repeating_reports() -> None:
     bench = Bench()
     names = [InstanceName(f"r{number}") for number in range(4)]
     monitors = tuple(a_monitor(f"m-{name}", instance=name) for name in names)
@@ -532,8 +503,7 @@ def test_a_new_daemon_goes_on_monitoring_and_knows_what_was_reported() -> None:
     assert bench.results == []
 
 
-def test_a_new_daemon_ends_the_monitors_of_the_old_one() -> None:
-    """Two of them at once would be one too many; their results are nobody's."""
+def test_restarted_daemon_kills_the_old_monitor_runs() -> None:
     bench = Bench(attached=False)
 
     bench.tell(Adopt(pending=(), recurring=(a_monitor(),), boot="b1"))
@@ -545,8 +515,7 @@ def test_a_new_daemon_ends_the_monitors_of_the_old_one() -> None:
     assert late == [CollectedAgent(run="m@old.7")]
 
 
-def test_a_result_nobody_ordered_yet_is_left_with_the_runner() -> None:
-    """A daemon that starts may hear of a result before it has read the order."""
+def test_result_of_an_unknown_operation_is_left_with_the_runner() -> None:
     bench = Bench()
 
     before = bench.tell(AgentExited(run="1", status=0))
@@ -618,10 +587,9 @@ def test_a_result_nobody_ordered_yet_is_left_with_the_runner() -> None:
         ),
     ],
 )
-def test_every_ending_is_a_result(
+def test_every_kind_of_agent_exit_gives_a_result(
     exited: AgentExited, outcome: Outcome, code: ExitCode, reason: str
 ) -> None:
-    """Bad agents end in a clear message."""
     bench = Bench()
     bench.tell(Begin(operation=an_operation("1", "start")))
 
@@ -633,8 +601,7 @@ def test_every_ending_is_a_result(
     assert result.is_failure
 
 
-def test_what_waited_too_long_is_ordered_anew() -> None:
-    """The lease is renewed meanwhile; without one nothing is ever begun."""
+def test_run_that_missed_its_deadline_is_requested_again() -> None:
     bench = Bench()
     bench.tell(Begin(operation=an_operation("1", "start", exclusive=True)))
     late = AgentExited(run="1", too_late=True)
@@ -649,8 +616,7 @@ def test_what_waited_too_long_is_ordered_anew() -> None:
     assert [each.outcome for each in bench.results] == [Outcome.CANCELLED]
 
 
-def test_the_last_words_of_a_failure_are_kept_and_bounded() -> None:
-    """The log is kept by every voter."""
+def test_output_of_a_failure_is_kept_and_truncated() -> None:
     bench = Bench()
     bench.tell(Begin(operation=an_operation("1", "start")))
 
@@ -660,8 +626,7 @@ def test_the_last_words_of_a_failure_are_kept_and_bounded() -> None:
     assert bench.results[0].output.endswith("the end")
 
 
-def test_what_does_not_stop_is_killed_and_asked_once_more() -> None:
-    """An agent may have a rest to do when the processes are gone: an unmount."""
+def test_failed_stop_is_retried_after_killing_the_resource() -> None:
     bench = Bench()
     bench.tell(Begin(operation=an_operation("1", "stop")))
 
@@ -677,8 +642,7 @@ def test_what_does_not_stop_is_killed_and_asked_once_more() -> None:
     assert result.reason == "killed, since its stop failed: exit code 1"
 
 
-def test_the_runner_keeps_both_ends_of_a_forced_stop_until_the_log_has_it() -> None:
-    """A daemon that starts anew in between asks for both, and nothing runs twice."""
+def test_both_runs_of_a_forced_stop_are_kept_until_recorded() -> None:
     bench = Bench()
     bench.tell(Begin(operation=an_operation("1", "stop")))
 
@@ -691,8 +655,7 @@ def test_the_runner_keeps_both_ends_of_a_forced_stop_until_the_log_has_it() -> N
     assert recorded == [CollectedAgent(run=each.run) for each in bench.runs]
 
 
-def test_a_stop_that_fails_even_after_killing_has_failed() -> None:
-    """There is one more attempt, not an endless number; then somebody else decides."""
+def test_forced_stop_is_retried_only_once() -> None:
     bench = Bench()
     bench.tell(Begin(operation=an_operation("1", "stop")))
 
@@ -705,8 +668,7 @@ def test_a_stop_that_fails_even_after_killing_has_failed() -> None:
     assert "killing did not help" in result.reason
 
 
-def test_who_wants_to_look_himself_has_nothing_killed() -> None:
-    """`on-fail: block` of the stop."""
+def test_on_fail_block_prevents_a_forced_stop() -> None:
     bench = Bench()
     bench.tell(Begin(operation=an_operation("1", "stop", meta={"on_fail": "block"})))
 
@@ -716,8 +678,7 @@ def test_who_wants_to_look_himself_has_nothing_killed() -> None:
     assert bench.results[0].is_failure
 
 
-def test_what_is_too_much_at_once_waits_its_turn() -> None:
-    """A node is ordered more than it should run; stops and monitors go on."""
+def test_concurrency_limit_delays_starts_but_not_stops_or_monitors() -> None:
     bench = Bench()
     names = [InstanceName(f"r{number}") for number in range(CONCURRENT_AGENTS_MAX + 2)]
     for name in names:
@@ -733,8 +694,7 @@ def test_what_is_too_much_at_once_waits_its_turn() -> None:
     assert [each.run for each in bench.runs[running:]] == ["s", *names[-2:]]
 
 
-def test_what_waits_for_others_survives_the_loss_of_the_runner() -> None:
-    """All that was under way is lost; what had not begun begins."""
+def test_waiting_jobs_survive_a_runner_restart() -> None:
     bench = Bench()
     names = [InstanceName(f"r{number}") for number in range(CONCURRENT_AGENTS_MAX + 1)]
     for name in names:

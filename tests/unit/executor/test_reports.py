@@ -1,4 +1,4 @@
-"""Results wait for the log, in bounded number and at a bounded rate."""
+"""Uncommitted results are resent, with limits on their number and rate."""
 
 from clusterd.executor.reports import COUNT_MAX, RESEND_BATCH_MAX, UncommittedResults
 from clusterd.model.names import InstanceName, NodeName
@@ -16,8 +16,7 @@ def a_result(name: str, wall: float = 0.0) -> OperationResult:
     )
 
 
-def test_a_report_is_due_again_after_a_second() -> None:
-    """Not earlier: the log needs a round trip."""
+def test_result_is_due_again_after_a_second() -> None:
     reports = UncommittedResults()
 
     reports.add(a_result("1"), (), 10.0)
@@ -28,8 +27,7 @@ def test_a_report_is_due_again_after_a_second() -> None:
     assert reports.deadline() == 12.0
 
 
-def test_recording_takes_out_exactly_that_result() -> None:
-    """One id may have several results: monitors."""
+def test_recording_removes_only_the_matching_result() -> None:
     reports = UncommittedResults()
     reports.add(a_result("1", 5.0), ("run",), 10.0)
     reports.add(a_result("1", 6.0), (), 10.0)
@@ -41,8 +39,7 @@ def test_recording_takes_out_exactly_that_result() -> None:
     assert reports.due(11.0) == [a_result("1", 6.0), a_result("2", 5.0)]
 
 
-def test_the_oldest_result_is_given_up_and_named() -> None:
-    """Memory is bounded; what is lost is told."""
+def test_oldest_result_is_dropped_and_returned() -> None:
     reports = UncommittedResults()
 
     dropped = [
@@ -52,8 +49,7 @@ def test_the_oldest_result_is_given_up_and_named() -> None:
     assert [each for each in dropped if each] == [a_result("0"), a_result("1")]
 
 
-def test_many_results_come_in_portions() -> None:
-    """A cluster that comes back is not flooded; nothing is left out."""
+def test_results_are_resent_in_batches() -> None:
     reports = UncommittedResults()
     for number in range(2 * RESEND_BATCH_MAX):
         reports.add(a_result(str(number)), (), 0.0)
@@ -69,8 +65,7 @@ def test_many_results_come_in_portions() -> None:
     }
 
 
-def test_a_result_without_a_time_is_recorded_with_the_one_it_was_given() -> None:
-    """Or it would be told every second for ever: the log never says "no time"."""
+def test_result_without_a_timestamp_matches_any_recorded_time() -> None:
     reports = UncommittedResults()
     reports.add(a_result("1"), (), 10.0)
 

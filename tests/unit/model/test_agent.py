@@ -1,4 +1,4 @@
-"""Names of agents as users write them, and what metadata answers."""
+"""Parsing agent names and querying agent metadata."""
 
 import pytest
 
@@ -22,30 +22,26 @@ VIP = AgentName("ocf", "clusterd", "VIP")
         pytest.param("fence:ipmi", AgentName("fence", "", "ipmi"), id="fence"),
     ],
 )
-def test_an_agent_is_named_in_two_or_three_parts(text: str, name: AgentName) -> None:
-    """Only ocf has providers."""
+def test_agent_name_has_two_or_three_parts(text: str, name: AgentName) -> None:
     assert AgentName.parse(text) == name
 
 
 @pytest.mark.parametrize("name", [VIP, AgentName("systemd", "", "nginx")])
-def test_what_is_printed_can_be_read_back(name: AgentName) -> None:
-    """Configurations are written out and read again."""
+def test_agent_name_round_trips(name: AgentName) -> None:
     assert AgentName.parse(str(name)) == name
 
 
 @pytest.mark.parametrize(
     "text", ["", "VIP", "ocf:clusterd:VIP:extra", ":VIP", "clusterd:", "ocf::VIP"]
 )
-def test_anything_else_is_refused_with_the_text_in_question(text: str) -> None:
-    """The message stands in an error for the user: it quotes what was written."""
+def test_invalid_agent_name_is_quoted_in_the_error(text: str) -> None:
     with pytest.raises(ValueError, match="is not PROVIDER:TYPE") as caught:
         AgentName.parse(text)
 
     assert f"`{text}`" in str(caught.value)
 
 
-def test_metadata_is_asked_by_name() -> None:
-    """What the agent does not list it does not have."""
+def test_metadata_lookup_by_name() -> None:
     ip = Parameter(name="ip", required=True)
     advice = OperationAdvice(name="monitor", timeout=20.0)
     metadata = AgentMetadata(name=VIP, parameters=(ip,), operations=(advice,))

@@ -1,4 +1,4 @@
-"""What may exist only once, and how it leaves a node whose lease ended."""
+"""Which resources are exclusive, and their release classes."""
 
 import pytest
 
@@ -37,39 +37,33 @@ def _release(resource: Resource, defaults: Meta = NOTHING) -> Release | None:
     return release_of(configuration, DB)
 
 
-def test_a_primitive_is_exclusive_unless_somebody_says_otherwise() -> None:
-    """The safe answer needs no configuration: the guard kills its processes."""
+def test_primitive_is_exclusive_by_default() -> None:
     assert _release(_db()) is Release.PROCESS
 
 
-def test_copies_of_a_clone_are_not_exclusive() -> None:
-    """Each is bound to its node, so no second one can appear elsewhere."""
+def test_clone_instances_are_not_exclusive() -> None:
     clone = Clone(name=ResourceName("db-clone"), child=_db(STOP))
 
     assert _release(clone) is None
 
 
-def test_an_only_copy_is_exclusive() -> None:
-    """Else there were two of it while a node is cut off."""
+def test_single_instance_clone_is_exclusive() -> None:
     clone = Clone(name=ResourceName("db-clone"), child=_db(), maximum=1)
 
     assert _release(clone) is Release.PROCESS
 
 
-def test_members_of_a_cloned_group_are_not_exclusive_either() -> None:
-    """The group is copied as a whole."""
+def test_cloned_group_members_are_not_exclusive() -> None:
     clone = Clone(name=ResourceName("all-clone"), child=_group(KILLED))
 
     assert _release(clone) is None
 
 
-def test_what_is_kept_in_doubt_stays() -> None:
-    """At least one instead of at most one: nobody takes it away."""
+def test_on_doubt_keep_has_no_release_class() -> None:
     assert _release(_db(KEEP)) is None
 
 
-def test_what_is_not_configured_any_more_counts_as_exclusive() -> None:
-    """An orphan: nobody can say that a second copy does no harm."""
+def test_removed_resource_is_exclusive() -> None:
     assert release_of(Configuration(), DB) is Release.PROCESS
 
 
@@ -85,10 +79,9 @@ def test_what_is_not_configured_any_more_counts_as_exclusive() -> None:
         pytest.param(NoQuorumPolicy.FENCE, KEEP, None, id="own keep"),
     ],
 )
-def test_the_policy_for_all_holds_for_what_says_nothing(
+def test_no_quorum_policy_is_the_default_for_on_doubt(
     policy: NoQuorumPolicy, meta: Meta, expected: Release | None
 ) -> None:
-    """A resource's own `on-doubt` comes first."""
     properties = Properties(no_quorum_policy=policy)
 
     found = release_of(Configuration(resources=(_db(meta),), properties=properties), DB)
@@ -112,10 +105,9 @@ def test_the_policy_for_all_holds_for_what_says_nothing(
         pytest.param(_group(KEEP), NOTHING, None, id="a group's keep holds for all"),
     ],
 )
-def test_the_nearest_meta_attribute_decides(
+def test_most_specific_meta_attribute_wins(
     resource: Resource, defaults: Meta, expected: Release | None
 ) -> None:
-    """Own, then the group's, then the cluster's default: Pacemaker's order."""
     assert _release(resource, defaults) is expected
 
 
@@ -158,10 +150,9 @@ def _history(*pending: Operation, started: Operation | None = None) -> NodeHisto
         ),
     ],
 )
-def test_what_runs_keeps_the_class_it_was_started_with(
+def test_running_resource_keeps_the_class_it_started_with(
     history: NodeHistory | None, expected: Release | None
 ) -> None:
-    """Its guard was told then; a configuration that came later cannot change that."""
     configuration = Configuration(resources=(_db(),))
 
     assert release_in_force(configuration, DB, history) is expected
@@ -183,10 +174,9 @@ def test_what_runs_keeps_the_class_it_was_started_with(
         ("acme:Server", None, Release.PROCESS),
     ],
 )
-def test_the_agent_decides_who_can_take_it_away(
+def test_agent_determines_the_release_class(
     agent: str, wanted: Release | None, expected: Release
 ) -> None:
-    """A lifetime that nobody set ends nothing, and a mount is no process."""
     db = Primitive(name=DB, agent=AgentName.parse(agent), meta=Meta(release=wanted))
 
     assert _release(db) is expected

@@ -36,33 +36,30 @@ def _result(
         pytest.param(1, 0, True, id="an error"),
     ],
 )
-def test_an_answer_fails_when_it_is_not_the_expected_one(
+def test_unexpected_exit_code_is_a_failure(
     code: int, expected: int, *, is_failure: bool
 ) -> None:
-    """Exit 0 alone says nothing: a probe hopes for 7."""
     result = _result(ExitCode(code), expected=ExitCode(expected))
 
     assert result.is_failure is is_failure
 
 
 @pytest.mark.parametrize("outcome", [Outcome.TIMEOUT, Outcome.ERROR, Outcome.LOST])
-def test_without_an_answer_even_success_is_a_failure(outcome: Outcome) -> None:
-    """A code that came from nobody must not be believed."""
+def test_incomplete_operation_is_a_failure_even_with_exit_zero(
+    outcome: Outcome,
+) -> None:
     assert _result(ExitCode.SUCCESS, outcome=outcome).is_failure
 
 
 @pytest.mark.parametrize("outcome", [Outcome.PENDING, Outcome.CANCELLED])
-def test_what_has_not_happened_has_not_failed(outcome: Outcome) -> None:
-    """It must not count towards a migration threshold."""
+def test_pending_or_cancelled_operation_is_not_a_failure(outcome: Outcome) -> None:
     assert not _result(ExitCode.GENERIC_ERROR, outcome=outcome).is_failure
 
 
 @pytest.mark.parametrize("number", [10, 42, 127, 255, -9])
-def test_an_undefined_exit_status_is_a_generic_error(number: int) -> None:
-    """Foreign agents exit as they like; "when in doubt" is generic."""
+def test_undefined_exit_status_is_a_generic_error(number: int) -> None:
     assert exit_code(number) is ExitCode.GENERIC_ERROR
 
 
-def test_defined_exit_codes_mean_themselves() -> None:
-    """Each one, so that no entry of the table is lost."""
+def test_defined_exit_codes_are_preserved() -> None:
     assert [exit_code(each.value) for each in ExitCode] == list(ExitCode)

@@ -1,4 +1,4 @@
-"""Scores: integers with an infinity that a ban always wins."""
+"""Score arithmetic and formatting."""
 
 import pytest
 
@@ -17,8 +17,9 @@ from clusterd.model.score import INFINITY, add_scores, score_text
         pytest.param(INFINITY + 7, -30, INFINITY, id="beyond infinity is infinity"),
     ],
 )
-def test_scores_add_like_pacemaker(left: int, right: int, total: int) -> None:
-    """Adding is commutative and saturates. Source: Pacemaker Explained, "Scores"."""
+def test_score_addition_is_commutative_and_saturates(
+    left: int, right: int, total: int
+) -> None:
     assert add_scores(left, right) == total
     assert add_scores(right, left) == total
 
@@ -27,6 +28,5 @@ def test_scores_add_like_pacemaker(left: int, right: int, total: int) -> None:
     ("score", "text"),
     [(INFINITY, "inf"), (-INFINITY, "-inf"), (100, "+100"), (-5, "-5"), (0, "+0")],
 )
-def test_a_score_is_printed_with_its_sign(score: int, text: str) -> None:
-    """Scores are added up before the reader's eyes: the sign is half the meaning."""
+def test_score_is_formatted_with_its_sign(score: int, text: str) -> None:
     assert score_text(score) == text

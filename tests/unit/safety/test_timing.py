@@ -1,4 +1,4 @@
-"""Profiles that could not work are refused; each release class has its bound."""
+"""Timing profile validation and release bounds."""
 
 import pytest
 
@@ -6,20 +6,17 @@ from clusterd.model.resource import Release
 from clusterd.safety.timing import BOUNDS, PROFILES, Timing, parse_timing
 
 
-def test_every_profile_is_known_by_its_name() -> None:
-    """The name is what a cluster remembers."""
+def test_every_profile_is_found_by_name() -> None:
     assert list(PROFILES) == ["fastest", "fast", "default", "slow"]
     assert all(each.name == name for name, each in PROFILES.items())
 
 
-def test_a_loss_of_two_heartbeats_is_refused() -> None:
-    """One late renewal would look like a death."""
+def test_loss_of_two_heartbeats_is_rejected() -> None:
     with pytest.raises(ValueError, match="three heartbeats"):
         Timing(name="x", heartbeat=0.1, loss=0.2, lease=1.0)
 
 
-def test_a_lease_no_longer_than_the_loss_is_refused() -> None:
-    """A healthy node would lose its resources before anybody misses it."""
+def test_lease_not_longer_than_loss_is_rejected() -> None:
     with pytest.raises(ValueError, match="longer than loss"):
         Timing(name="x", heartbeat=0.1, loss=1.0, lease=1.0)
 
@@ -34,20 +31,17 @@ def test_a_lease_no_longer_than_the_loss_is_refused() -> None:
         (Release.FENCE, True, None),
     ],
 )
-def test_a_class_is_gone_within_its_bound(
+def test_release_bound_of_each_class(
     release: Release, *, has_filter: bool, bound: float | None
 ) -> None:
-    """What no lease takes away has no bound: fencing or the operator must prove it."""
     assert BOUNDS.of(release, has_filter=has_filter) == bound
 
 
-def test_a_watchdog_ends_what_nothing_else_can() -> None:
-    """Fed at the last moment by a guard that had stood still for a whole timeout."""
+def test_watchdog_bounds_class_fence() -> None:
     assert BOUNDS.of(Release.FENCE, has_filter=True, watchdog=5.0) == 11.0
 
 
-def test_a_cluster_may_allow_its_clocks_more() -> None:
-    """All of its members then wait longer."""
+def test_drift_option_lengthens_the_wait() -> None:
     assert parse_timing("fast") is PROFILES["fast"]
     wide = parse_timing("fast,drift=0.05")
 
@@ -63,8 +57,7 @@ def test_a_cluster_may_allow_its_clocks_more() -> None:
         ("fast,lease=3", 'no timing profile "fast,lease=3"'),
     ],
 )
-def test_a_timing_that_makes_no_sense_is_refused(text: str, why: str) -> None:
-    """With words for the person who wrote it."""
+def test_invalid_profile_is_rejected_with_a_message(text: str, why: str) -> None:
     with pytest.raises(ValueError, match=r"no timing profile|a drift") as caught:
         parse_timing(text)
 
@@ -72,7 +65,6 @@ def test_a_timing_that_makes_no_sense_is_refused(text: str, why: str) -> None:
 
 
 @pytest.mark.parametrize("timing", PROFILES.values(), ids=PROFILES)
-def test_who_is_let_go_votes_for_one_more_leader(timing: Timing) -> None:
-    """Of two nodes, the other one needs that vote to be free of it."""
+def test_removal_grace_covers_one_more_election(timing: Timing) -> None:
     longest_election = 2 * timing.loss
     assert timing.removal_grace > longest_election + timing.heartbeat

@@ -1,4 +1,4 @@
-"""A replicated state that grows by commands, as the log makes it grow."""
+"""A test helper that applies commands to a replicated state."""
 
 from dataclasses import replace
 
@@ -49,7 +49,7 @@ CONFIGURATION = Configuration(
 
 
 class Log:
-    """Applies commands one after another; `state` is what came of them."""
+    """Applies commands in order; `state` is the result."""
 
     def __init__(self) -> None:
         self.state = Replicated()
@@ -82,13 +82,13 @@ class Log:
         return member
 
     def history(self, node: NodeName, name: ResourceName) -> NodeHistory:
-        """Return what is known of a primitive on a node; something must be."""
+        """Return a primitive's history on a node, which must exist."""
         history = self.state.status.of(node, name)
         assert history is not None
         return history
 
     def order(self, node: NodeName, what: str, name: str, **more: object) -> Operation:
-        """Order an operation of the node's present session; it may be dropped."""
+        """Dispatch an operation in the node's current session; it may be rejected."""
         self._numbers += 1
         release = release_of(self.state.configuration, history_name(InstanceName(name)))
         facts: dict[str, object] = {
@@ -108,7 +108,7 @@ class Log:
         return operation
 
     def is_ordered(self, operation: Operation) -> bool:
-        """Tell whether the operation was admitted and still stands."""
+        """Tell whether the operation was accepted and is still pending or recurring."""
         name = history_name(operation.instance)
         history = self.state.status.of(operation.node, name)
         if history is None:
@@ -123,13 +123,13 @@ class Log:
         self.put(Record(results=(a_result(operation, code, **more),)))
 
     def do(self, node: NodeName, what: str, name: str) -> Operation:
-        """Order an operation and let it succeed."""
+        """Dispatch an operation and record its success."""
         operation = self.order(node, what, name)
         self.answer(operation)
         return operation
 
     def probe(self, *names: ResourceName) -> None:
-        """Let every online member find that nothing of these runs."""
+        """Probe these resources on every online member and find them stopped."""
         for member in self.state.members:
             if member.state is MemberState.ONLINE:
                 for name in names or (VIP, DB):
@@ -142,7 +142,7 @@ class Log:
 def a_result(
     operation: Operation, code: ExitCode = ExitCode.SUCCESS, **more: object
 ) -> OperationResult:
-    """Return what a node answers to an operation."""
+    """Return a result for an operation."""
     facts: dict[str, object] = {"outcome": Outcome.DONE, "finished_wall": 10.0, **more}
     return OperationResult(
         operation_id=operation.operation_id,

@@ -1,4 +1,4 @@
-"""May it still be running there? Only the node's own last word says no."""
+"""Only a node's last result can show that a resource is stopped."""
 
 import pytest
 
@@ -22,10 +22,9 @@ from clusterd.state.activity import may_be_active
         ("stop", Outcome.ERROR, ExitCode.NOT_INSTALLED, True),
     ],
 )
-def test_only_a_node_that_says_stopped_is_believed(
+def test_only_a_stopped_or_not_installed_result_proves_inactivity(
     operation: str, outcome: Outcome, code: ExitCode, *, may: bool
 ) -> None:
-    """A missing agent says so too: else a package forgotten on one node stops all."""
     last = OperationResult(
         operation_id="1.1",
         node=NodeName("n1"),
@@ -39,11 +38,8 @@ def test_only_a_node_that_says_stopped_is_believed(
     assert may_be_active(history) is may
 
 
-def test_without_any_answer_nobody_knows() -> None:
-    """A monitor ordered by a plan that was too late leaves a history with no answer.
-
-    Taken for "stopped" it let a running process escape the lease and be doubled.
-    """
+def test_history_without_a_result_may_be_active() -> None:
+    """A monitor from a stale plan leaves such a history; its process may be running."""
     history = NodeHistory(node=NodeName("n1"), instance=InstanceName("db"))
 
     assert may_be_active(history)

@@ -1,4 +1,4 @@
-"""The only way the replicated state changes."""
+"""`apply`: determinism and deduplication of requests."""
 
 from dataclasses import replace
 
@@ -18,13 +18,11 @@ from tests.unit.state.log import CONFIGURATION, N1, N2, Log, admitted, joined
 STANDBY = SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N1))
 
 
-def test_the_same_proposals_give_the_same_state() -> None:
-    """Every replica must come to the same: nothing but the arguments counts."""
+def test_same_proposals_give_the_same_state() -> None:
     assert admitted(N1, N2).state == admitted(N1, N2).state
 
 
-def test_a_request_seen_before_does_nothing() -> None:
-    """Proposals are repeated when an answer gets lost; the second is harmless."""
+def test_duplicate_request_changes_nothing() -> None:
     log = joined(N1)
     log.put(STANDBY, request="n1/1/1")
     log.put(ClearHold(node=N1), request="n1/1/2")
@@ -35,8 +33,7 @@ def test_a_request_seen_before_does_nothing() -> None:
     assert log.state.status.holds == ()
 
 
-def test_whoever_asks_again_is_told_the_same() -> None:
-    """A lost "no" must not come back as a "yes", nor a version as another."""
+def test_duplicate_request_gets_the_same_reply() -> None:
     log = joined(N1)
     wanted = Configure(text="", configuration=CONFIGURATION)
     configured = log.put(wanted, request="n1/1/1")
@@ -48,8 +45,7 @@ def test_whoever_asks_again_is_told_the_same() -> None:
     assert log.put(stale, request="n1/1/1") == configured
 
 
-def test_without_a_request_id_nothing_is_remembered() -> None:
-    """Only who waits for an answer asks twice."""
+def test_reply_is_not_cached_without_a_request_id() -> None:
     log = joined(N1)
 
     log.put(STANDBY)
@@ -57,8 +53,7 @@ def test_without_a_request_id_nothing_is_remembered() -> None:
     assert log.state.done == ()
 
 
-def test_only_so_many_requests_are_remembered() -> None:
-    """The state has a bound."""
+def test_reply_cache_is_bounded() -> None:
     log = joined(N1)
     log.put(STANDBY, request=idempotency_id("CHG1", left=1))
     for number in range(REPLIES_KEPT + 10):
@@ -71,8 +66,7 @@ def test_only_so_many_requests_are_remembered() -> None:
     )
 
 
-def test_a_copy_from_long_ago_is_passed_over() -> None:
-    """An earlier one may have been carried out and forgotten: not twice, ever."""
+def test_proposal_older_than_the_cache_is_skipped() -> None:
     log = joined(N1)
     sent = log.state.index
     late = Proposal(request="n1/1/1", command=STANDBY, since=sent)
@@ -85,22 +79,19 @@ def test_a_copy_from_long_ago_is_passed_over() -> None:
     assert passed == replace(log.state, index=sent + REPLIES_KEPT + 1)
 
 
-def test_an_entry_without_a_command_moves_the_index_alone() -> None:
-    """A new leader's mark, or a voter change."""
+def test_entry_without_a_command_changes_only_the_index() -> None:
     state = joined(N1).state
 
     assert skip(state, 99) == replace(state, index=99)
 
 
-def test_a_refused_command_changes_nothing_but_the_index() -> None:
-    """The loser of a compare-and-swap leaves no trace."""
+def test_refused_command_changes_only_the_index() -> None:
     log = admitted(N1)
 
     log.refused(Configure(text="x", configuration=CONFIGURATION, base=41))
 
 
-def test_history_entries_bear_the_index_of_their_command() -> None:
-    """Who reads on from an index misses nothing and sees nothing twice."""
+def test_history_entries_carry_the_index_of_their_command() -> None:
     state, _ = apply(
         joined(N1).state, 50, Proposal(request="", command=Admit(node=N1, boot="b"))
     )
@@ -108,7 +99,6 @@ def test_history_entries_bear_the_index_of_their_command() -> None:
     assert state.history[-1].index == 50
 
 
-def test_an_empty_state_has_no_version() -> None:
-    """Version 0 is "before the first configuration"."""
+def test_empty_state_has_version_zero() -> None:
     assert Replicated().version == 0
     assert Log().state.view(has_quorum=False, now_wall=1.0).version == 0

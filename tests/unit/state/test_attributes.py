@@ -1,4 +1,4 @@
-"""Attributes of nodes in the replicated state: how long they last, who is told."""
+"""Node attributes in the replicated state: lifetimes and history entries."""
 
 import pytest
 
@@ -42,20 +42,18 @@ def a_change(
 
 
 def both(log: Log) -> dict[str, str]:
-    """Return what is set for n1."""
+    """Return the attributes of n1."""
     return attributes_of(log.state.status, N1)
 
 
-def test_what_is_set_is_known_with_its_author(log: Log) -> None:
-    """Who reads it later asks who wanted that."""
+def test_attribute_is_stored_with_its_author(log: Log) -> None:
     log.accepted(a_change("rack", "a4", PERMANENT))
 
     (known,) = log.state.status.attributes
     assert (known.value, known.author, known.since_wall) == ("a4", "eve", 5.0)
 
 
-def test_setting_it_again_to_the_same_changes_nothing(log: Log) -> None:
-    """Agents say the same at every monitor: nobody may plan anew for that."""
+def test_setting_the_same_value_changes_nothing(log: Log) -> None:
     log.accepted(a_change("pingd", "100"))
     before = log.state.status
 
@@ -65,8 +63,7 @@ def test_setting_it_again_to_the_same_changes_nothing(log: Log) -> None:
     assert log.state.status is before
 
 
-def test_what_is_transient_ends_with_the_session(log: Log) -> None:
-    """A promotion score says something of a running node."""
+def test_transient_attribute_ends_with_the_session(log: Log) -> None:
     log.accepted(a_change("rack", "a4", PERMANENT))
     log.accepted(a_change("master-db", "10"))
 
@@ -75,8 +72,7 @@ def test_what_is_transient_ends_with_the_session(log: Log) -> None:
     assert both(log) == {"rack": "a4"}
 
 
-def test_what_others_said_of_a_lost_node_ends_when_it_comes_back(log: Log) -> None:
-    """A new session begins with nothing."""
+def test_transient_attribute_of_a_lost_node_ends_on_readmission(log: Log) -> None:
     log.accepted(Evict(node=N1, session=1, reason="silent"))
     log.accepted(a_change("master-db", "10"))
     log.accepted(Release(node=N1, session=1, proof=Proof.LEASE))
@@ -86,8 +82,7 @@ def test_what_others_said_of_a_lost_node_ends_when_it_comes_back(log: Log) -> No
     assert both(log) == {}
 
 
-def test_a_runner_that_began_anew_has_no_transient_attributes(log: Log) -> None:
-    """The machine may have been booted: what it was worth is not known any more."""
+def test_runner_restart_drops_transient_attributes(log: Log) -> None:
     log.accepted(a_change("master-db", "10"))
 
     log.accepted(Admit(node=N1, boot="another"))
@@ -95,8 +90,7 @@ def test_a_runner_that_began_anew_has_no_transient_attributes(log: Log) -> None:
     assert both(log) == {}
 
 
-def test_nothing_is_left_of_a_node_that_was_removed(log: Log) -> None:
-    """Another machine may get its name."""
+def test_removing_a_node_drops_all_its_attributes(log: Log) -> None:
     log.accepted(a_change("rack", "a4", PERMANENT))
     log.accepted(Evict(node=N1, session=1, reason="silent"))
     log.accepted(Release(node=N1, session=1, proof=Proof.LEASE))
@@ -106,8 +100,8 @@ def test_nothing_is_left_of_a_node_that_was_removed(log: Log) -> None:
     assert log.state.status.attributes == ()
 
 
-def test_a_deleted_transient_attribute_is_remembered_as_deleted(log: Log) -> None:
-    """Agents tell it from one that never was: attrd_updater -Q exits 0 and not 78."""
+def test_deleted_transient_attribute_is_kept_as_deleted(log: Log) -> None:
+    """`attrd_updater -Q` exits 0 for it, and 78 for one that was never set."""
     log.accepted(a_change("token", "1"))
     log.accepted(a_change("token", None))
 
@@ -116,13 +110,11 @@ def test_a_deleted_transient_attribute_is_remembered_as_deleted(log: Log) -> Non
     assert both(log) == {}
 
 
-def test_deleting_what_never_was_is_no_fault(log: Log) -> None:
-    """Agents clean up without asking first."""
+def test_deleting_an_unset_attribute_is_accepted(log: Log) -> None:
     assert log.accepted(a_change("never", None, PERMANENT)).detail == 0
 
 
-def test_a_cleanup_keeps_attributes(log: Log) -> None:
-    """Only failures are forgotten."""
+def test_cleanup_keeps_attributes(log: Log) -> None:
     log.accepted(a_change("master-db", "10"))
 
     log.accepted(CleanUp())
@@ -130,8 +122,7 @@ def test_a_cleanup_keeps_attributes(log: Log) -> None:
     assert both(log) == {"master-db": "10"}
 
 
-def test_the_same_name_may_be_permanent_and_transient(log: Log) -> None:
-    """They live in different sections of a CIB."""
+def test_name_can_be_both_permanent_and_transient(log: Log) -> None:
     log.accepted(a_change("rack", "a4", PERMANENT))
     log.accepted(a_change("rack", "b1"))
 
@@ -139,15 +130,13 @@ def test_the_same_name_may_be_permanent_and_transient(log: Log) -> None:
     assert attributes_of(log.state.status, N1, TRANSIENT) == {"rack": "b1"}
 
 
-def test_an_attribute_of_the_cluster_belongs_to_no_node(log: Log) -> None:
-    """Agents of mysql keep the place in the binary log there."""
+def test_cluster_attribute_has_no_node(log: Log) -> None:
     log.accepted(a_change("db_REPL_INFO", "n1|3", AttributeKind.CLUSTER, NOBODY))
 
     assert attributes_of(log.state.status, NOBODY) == {"db_REPL_INFO": "n1|3"}
 
 
-def test_needs_end_with_their_resource(log: Log) -> None:
-    """Virtual machines come and go; nothing of them may pile up."""
+def test_resource_utilization_is_dropped_with_its_resource(log: Log) -> None:
     log.accepted(a_change("vm1/cpu", "4", AttributeKind.NEED, NOBODY))
 
     log.accepted(Configure(text="", configuration=Configuration()))
@@ -155,15 +144,13 @@ def test_needs_end_with_their_resource(log: Log) -> None:
     assert attributes_of(log.state.status, NOBODY) == {}
 
 
-def test_a_node_nobody_knows_has_no_attributes(log: Log) -> None:
-    """A typo must not stay for ever."""
+def test_attribute_of_an_unknown_node_is_refused(log: Log) -> None:
     reply = log.refused(a_change("rack", "a4", PERMANENT, NodeName("n9")))
 
     assert reply.why is Refusal.UNKNOWN_NODE
 
 
-def test_scores_that_agents_set_are_no_history(log: Log) -> None:
-    """They would push out what people look for."""
+def test_transient_attribute_from_an_agent_adds_no_history(log: Log) -> None:
     before = len(log.state.history)
     change = AttributeChange(node=N1, name="master-db", kind=TRANSIENT, value="10")
 
@@ -172,8 +159,7 @@ def test_scores_that_agents_set_are_no_history(log: Log) -> None:
     assert len(log.state.history) == before
 
 
-def test_what_a_person_sets_is_history(log: Log) -> None:
-    """It may explain what happens next."""
+def test_attribute_from_a_user_adds_history(log: Log) -> None:
     log.accepted(a_change("rack", "a4", PERMANENT, N2))
 
     told = log.state.history[-1]
@@ -194,6 +180,7 @@ def test_what_a_person_sets_is_history(log: Log) -> None:
         ("4", "value", "value"),
     ],
 )
-def test_values_can_be_counted(old: str | None, value: str, new: str) -> None:
-    """Two agents that count at once must not lose a step: the log does it."""
+def test_increments_are_applied_in_the_log(
+    old: str | None, value: str, new: str
+) -> None:
     assert expand_increment(old, value) == new

@@ -1,4 +1,4 @@
-"""Which nodes a resource is kept off, by rules about their attributes as well."""
+"""Bans by location rules on node attributes."""
 
 from dataclasses import replace
 
@@ -22,7 +22,7 @@ NODES = (
 
 
 def _banned(location: RuledLocation, *, symmetric: bool) -> tuple[bool, bool]:
-    """Tell it of a control node and of a compute node."""
+    """Tell whether a control node and a compute node are banned."""
     configuration = Configuration(
         properties=Properties(symmetric=symmetric),
         nodes=NODES,
@@ -56,15 +56,13 @@ def _location(when: Condition, score: int, name: str = "all") -> RuledLocation:
         (Expression(attribute="rack", operation="not_defined"), (False, False)),
     ],
 )
-def test_where_only_what_is_named_may_run(
+def test_opt_in_cluster_allows_only_nodes_that_match_a_rule(
     when: Condition, expected: tuple[bool, bool]
 ) -> None:
-    """A cluster that is not symmetric: a rule names nodes by what they are."""
     assert _banned(_location(when, 0), symmetric=False) == expected
 
 
-def test_a_rule_may_ban() -> None:
-    """In a symmetric cluster."""
+def test_rule_bans_nodes_in_a_symmetric_cluster() -> None:
     assert _banned(_location(OTHER, -INFINITY), symmetric=True) == (False, True)
     assert _banned(_location(OTHER, -INFINITY, "db"), symmetric=True) == (False, True)
     assert _banned(_location(OTHER, -INFINITY, "web"), symmetric=True) == (False, False)

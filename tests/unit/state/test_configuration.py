@@ -1,4 +1,4 @@
-"""Configurations, holds and moves: what operators change."""
+"""Applying configuration changes, holds and moves."""
 
 from dataclasses import replace
 
@@ -42,8 +42,7 @@ def move(node: NodeName | None = N2, source: NodeName | None = None) -> StartMov
     return StartMove(move=Move(resource=VIP, node=node, source=source))
 
 
-def test_of_two_changes_of_one_version_the_second_is_refused(log: Log) -> None:
-    """Compare and swap: nobody overwrites what they have not seen."""
+def test_second_change_of_the_same_version_is_refused(log: Log) -> None:
     first = log.accepted(configure(base=1))
 
     reply = log.refused(configure(base=1))
@@ -53,8 +52,7 @@ def test_of_two_changes_of_one_version_the_second_is_refused(log: Log) -> None:
     assert reply.text == "configuration is now v2, you based your change on v1"
 
 
-def test_only_so_many_versions_are_kept(log: Log) -> None:
-    """The newest, so that one can go back."""
+def test_only_the_newest_versions_are_kept(log: Log) -> None:
     for _ in range(VERSIONS_KEPT + 5):
         log.accepted(configure())
 
@@ -62,16 +60,14 @@ def test_only_so_many_versions_are_kept(log: Log) -> None:
     assert numbers == list(range(7, VERSIONS_KEPT + 7))
 
 
-def test_a_hold_of_the_same_kind_and_place_replaces(log: Log) -> None:
-    """There is one standby per node; the newest says who and why."""
+def test_hold_replaces_one_with_the_same_kind_and_target(log: Log) -> None:
     log.accepted(hold(author="ann"))
     log.accepted(hold(author="bob"))
 
     assert [each.author for each in log.state.status.holds] == ["bob"]
 
 
-def test_a_hold_of_something_unknown_is_refused(log: Log) -> None:
-    """A typing error must not wait until something of that name appears."""
+def test_hold_on_an_unknown_target_is_refused(log: Log) -> None:
     node = log.refused(hold(node=NodeName("n9")))
     resource = log.refused(hold(kind=HoldKind.BAN, resource=ResourceName("vpi")))
 
@@ -81,8 +77,7 @@ def test_a_hold_of_something_unknown_is_refused(log: Log) -> None:
     )
 
 
-def test_clearing_a_node_leaves_the_hold_of_the_cluster(log: Log) -> None:
-    """`online n1` must not end the maintenance of everything."""
+def test_clearing_a_node_hold_keeps_the_cluster_hold(log: Log) -> None:
     log.accepted(hold())
     log.accepted(hold(kind=HoldKind.MAINTENANCE, node=None))
 
@@ -92,8 +87,7 @@ def test_clearing_a_node_leaves_the_hold_of_the_cluster(log: Log) -> None:
     assert [each.kind for each in log.state.status.holds] == [HoldKind.MAINTENANCE]
 
 
-def test_clearing_a_kind_leaves_the_others(log: Log) -> None:
-    """`online` ends a standby, not a ban."""
+def test_clearing_one_kind_keeps_the_others(log: Log) -> None:
     log.accepted(hold())
     log.accepted(hold(kind=HoldKind.BAN, resource=VIP))
 
@@ -102,13 +96,11 @@ def test_clearing_a_kind_leaves_the_others(log: Log) -> None:
     assert [each.kind for each in log.state.status.holds] == [HoldKind.BAN]
 
 
-def test_clearing_nothing_is_no_error(log: Log) -> None:
-    """Asked twice, the answer is the same."""
+def test_clearing_no_hold_is_accepted(log: Log) -> None:
     assert log.accepted(ClearHold(node=N1)).detail == 0
 
 
-def test_a_move_ends_when_the_resource_has_arrived(log: Log) -> None:
-    """It is an action, not a constraint."""
+def test_move_ends_when_the_resource_arrives(log: Log) -> None:
     log.accepted(move())
     log.do(N1, "stop", VIP)
     under_way = log.state.status.moves
@@ -119,8 +111,7 @@ def test_a_move_ends_when_the_resource_has_arrived(log: Log) -> None:
     assert log.state.status.moves == ()
 
 
-def test_a_move_ends_when_its_target_fails(log: Log) -> None:
-    """It will not be tried there for ever."""
+def test_move_ends_when_the_start_on_the_target_fails(log: Log) -> None:
     log.accepted(move())
     log.do(N1, "stop", VIP)
 
@@ -129,8 +120,7 @@ def test_a_move_ends_when_its_target_fails(log: Log) -> None:
     assert log.state.status.moves == ()
 
 
-def test_a_move_away_does_not_end_by_being_still_there(log: Log) -> None:
-    """Active on the source is where it began."""
+def test_move_away_continues_while_active_on_the_source(log: Log) -> None:
     log.accepted(move(node=None, source=N1))
 
     log.answer(log.order(N1, "monitor", VIP), ExitCode.SUCCESS)
@@ -138,23 +128,20 @@ def test_a_move_away_does_not_end_by_being_still_there(log: Log) -> None:
     assert len(log.state.status.moves) == 1
 
 
-def test_a_new_move_replaces_the_old_one(log: Log) -> None:
-    """A resource goes to one place."""
+def test_new_move_replaces_the_old_one(log: Log) -> None:
     log.accepted(move(node=N2))
     log.accepted(move(node=N1))
 
     assert [each.node for each in log.state.status.moves] == [N1]
 
 
-def test_only_a_top_level_resource_moves(log: Log) -> None:
-    """A member of a group or clone goes with the whole."""
+def test_only_a_top_level_resource_can_move(log: Log) -> None:
     unknown = StartMove(move=Move(resource=ResourceName("x"), node=N2, source=None))
 
     assert log.refused(unknown).why is Refusal.UNKNOWN_RESOURCE
 
 
-def test_a_move_can_be_given_up(log: Log) -> None:
-    """When nothing is left that could bring it there."""
+def test_move_can_be_abandoned(log: Log) -> None:
     log.accepted(move())
 
     log.accepted(EndMove(resource=VIP, cause="banned"))
@@ -163,8 +150,7 @@ def test_a_move_can_be_given_up(log: Log) -> None:
     assert log.state.history[-1].cause == "banned"
 
 
-def test_the_configuration_may_name_the_cluster(log: Log) -> None:
-    """One that says nothing leaves the name that its founder gave."""
+def test_configuration_renames_the_cluster_only_if_it_sets_a_name(log: Log) -> None:
     founded = log.state.cluster
 
     log.accepted(configure())

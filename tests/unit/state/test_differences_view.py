@@ -1,4 +1,4 @@
-"""What is different between two moments."""
+"""The differences between two planner inputs."""
 
 from clusterd.model.cluster import ClusterState
 from clusterd.model.names import NodeName
@@ -12,8 +12,7 @@ def _moment(door: FakeBackend) -> ClusterState:
     return door.state().view(has_quorum=door.has_quorum, now_wall=door.wall)
 
 
-def test_a_failover_is_told_by_node_and_resource() -> None:
-    """Enough to see why the second decision was another one."""
+def test_failover_is_listed_by_node_and_resource() -> None:
     door = FakeBackend.with_nodes("n1", "n2", "n3")
     before = _moment(door)
     door.lose("n1")
@@ -26,8 +25,7 @@ def test_a_failover_is_told_by_node_and_resource() -> None:
     assert "haproxy runs on: n1 n2 n3 → n2 n3" in found
 
 
-def test_holds_come_and_go_and_nothing_else_is_told() -> None:
-    """Time passes and monitors run: no difference for the policy."""
+def test_holds_are_listed_but_time_and_monitors_are_not() -> None:
     door = FakeBackend.with_nodes("n1", "n2")
     before = _moment(door)
     door.wall += 60

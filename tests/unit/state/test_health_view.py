@@ -1,4 +1,4 @@
-"""The findings of a health check."""
+"""The results of the health checks."""
 
 from dataclasses import replace
 
@@ -24,15 +24,14 @@ WELL = Vitals(
 def _findings(
     found: VitalsResponse, text: str = CONFIGURATION, *others: str
 ) -> list[HealthCheckDocument]:
-    """Return what is found when n1 is well and n2 is as given."""
+    """Return the findings for a healthy n1 and the given n2."""
     state = FakeBackend.with_nodes("n1", "n2", *(others or ("n3",)), text=text).state()
     well = VitalsResponse(node=N1, vitals=replace(WELL, node=N1))
     checks = health_document(state, [well, found])["checks"]
     return [each for each in checks if each["verdict"] != "ok"]
 
 
-def test_a_cluster_that_is_well_has_one_line_for_each_check() -> None:
-    """Whoever reads it sees what was looked at, not only what was found."""
+def test_healthy_cluster_has_one_line_per_check() -> None:
     state = FakeBackend.with_nodes("n1", "n2", "n3").state()
 
     document = health_document(state, [VitalsResponse(node=N2, vitals=WELL)])
@@ -59,10 +58,9 @@ def test_a_cluster_that_is_well_has_one_line_for_each_check() -> None:
         ({"has_filter": False}, "timing", "no nftables"),
     ],
 )
-def test_what_is_wrong_is_found_and_says_what_to_do(
+def test_each_problem_has_one_finding_with_a_fix(
     changes: dict[str, object], check: str, words: str
 ) -> None:
-    """One finding for one fault, with the node and the next step."""
     vitals = replace(WELL, **changes)  # type: ignore[arg-type]
 
     (found,) = _findings(VitalsResponse(node=N2, vitals=vitals))
@@ -72,8 +70,7 @@ def test_what_is_wrong_is_found_and_says_what_to_do(
     assert found["next"]
 
 
-def test_a_clock_counts_as_wrong_only_beyond_doubt() -> None:
-    """An answer that took four seconds says little about the clock."""
+def test_clock_skew_is_reported_only_beyond_the_uncertainty() -> None:
     ahead = VitalsResponse(
         node=N2, vitals=WELL, clock_offset=2.5, clock_uncertainty=0.1
     )
@@ -82,15 +79,13 @@ def test_a_clock_counts_as_wrong_only_beyond_doubt() -> None:
     assert _findings(replace(ahead, clock_uncertainty=2.0)) == []
 
 
-def test_who_does_not_answer_is_an_error() -> None:
-    """Its other checks are unknown, not well."""
+def test_unreachable_node_is_an_error() -> None:
     (found,) = _findings(VitalsResponse(node=N2, error="no answer in time"))
 
     assert (found["verdict"], found["check"]) == ("error", "links")
 
 
-def test_a_resource_that_waits_for_fencing_wants_a_device() -> None:
-    """Otherwise a person has to get up."""
+def test_resource_that_needs_fencing_warns_without_a_device() -> None:
     text = CONFIGURATION.replace("release: kernel", "release: fence")
 
     (found,) = _findings(VitalsResponse(node=N2, vitals=WELL), text)
@@ -98,8 +93,7 @@ def test_a_resource_that_waits_for_fencing_wants_a_device() -> None:
     assert "vip may start elsewhere only when" in found["text"]
 
 
-def test_a_machine_without_a_cluster_can_be_examined() -> None:
-    """Preflight: before `cluster init`."""
+def test_node_without_a_cluster_can_be_checked() -> None:
     document = health_document(Replicated(), [VitalsResponse(node=N1, vitals=WELL)])
 
     assert {each["verdict"] for each in document["checks"]} == {"ok"}

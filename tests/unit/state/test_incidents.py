@@ -1,4 +1,4 @@
-"""What belongs together in the history."""
+"""Grouping history entries into incidents."""
 
 from clusterd.state.documents import HistoryDocument
 from clusterd.state.views.incidents import incident_concerns, incidents
@@ -25,8 +25,7 @@ def _kinds(entries: list[HistoryDocument]) -> list[list[str]]:
     return [[e["kind"] for e in each["entries"]] for each in incidents(entries)]
 
 
-def test_what_follows_from_a_cause_belongs_to_it() -> None:
-    """A database may take minutes to start: its transition says where it belongs."""
+def test_consequences_join_the_incident_of_their_transition() -> None:
     told = [
         _entry(1, "failed", "monitor of db failed", resource="db"),
         _entry(1.1, "decided", "recover db n1: it failed", transition="2-1"),
@@ -40,8 +39,7 @@ def test_what_follows_from_a_cause_belongs_to_it() -> None:
     assert (found["seconds"], found["failures"]) == (199, 2)
 
 
-def test_two_causes_are_two_incidents_however_close() -> None:
-    """What alice did and what broke at that moment are told apart."""
+def test_different_causes_are_separate_incidents() -> None:
     told = [
         _entry(1, "standby", author="alice"),
         _entry(1.1, "decided", transition="2-1"),
@@ -53,8 +51,7 @@ def test_two_causes_are_two_incidents_however_close() -> None:
     assert _kinds(told) == [["standby", "decided", "stopped"], ["failed", "decided"]]
 
 
-def test_one_request_and_one_fault_may_concern_several_things() -> None:
-    """`standby n1 n2`, or a switch that takes two nodes away."""
+def test_one_request_or_fault_with_several_targets_is_one_incident() -> None:
     told = [
         _entry(1, "standby", author="alice", node="n1"),
         _entry(1.1, "standby", author="alice", node="n2"),
@@ -66,8 +63,7 @@ def test_one_request_and_one_fault_may_concern_several_things() -> None:
     assert list(map(len, _kinds(told))) == [2, 3]
 
 
-def test_the_proof_about_a_lost_node_belongs_to_its_loss() -> None:
-    """Fencing may take a minute, an operator an hour."""
+def test_release_of_a_lost_node_joins_the_incident_of_its_loss() -> None:
     told = [
         _entry(1, "node-lost", node="n1"),
         _entry(50, "configured", author="bob"),

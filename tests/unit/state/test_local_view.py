@@ -1,4 +1,4 @@
-"""The present moment, as one node sees it."""
+"""A node's local view of quorum."""
 
 import pytest
 
@@ -15,10 +15,9 @@ N1, N2, N3 = map(NodeName, ("n1", "n2", "n3"))
         pytest.param({N2: 60.0}, False, id="alone"),
     ],
 )
-def test_a_change_waits_for_a_coordinator_where_a_majority_is_there(
+def test_reachable_majority_counts_before_a_leader_is_elected(
     heard: dict[NodeName, float], *, may: bool
 ) -> None:
-    """Whoever asks in that moment should not have to ask again."""
     live = LocalView(
         node=N1, has_quorum=False, heartbeat_ages=heard, voters=frozenset({N1, N2, N3})
     )

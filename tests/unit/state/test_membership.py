@@ -1,4 +1,4 @@
-"""Joining, sessions, proofs: the transitions of a member."""
+"""Member state transitions: join, admit, evict, release and remove."""
 
 from dataclasses import replace
 
@@ -42,7 +42,6 @@ def lose(log: Log) -> Log:
 
 
 def test_raft_ids_are_never_reused() -> None:
-    """A number in an old voter set must not come to mean another machine."""
     log = joined(N1, N2)
     log.accepted(RemoveMember(node=N2))
     log.put(IssueToken(digest="d3", expires_wall=100.0))
@@ -52,8 +51,7 @@ def test_raft_ids_are_never_reused() -> None:
     assert log.member(N3).raft_id == 3
 
 
-def test_a_token_admits_one_machine() -> None:
-    """The second one that comes with it is refused."""
+def test_token_admits_only_one_node() -> None:
     log = joined(N1, N2)
 
     reply = log.refused(AddMember(token_digest="d-n2", node=N3, address="c:1"))  # noqa: S106
@@ -61,8 +59,7 @@ def test_a_token_admits_one_machine() -> None:
     assert reply.why is Refusal.BAD_TOKEN
 
 
-def test_the_same_machine_asking_again_gets_the_same_answer() -> None:
-    """The first answer may have been lost."""
+def test_repeated_join_gets_the_same_reply() -> None:
     log = joined(N1, N2)
 
     reply = log.accepted(AddMember(token_digest="d-n2", node=N2, address="b:1"))  # noqa: S106
@@ -72,8 +69,7 @@ def test_the_same_machine_asking_again_gets_the_same_answer() -> None:
 
 
 @pytest.mark.parametrize(("digest", "wall"), [("other", 0.0), ("d", 101.0)])
-def test_an_unknown_or_expired_token_is_refused(digest: str, wall: float) -> None:
-    """A joiner that waited too long needs a new one."""
+def test_unknown_or_expired_token_is_refused(digest: str, wall: float) -> None:
     log = joined(N1)
     log.put(IssueToken(digest="d", expires_wall=100.0))
 
@@ -82,8 +78,7 @@ def test_an_unknown_or_expired_token_is_refused(digest: str, wall: float) -> Non
     assert log.refused(join).why is Refusal.BAD_TOKEN
 
 
-def test_a_name_is_taken_once() -> None:
-    """Two machines of one name would answer for each other."""
+def test_duplicate_node_name_is_refused() -> None:
     log = joined(N1, N2)
     log.put(IssueToken(digest="d", expires_wall=100.0))
 
@@ -93,7 +88,6 @@ def test_a_name_is_taken_once() -> None:
 
 
 def test_each_admission_opens_a_new_session(log: Log) -> None:
-    """Whatever was granted to the old one is void."""
     log.accepted(Evict(node=N1, session=1, reason="silent"))
     log.accepted(Release(node=N1, session=1, proof=Proof.LEASE))
 
@@ -103,30 +97,26 @@ def test_each_admission_opens_a_new_session(log: Log) -> None:
     assert log.member(N1).session == 2
 
 
-def test_a_runner_that_began_anew_ends_no_session(log: Log) -> None:
-    """Its guard goes on holding what it held; only the knowledge is gone."""
+def test_runner_restart_keeps_the_session(log: Log) -> None:
     log.accepted(Admit(node=N1, boot="another"))
 
     assert log.member(N1).session == 1
     assert log.member(N1).boot == "another"
 
 
-def test_an_admission_of_the_same_boot_changes_nothing(log: Log) -> None:
-    """Proposed twice, it must not end the session it opened."""
+def test_repeated_admission_with_the_same_boot_changes_nothing(log: Log) -> None:
     log.accepted(Admit(node=N1, boot="n1-boot"))
 
     assert log.member(N1).session == 1
 
 
-def test_who_started_anew_is_probed_anew(log: Log) -> None:
-    """Nobody knows what runs on a machine that was booted."""
+def test_rebooted_node_is_probed_again(log: Log) -> None:
     log.accepted(Admit(node=N1, boot="another"))
 
     assert log.state.status.of(N1, VIP) is None
 
 
-def test_a_standby_until_the_reboot_ends_with_it(log: Log) -> None:
-    """An operator's own standby outlives any number of reboots."""
+def test_reboot_ends_only_until_reboot_holds(log: Log) -> None:
     kinds = (HoldKind.STANDBY, HoldKind.MAINTENANCE)
     for kind in kinds:
         until = kind is HoldKind.STANDBY
@@ -140,15 +130,13 @@ def test_a_standby_until_the_reboot_ends_with_it(log: Log) -> None:
     assert [each.kind for each in log.state.status.holds] == [HoldKind.MAINTENANCE]
 
 
-def test_a_lost_member_is_not_admitted(log: Log) -> None:
-    """First somebody must prove that it holds nothing."""
+def test_lost_member_is_not_admitted(log: Log) -> None:
     lose(log)
 
     assert log.refused(Admit(node=N1, boot="another")).why is Refusal.NOT_SAFE
 
 
-def test_an_eviction_names_the_entry_that_closed_the_session(log: Log) -> None:
-    """Refusals that voters report are about exactly this entry."""
+def test_eviction_records_its_log_index(log: Log) -> None:
     lose(log)
 
     member = log.member(N1)
@@ -157,13 +145,11 @@ def test_an_eviction_names_the_entry_that_closed_the_session(log: Log) -> None:
 
 
 @pytest.mark.parametrize("session", [0, 2])
-def test_another_session_is_not_evicted(log: Log, session: int) -> None:
-    """The eviction was meant for a session that is over."""
+def test_eviction_of_another_session_is_refused(log: Log, session: int) -> None:
     log.refused(Evict(node=N1, session=session, reason="silent"))
 
 
-def test_a_released_member_is_offline_and_its_history_gone(log: Log) -> None:
-    """It certainly runs nothing exclusive; what else it runs is probed later."""
+def test_released_member_is_offline_without_history(log: Log) -> None:
     lose(log)
 
     log.accepted(Release(node=N1, session=1, proof=Proof.LEASE))
@@ -173,8 +159,7 @@ def test_a_released_member_is_offline_and_its_history_gone(log: Log) -> None:
     assert log.state.status.of(N1, VIP) is None
 
 
-def test_what_needs_no_lease_may_run_on_where_the_lease_ran_out(log: Log) -> None:
-    """If it is taken out of the configuration meanwhile, nobody would look for it."""
+def test_lease_expiry_keeps_the_history_of_unleased_resources(log: Log) -> None:
     started = log.do(N1, "start", "web:0")
     lose(log)
     log.accepted(Release(node=N1, session=1, proof=Proof.LEASE))
@@ -187,8 +172,7 @@ def test_what_needs_no_lease_may_run_on_where_the_lease_ran_out(log: Log) -> Non
 
 
 @pytest.mark.parametrize("proof", [Proof.FENCED, Proof.CONFIRMED])
-def test_nothing_runs_on_where_the_power_was_off(log: Log, proof: Proof) -> None:
-    """Whoever takes it out of the configuration has nothing to stop there."""
+def test_power_off_drops_all_history(log: Log, proof: Proof) -> None:
     log.do(N1, "start", "web:0")
     lose(log)
 
@@ -197,8 +181,7 @@ def test_nothing_runs_on_where_the_power_was_off(log: Log, proof: Proof) -> None
     assert log.state.status.of(N1, WEB) is None
 
 
-def test_who_never_let_go_may_still_run_all_it_ran(log: Log) -> None:
-    """It resumes under a new session; a runner that began anew knows no more."""
+def test_resumed_node_keeps_its_start_operations(log: Log) -> None:
     lose(log)
     log.accepted(Admit(node=N1, boot="n1-boot.2", resumes=True))
     resumed = log.history(N1, VIP)
@@ -208,15 +191,13 @@ def test_who_never_let_go_may_still_run_all_it_ran(log: Log) -> None:
     assert log.history(N1, VIP) == resumed
 
 
-def test_only_a_lost_session_is_released(log: Log) -> None:
-    """A late proof about an earlier session says nothing about this one."""
+def test_only_a_lost_session_can_be_released(log: Log) -> None:
     log.refused(Release(node=N1, session=1, proof=Proof.LEASE))
     lose(log)
     log.refused(Release(node=N1, session=0, proof=Proof.LEASE))
 
 
-def test_a_lost_node_is_cleared_class_by_class(log: Log) -> None:
-    """An address does not wait for the processes beside it."""
+def test_lost_node_is_cleared_class_by_class(log: Log) -> None:
     log.do(N1, "start", DB)
     lose(log)
 
@@ -227,8 +208,7 @@ def test_a_lost_node_is_cleared_class_by_class(log: Log) -> None:
     assert not log.is_ordered(log.order(N2, "start", DB))
 
 
-def test_what_a_lost_node_was_cleared_of_may_run_there_again(log: Log) -> None:
-    """Before its next loss nothing but its own word says that it does not."""
+def test_readmission_resets_the_cleared_classes(log: Log) -> None:
     log.do(N1, "start", VIP)
     lose(log)
     log.accepted(Clear(node=N1, session=1, release=ReleaseClass.KERNEL))
@@ -241,15 +221,13 @@ def test_what_a_lost_node_was_cleared_of_may_run_there_again(log: Log) -> None:
     assert not log.is_ordered(log.order(N2, "start", VIP))
 
 
-def test_a_lost_node_is_not_removed(log: Log) -> None:
-    """It may still run resources."""
+def test_lost_node_cannot_be_removed(log: Log) -> None:
     lose(log)
 
     assert log.refused(RemoveMember(node=N1)).why is Refusal.NOT_SAFE
 
 
-def test_a_node_that_leaves_takes_everything_known_of_it_along(log: Log) -> None:
-    """Holds, failures, history."""
+def test_removal_drops_holds_failures_and_history(log: Log) -> None:
     log.do(N1, "stop", VIP)
     log.put(SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N1)))
 
@@ -260,23 +238,20 @@ def test_a_node_that_leaves_takes_everything_known_of_it_along(log: Log) -> None
     assert log.state.status.of(N1, VIP) is None
 
 
-def test_an_online_node_that_runs_something_is_not_removed(log: Log) -> None:
-    """Forgotten with its node, the address would start elsewhere beside it."""
+def test_online_node_with_resources_cannot_be_removed(log: Log) -> None:
     refused = log.refused(RemoveMember(node=N1))
 
     assert refused.why is Refusal.NOT_SAFE
     assert refused.text == "n1 may run vip"
 
 
-def test_nor_one_of_which_not_everything_is_known() -> None:
-    """What was never looked for there may be running."""
+def test_unprobed_node_cannot_be_removed() -> None:
     log = admitted(N1, N2)
 
     assert "may run db, vip" in log.refused(RemoveMember(node=N1)).text
 
 
-def test_nor_one_without_which_nobody_can_decide() -> None:
-    """Whoever is left would wait for a majority for ever."""
+def test_node_needed_for_quorum_cannot_be_removed() -> None:
     log = admitted(N1, N2, N3)
     log.probe()
     log.accepted(Evict(node=N3, session=1, reason="silent"))
@@ -293,8 +268,7 @@ def test_nor_one_without_which_nobody_can_decide() -> None:
 @pytest.mark.parametrize(
     "command", [RemoveMember(node=N1), SetVote(node=N1, has_vote=False)], ids=type
 )
-def test_a_witness_is_not_left_to_itself(command: Command) -> None:
-    """It coordinates nothing: nobody could join any more, nor take back a vote."""
+def test_last_voter_besides_a_witness_cannot_be_removed(command: Command) -> None:
     log = admitted(N1, N2)
     log.probe()
     witness = replace(log.member(N2), is_witness=True)
@@ -306,13 +280,11 @@ def test_a_witness_is_not_left_to_itself(command: Command) -> None:
     assert "only witnesses would vote" in refused.text
 
 
-def test_a_removed_stranger_is_an_error(log: Log) -> None:
-    """The operator mistyped."""
+def test_removing_an_unknown_node_is_refused(log: Log) -> None:
     assert log.refused(RemoveMember(node=N3)).why is Refusal.UNKNOWN_NODE
 
 
-def test_a_coordinator_is_known_to_all(log: Log) -> None:
-    """Any node can say who coordinates."""
+def test_takeover_records_the_coordinator(log: Log) -> None:
     log.accepted(TakeOver(node=N2, term=7))
 
     assert (log.state.coordinator, log.state.term) == (N2, 7)

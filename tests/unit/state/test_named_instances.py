@@ -1,4 +1,4 @@
-"""Copies that have names, as those of a bundle with addresses: each exists once."""
+"""Named clone instances, such as bundle replicas with addresses, are exclusive."""
 
 from dataclasses import replace
 
@@ -38,8 +38,7 @@ def log() -> Log:
     return log
 
 
-def test_no_copy_starts_while_it_may_run_elsewhere(log: Log) -> None:
-    """Its address would be there twice."""
+def test_instance_does_not_start_while_it_may_run_elsewhere(log: Log) -> None:
     early = log.is_ordered(log.order(N3, "start", "web-0"))
     log.accepted(Evict(node=N1, session=1, reason="silent"))
     lost = log.is_ordered(log.order(N3, "start", "web-0"))
@@ -51,8 +50,7 @@ def test_no_copy_starts_while_it_may_run_elsewhere(log: Log) -> None:
     assert log.is_ordered(log.order(N3, "start", "web-0"))
 
 
-def test_what_ran_before_they_had_names_is_what_nobody_configured(log: Log) -> None:
-    """Its node goes on to look after it, by the name it was started under."""
+def test_former_anonymous_instance_counts_as_removed(log: Log) -> None:
     alike = replace(WEBS, copies=(), promotable=False)
     log.put(Configure(text="", configuration=Configuration(resources=(alike,))))
     log.do(N3, "start", "httpd:1")
@@ -71,8 +69,7 @@ def test_what_ran_before_they_had_names_is_what_nobody_configured(log: Log) -> N
     assert exclusive_on(log.state, N3)[InstanceName("httpd:1")] == "process"
 
 
-def test_not_more_of_them_are_promoted_than_allowed(log: Log) -> None:
-    """Whichever it is, also on the same node."""
+def test_promoted_max_covers_all_named_instances(log: Log) -> None:
     refused = log.is_ordered(log.order(N2, "promote", "web-1"))
     log.do(N1, "demote", "web-0")
 
@@ -80,8 +77,7 @@ def test_not_more_of_them_are_promoted_than_allowed(log: Log) -> None:
     assert log.is_ordered(log.order(N2, "promote", "web-1"))
 
 
-def test_people_see_where_each_is(log: Log) -> None:
-    """By its name, with its role."""
+def test_status_shows_each_instance_with_node_and_role(log: Log) -> None:
     document = resource_document(WEBS, log.state)
 
     found = [(e["name"], e["nodes"], e["role"]) for e in document["members"]]
@@ -89,8 +85,7 @@ def test_people_see_where_each_is(log: Log) -> None:
     assert (document["state"], document["running"]) == ("started", 2)
 
 
-def test_one_of_them_moves_by_itself(log: Log) -> None:
-    """What they have in common runs nowhere, so it goes nowhere."""
+def test_single_instance_can_move_but_the_template_cannot(log: Log) -> None:
     log.accepted(StartMove(move=Move(resource=NAMES[1], node=N3, source=N2)))
     log.do(N2, "stop", "web-1")
     begun = log.state.status.moves

@@ -1,4 +1,4 @@
-"""The last check of at-most-one: it trusts no plan, only what is committed."""
+"""The final safety check on dispatched operations, which uses only committed state."""
 
 import pytest
 
@@ -27,27 +27,23 @@ def _release(log: Log, node: NodeName) -> None:
     log.accepted(Release(node=node, session=session, proof=Proof.LEASE))
 
 
-def test_an_exclusive_start_goes_ahead_where_nothing_else_can_run(log: Log) -> None:
-    """Everybody was asked, and everybody said "not here"."""
+def test_exclusive_start_is_accepted_if_stopped_everywhere(log: Log) -> None:
     assert log.is_ordered(log.order(N1, "start", VIP))
 
 
-def test_what_runs_elsewhere_is_not_started(log: Log) -> None:
-    """Whatever a mistaken plan says."""
+def test_start_is_dropped_if_active_elsewhere(log: Log) -> None:
     log.do(N1, "start", VIP)
 
     assert not log.is_ordered(log.order(N2, "start", VIP))
 
 
-def test_what_is_being_started_elsewhere_is_not_started(log: Log) -> None:
-    """The first order may be under way, with no answer yet."""
+def test_start_is_dropped_if_starting_elsewhere(log: Log) -> None:
     log.order(N1, "start", VIP)
 
     assert not log.is_ordered(log.order(N2, "start", VIP))
 
 
-def test_what_was_sent_here_may_be_taken_over_here_and_nowhere_else(log: Log) -> None:
-    """A live migration: the source is stopped only when it has arrived."""
+def test_migrate_from_is_accepted_only_on_the_migration_target(log: Log) -> None:
     log.do(N1, "start", VIP)
     early = log.order(N2, "migrate_from", VIP)
     log.answer(log.order(N1, "migrate_to", VIP, meta={"migrate_target": N2}))
@@ -61,8 +57,7 @@ def test_what_was_sent_here_may_be_taken_over_here_and_nowhere_else(log: Log) ->
     assert log.is_ordered(arriving)
 
 
-def test_of_two_starts_in_one_order_one_goes_ahead(log: Log) -> None:
-    """A plan that contradicts itself does no harm."""
+def test_only_one_of_two_starts_in_a_command_is_accepted(log: Log) -> None:
     first = log.order(N1, "start", DB)
     log.answer(first, ExitCode.GENERIC_ERROR)
     log.answer(log.order(N1, "stop", DB))
@@ -85,8 +80,7 @@ def test_of_two_starts_in_one_order_one_goes_ahead(log: Log) -> None:
     assert reply.detail == 1
 
 
-def test_a_failed_start_may_have_left_something_behind(log: Log) -> None:
-    """Only a successful stop proves that it is gone."""
+def test_failed_start_blocks_a_start_elsewhere(log: Log) -> None:
     log.answer(log.order(N1, "start", VIP), ExitCode.GENERIC_ERROR)
     before = log.order(N2, "start", VIP)
 
@@ -97,8 +91,7 @@ def test_a_failed_start_may_have_left_something_behind(log: Log) -> None:
     assert log.is_ordered(after)
 
 
-def test_a_failed_stop_blocks_every_other_node(log: Log) -> None:
-    """It may still be active there."""
+def test_failed_stop_blocks_a_start_elsewhere(log: Log) -> None:
     log.do(N1, "start", VIP)
     log.answer(log.order(N1, "stop", VIP), ExitCode.GENERIC_ERROR)
 
@@ -106,42 +99,35 @@ def test_a_failed_stop_blocks_every_other_node(log: Log) -> None:
 
 
 @pytest.mark.parametrize("outcome", [Outcome.TIMEOUT, Outcome.LOST, Outcome.ERROR])
-def test_a_stop_that_did_not_end_well_proves_nothing(
-    log: Log, outcome: Outcome
-) -> None:
-    """Even if the exit code happens to be 0."""
+def test_incomplete_stop_blocks_even_with_exit_zero(log: Log, outcome: Outcome) -> None:
     log.do(N1, "start", VIP)
     log.answer(log.order(N1, "stop", VIP), outcome=outcome)
 
     assert not log.is_ordered(log.order(N2, "start", VIP))
 
 
-def test_a_member_that_was_never_asked_may_run_it() -> None:
-    """A node that comes up may have been left running by an earlier life."""
+def test_unprobed_member_blocks_a_start() -> None:
     log = admitted(N1, N2)
     log.answer(log.order(N1, "monitor", VIP, expected=7), ExitCode.NOT_RUNNING)
 
     assert not log.is_ordered(log.order(N1, "start", VIP))
 
 
-def test_a_probe_that_is_out_leaves_it_open(log: Log) -> None:
-    """Nobody knows yet."""
+def test_pending_probe_blocks_a_start(log: Log) -> None:
     log.accepted(Admit(node=N2, boot="another"))
     log.order(N2, "monitor", VIP, expected=7)
 
     assert not log.is_ordered(log.order(N1, "start", VIP))
 
 
-def test_a_lost_node_keeps_what_it_may_run(log: Log) -> None:
-    """Until something proves that it is gone."""
+def test_lost_node_blocks_a_start(log: Log) -> None:
     log.do(N1, "start", VIP)
     _lose(log, N1)
 
     assert not log.is_ordered(log.order(N2, "start", VIP))
 
 
-def test_a_released_node_holds_nothing(log: Log) -> None:
-    """That is what the proof is for."""
+def test_released_node_does_not_block_a_start(log: Log) -> None:
     log.do(N1, "start", VIP)
     _lose(log, N1)
     _release(log, N1)
@@ -149,15 +135,13 @@ def test_a_released_node_holds_nothing(log: Log) -> None:
     assert log.is_ordered(log.order(N2, "start", VIP))
 
 
-def test_nothing_is_ordered_from_a_lost_node(log: Log) -> None:
-    """It would not hear of it; and if it did, it must not obey."""
+def test_operation_for_a_lost_node_is_dropped(log: Log) -> None:
     _lose(log, N1)
 
     assert not log.is_ordered(log.order(N1, "monitor", VIP))
 
 
-def test_an_order_for_an_ended_session_is_dropped(log: Log) -> None:
-    """It was planned before the node came back."""
+def test_operation_for_an_ended_session_is_dropped(log: Log) -> None:
     old = log.member(N1).session
     log.accepted(Evict(node=N1, session=old, reason="silent"))
     log.accepted(Release(node=N1, session=old, proof=Proof.LEASE))
@@ -166,15 +150,13 @@ def test_an_order_for_an_ended_session_is_dropped(log: Log) -> None:
     assert not log.is_ordered(log.order(N1, "monitor", VIP, session=old))
 
 
-def test_one_change_at_a_time(log: Log) -> None:
-    """A plan that was made before the pending change was ordered is too old."""
+def test_change_is_dropped_while_another_is_pending(log: Log) -> None:
     log.order(N1, "start", VIP)
 
     assert not log.is_ordered(log.order(N1, "stop", VIP))
 
 
-def test_the_same_operation_ordered_twice_is_one(log: Log) -> None:
-    """Proposals are repeated when the answer gets lost."""
+def test_duplicate_operation_is_accepted_once(log: Log) -> None:
     operation = log.order(N1, "start", VIP)
 
     reply = log.accepted(Intend(operations=(operation,)))
@@ -183,14 +165,12 @@ def test_the_same_operation_ordered_twice_is_one(log: Log) -> None:
     assert log.history(N1, VIP).pending == (operation,)
 
 
-def test_copies_of_a_clone_may_run_everywhere(log: Log) -> None:
-    """Each is bound to its node: there is no second copy of it elsewhere."""
+def test_clone_instances_may_start_on_every_node(log: Log) -> None:
     for node in (N1, N2, N3):
         assert log.is_ordered(log.order(node, "start", WEB))
 
 
-def test_what_is_no_longer_configured_counts_as_exclusive(log: Log) -> None:
-    """Nobody can say that it is not."""
+def test_removed_resource_counts_as_exclusive(log: Log) -> None:
     log.do(N1, "start", DB)
     without = Configure(text="", configuration=type(CONFIGURATION)())
     log.accepted(without)
@@ -200,8 +180,7 @@ def test_what_is_no_longer_configured_counts_as_exclusive(log: Log) -> None:
     assert reason == "db may be active on n1"
 
 
-def test_a_change_ends_the_monitors(log: Log) -> None:
-    """The executor ends them before it begins the change."""
+def test_change_cancels_the_monitors(log: Log) -> None:
     log.do(N1, "start", VIP)
     monitor = log.order(N1, "monitor", VIP, interval=10.0)
     assert log.is_ordered(monitor)
@@ -212,8 +191,7 @@ def test_a_change_ends_the_monitors(log: Log) -> None:
     assert log.history(N1, VIP).monitors == {}
 
 
-def test_a_cancelled_monitor_is_forgotten(log: Log) -> None:
-    """Its interval was changed, say."""
+def test_cancelled_monitor_is_removed(log: Log) -> None:
     log.do(N1, "start", VIP)
     monitor = log.order(N1, "monitor", VIP, interval=10.0)
 
@@ -222,8 +200,7 @@ def test_a_cancelled_monitor_is_forgotten(log: Log) -> None:
     assert not log.is_ordered(monitor)
 
 
-def test_a_plan_is_told_once_in_words(log: Log) -> None:
-    """The history says why something happened."""
+def test_summary_is_added_to_the_history_once(log: Log) -> None:
     log.accepted(Intend(summary=("start vip n1",), transition="7-1", wall=3.0))
 
     entry = log.state.history[-1]

@@ -1,4 +1,4 @@
-"""Promotable clones in the log: the last check that not too many are promoted."""
+"""The final safety check on promotions."""
 
 from dataclasses import replace
 
@@ -19,7 +19,7 @@ DBS = Clone(name=ResourceName("dbs"), child=a_primitive(DB), promotable=True)
 
 
 def promoted_on_n1(clone: Clone = DBS) -> Log:
-    """Return three nodes with a copy each, the one on n1 promoted."""
+    """Return three nodes with one instance each, promoted on n1."""
     log = admitted(N1, N2, N3)
     log.put(Configure(text="", configuration=Configuration(resources=(clone,))))
     log.probe(DB)
@@ -31,24 +31,21 @@ def promoted_on_n1(clone: Clone = DBS) -> Log:
 
 @pytest.fixture
 def log() -> Log:
-    """Three copies, one promoted."""
+    """Three instances, one promoted."""
     return promoted_on_n1()
 
 
-def test_a_second_promotion_is_dropped(log: Log) -> None:
-    """Whatever a stale coordinator thinks."""
+def test_second_promotion_is_dropped(log: Log) -> None:
     assert not log.is_ordered(log.order(N2, "promote", "db:1"))
 
 
-def test_after_a_demotion_another_may_be_promoted(log: Log) -> None:
-    """The node itself said so."""
+def test_promotion_is_accepted_after_a_demotion(log: Log) -> None:
     log.do(N1, "demote", "db:0")
 
     assert log.is_ordered(log.order(N2, "promote", "db:1"))
 
 
-def test_a_demotion_that_failed_proves_nothing(log: Log) -> None:
-    """It may be promoted still; a stop decides."""
+def test_failed_demotion_blocks_another_promotion(log: Log) -> None:
     log.answer(log.order(N1, "demote", "db:0"), ExitCode.GENERIC_ERROR)
     before = log.is_ordered(log.order(N2, "promote", "db:1"))
 
@@ -58,8 +55,7 @@ def test_a_demotion_that_failed_proves_nothing(log: Log) -> None:
     assert log.is_ordered(log.order(N2, "promote", "db:1"))
 
 
-def test_as_many_may_be_promoted_as_the_clone_allows() -> None:
-    """Galera promotes all of its copies."""
+def test_promotions_are_accepted_up_to_promoted_max() -> None:
     log = promoted_on_n1(replace(DBS, promoted_maximum=2))
 
     second = log.do(N2, "promote", "db:1")
@@ -69,8 +65,7 @@ def test_as_many_may_be_promoted_as_the_clone_allows() -> None:
     assert not log.is_ordered(log.order(N3, "promote", "db:2"))
 
 
-def test_a_lost_copy_may_be_promoted_until_its_class_is_cleared(log: Log) -> None:
-    """Its guard ends it with the lease, and not before."""
+def test_lost_promoted_instance_blocks_until_its_class_is_cleared(log: Log) -> None:
     log.accepted(Evict(node=N1, session=1, reason="silent"))
     before = log.is_ordered(log.order(N2, "promote", "db:1"))
 
@@ -80,20 +75,17 @@ def test_a_lost_copy_may_be_promoted_until_its_class_is_cleared(log: Log) -> Non
     assert log.is_ordered(log.order(N2, "promote", "db:1"))
 
 
-def test_the_guard_has_to_end_a_copy_that_could_be_promoted(log: Log) -> None:
-    """A plain clone stays where it is, a promotable one does not."""
+def test_promotable_instance_is_held_under_the_lease(log: Log) -> None:
     assert held_resources(log.state, N1) == {DB: Release.PROCESS}
 
 
-def test_copies_start_side_by_side() -> None:
-    """Only one is promoted, but each node has one."""
+def test_instances_start_in_parallel() -> None:
     log = promoted_on_n1()
 
     assert all(log.history(node, DB).last_start is not None for node in (N1, N2, N3))
 
 
-def test_a_promotion_does_not_hide_how_it_was_started(log: Log) -> None:
-    """Its parameters are those of the start."""
+def test_promotion_keeps_the_start_record(log: Log) -> None:
     history = log.history(N1, DB)
 
     assert history.last is not None
@@ -104,10 +96,9 @@ def test_a_promotion_does_not_hide_how_it_was_started(log: Log) -> None:
     assert history.started.operation == "start"
 
 
-def test_what_a_copy_answers_when_it_is_told_something_changes_nothing(
+def test_notification_result_changes_nothing(
     log: Log,
 ) -> None:
-    """Agents without the action exit 3."""
     before = log.history(N1, DB)
 
     log.answer(log.order(N1, "notify", "db:0"), ExitCode.UNIMPLEMENTED)
@@ -116,8 +107,7 @@ def test_what_a_copy_answers_when_it_is_told_something_changes_nothing(
     assert log.state.status.fail_counts == ()
 
 
-def test_people_see_the_roles(log: Log) -> None:
-    """Which one is it? is the first question."""
+def test_status_shows_the_roles(log: Log) -> None:
     document = resource_document(DBS, log.state)
 
     roles = {each["nodes"][0]: each["role"] for each in document["members"]}

@@ -1,4 +1,4 @@
-"""What users see of one resource."""
+"""The status document of one resource."""
 
 from dataclasses import replace
 
@@ -18,10 +18,9 @@ from tests.fakes.backend import CONFIGURATION, FakeBackend
         ("release: kernel", (5.0, 5.0), "kernel"),
     ],
 )
-def test_the_release_class_says_who_ends_it(
+def test_release_class_is_node_if_watchdogs_cover_it(
     meta: str, watchdogs: tuple[float, ...], word: str
 ) -> None:
-    """CONSENSUS 2.4: `node` is the watchdog, fed only while the lease holds."""
     text = CONFIGURATION.replace("release: kernel", meta)
     state = FakeBackend.with_nodes("n1", "n2", text=text).state()
     pairs = zip(state.members, watchdogs, strict=True)

@@ -1,4 +1,4 @@
-"""What nodes answered: who is believed, what counts as a failure, what is forgotten."""
+"""Applying operation results, cleanups and failure expiry."""
 
 from dataclasses import replace
 
@@ -24,8 +24,7 @@ def counts(log: Log) -> dict[tuple[str, str], int]:
     return {(c.node, c.instance): c.count for c in log.state.status.fail_counts}
 
 
-def test_a_started_resource_is_known_with_its_start(log: Log) -> None:
-    """The parameters in force are those it was started with."""
+def test_successful_start_is_recorded_with_its_operation(log: Log) -> None:
     start = log.do(N1, "start", VIP)
 
     history = log.history(N1, VIP)
@@ -34,8 +33,7 @@ def test_a_started_resource_is_known_with_its_start(log: Log) -> None:
     assert history.last_start.operation_id == start.operation_id
 
 
-def test_an_answer_nobody_waits_for_is_ignored(log: Log) -> None:
-    """It is a repetition, or belongs to a session that ended."""
+def test_unexpected_result_is_ignored(log: Log) -> None:
     start = log.do(N1, "start", VIP)
     before = log.state.status
 
@@ -45,16 +43,14 @@ def test_an_answer_nobody_waits_for_is_ignored(log: Log) -> None:
     assert log.state.status == before
 
 
-def test_a_failed_start_bans_the_node_at_once(log: Log) -> None:
-    """Pacemaker's start-failure-is-fatal."""
+def test_failed_start_sets_the_fail_count_to_infinity(log: Log) -> None:
     log.answer(log.order(N1, "start", VIP), ExitCode.GENERIC_ERROR)
 
     assert counts(log) == {(N1, VIP): INFINITY}
     assert log.history(N1, VIP).failure is not None
 
 
-def test_each_failed_monitor_counts_one(log: Log) -> None:
-    """The migration threshold is about these."""
+def test_each_monitor_failure_increments_the_fail_count(log: Log) -> None:
     log.do(N1, "start", DB)
     monitor = log.order(N1, "monitor", DB, interval=10.0)
 
@@ -65,8 +61,7 @@ def test_each_failed_monitor_counts_one(log: Log) -> None:
     assert log.state.status.fail_counts[0].last_wall == 20.0
 
 
-def test_a_probe_that_finds_it_running_is_no_failure(log: Log) -> None:
-    """It found what it found: that is what probes are for."""
+def test_probe_that_finds_it_running_is_not_a_failure(log: Log) -> None:
     log.answer(log.order(N1, "monitor", DB, expected=7), ExitCode.SUCCESS)
 
     assert counts(log) == {}
@@ -74,15 +69,13 @@ def test_a_probe_that_finds_it_running_is_no_failure(log: Log) -> None:
     assert log.history(N1, DB).last_start is not None
 
 
-def test_a_probe_that_cannot_tell_is_a_failure(log: Log) -> None:
-    """It may be active there, broken."""
+def test_probe_error_is_a_failure(log: Log) -> None:
     log.answer(log.order(N1, "monitor", DB, expected=7), ExitCode.GENERIC_ERROR)
 
     assert counts(log) == {(N1, DB): 1}
 
 
-def test_a_monitor_that_succeeds_again_clears_its_own_failure(log: Log) -> None:
-    """It got better by itself; the count stays."""
+def test_recovered_monitor_clears_its_failure_but_not_the_count(log: Log) -> None:
     log.do(N1, "start", DB)
     monitor = log.order(N1, "monitor", DB, interval=10.0)
     log.answer(monitor, ExitCode.GENERIC_ERROR)
@@ -93,8 +86,7 @@ def test_a_monitor_that_succeeds_again_clears_its_own_failure(log: Log) -> None:
     assert counts(log) == {(N1, DB): 1}
 
 
-def test_a_cancelled_operation_says_nothing(log: Log) -> None:
-    """It is not pending any more, and what was known before holds."""
+def test_cancelled_operation_keeps_the_previous_state(log: Log) -> None:
     log.do(N1, "start", VIP)
     before = log.history(N1, VIP).last
 
@@ -104,15 +96,13 @@ def test_a_cancelled_operation_says_nothing(log: Log) -> None:
     assert log.history(N1, VIP).pending == ()
 
 
-def test_copies_of_a_clone_are_filed_under_their_primitive(log: Log) -> None:
-    """They are interchangeable: what a node remembers is the primitive."""
+def test_clone_instances_are_stored_under_their_primitive(log: Log) -> None:
     log.do(N1, "start", f"{WEB}:1")
 
     assert log.history(N1, WEB).instance == f"{WEB}:1"
 
 
-def test_a_copy_that_never_ran_has_a_name_of_its_own(log: Log) -> None:
-    """Else one line says that it is stopped, and the next one that it runs."""
+def test_instance_that_never_ran_gets_an_unused_name(log: Log) -> None:
     log.do(N2, "start", f"{WEB}:0")
     status = log.state.status
     known = {key: e for key, e in status.history.items() if e.node != N1}
@@ -123,8 +113,7 @@ def test_a_copy_that_never_ran_has_a_name_of_its_own(log: Log) -> None:
     assert [each["name"] for each in copies].count(f"{WEB}:0") == 1
 
 
-def test_a_cleanup_forgets_failures_and_lets_probe_again(log: Log) -> None:
-    """A history without anything pending is gone: nobody knows, so ask."""
+def test_cleanup_clears_failures_and_drops_the_history(log: Log) -> None:
     log.answer(log.order(N1, "start", VIP), ExitCode.GENERIC_ERROR)
 
     log.accepted(CleanUp(resource=VIP))
@@ -134,8 +123,7 @@ def test_a_cleanup_forgets_failures_and_lets_probe_again(log: Log) -> None:
     assert log.state.status.of(N2, DB) is not None
 
 
-def test_a_cleanup_keeps_what_is_under_way(log: Log) -> None:
-    """Its answer will come."""
+def test_cleanup_keeps_pending_operations(log: Log) -> None:
     start = log.order(N1, "start", VIP)
 
     log.accepted(CleanUp())
@@ -143,8 +131,7 @@ def test_a_cleanup_keeps_what_is_under_way(log: Log) -> None:
     assert log.is_ordered(start)
 
 
-def test_a_cleanup_forgets_nothing_of_a_lost_node(log: Log) -> None:
-    """What it may still run decides how long others must wait."""
+def test_cleanup_keeps_the_history_of_a_lost_node(log: Log) -> None:
     log.do(N1, "start", DB)
     log.accepted(Evict(node=N1, session=log.member(N1).session, reason="silent"))
 
@@ -153,8 +140,7 @@ def test_a_cleanup_forgets_nothing_of_a_lost_node(log: Log) -> None:
     assert log.state.status.of(N1, DB) is not None
 
 
-def test_a_cleanup_of_one_node_leaves_the_others(log: Log) -> None:
-    """The operator named it."""
+def test_cleanup_of_one_node_leaves_the_others(log: Log) -> None:
     for node in (N1, N2):
         log.answer(log.order(node, "monitor", DB, expected=7), ExitCode.GENERIC_ERROR)
 
@@ -163,8 +149,7 @@ def test_a_cleanup_of_one_node_leaves_the_others(log: Log) -> None:
     assert counts(log) == {(N2, DB): 1}
 
 
-def test_an_expired_failure_is_forgotten(log: Log) -> None:
-    """The count and what it counted."""
+def test_expiry_clears_the_fail_count_and_last_failure(log: Log) -> None:
     log.do(N1, "start", DB)
     monitor = log.order(N1, "monitor", DB, interval=10.0)
     log.answer(monitor, ExitCode.GENERIC_ERROR)
@@ -176,8 +161,7 @@ def test_an_expired_failure_is_forgotten(log: Log) -> None:
     assert log.history(N1, DB).last_failure is None
 
 
-def test_failures_and_changes_are_told(log: Log) -> None:
-    """Users read later what happened, where, and why."""
+def test_failures_and_changes_are_added_to_the_history(log: Log) -> None:
     start = log.order(N1, "start", VIP)
     log.answer(start, ExitCode.GENERIC_ERROR, reason="no such interface")
 
@@ -186,8 +170,7 @@ def test_failures_and_changes_are_told(log: Log) -> None:
     assert entry.cause == "no such interface"
 
 
-def test_a_late_monitor_does_not_hide_a_failed_stop(log: Log) -> None:
-    """Else the resource would count as recovered, while it runs as it did."""
+def test_late_monitor_result_does_not_replace_a_failed_stop(log: Log) -> None:
     log.do(N1, "start", VIP)
     stop = log.order(N1, "stop", VIP)
     monitor = log.order(N1, "monitor", VIP, interval=10.0)

@@ -129,15 +129,13 @@ OFFLINE = _member(MemberState.OFFLINE)
         ),
     ],
 )
-def test_presence_is_what_the_node_said_last(
+def test_presence_follows_the_last_result_and_the_member_state(
     history: NodeHistory | None, member: Member, expected: Presence
 ) -> None:
-    """A lost node's resources are unknown until a proof, never simply gone."""
     assert presence(history, member) is expected
 
 
-def test_a_settled_cluster_is_ok_and_has_no_problems() -> None:
-    """The first line answers whether everything is fine."""
+def test_converged_cluster_is_ok_without_problems() -> None:
     door = _door()
 
     document = status_document(door.state(), door.live(), NOW)
@@ -147,8 +145,7 @@ def test_a_settled_cluster_is_ok_and_has_no_problems() -> None:
     assert [each["resources"] for each in document["nodes"]] == [2, 1, 1]
 
 
-def test_a_lost_node_degrades_until_what_it_ran_runs_elsewhere() -> None:
-    """Before proof: recovering. After it: the address is back, the node is not."""
+def test_lost_node_is_reported_during_and_after_the_failover() -> None:
     door = _door()
     door.lose("n1")
 
@@ -165,8 +162,7 @@ def test_a_lost_node_degrades_until_what_it_ran_runs_elsewhere() -> None:
     assert "waits for proof that n1 has released it (it ran there)" in causes
 
 
-def test_a_node_without_quorum_says_so_and_reports_failed() -> None:
-    """A minority cannot know how the others fare; its own resources stop."""
+def test_node_without_quorum_reports_failed() -> None:
     door = _door()
     door.has_quorum = False
 
@@ -181,8 +177,7 @@ def test_a_node_without_quorum_says_so_and_reports_failed() -> None:
     }
 
 
-def test_between_two_coordinators_nothing_is_lost() -> None:
-    """A majority sees itself: it elects one within a moment, and what runs goes on."""
+def test_election_with_a_majority_is_not_a_quorum_loss() -> None:
     state = Replicated(cluster="c", members=(ONLINE,))
     voters = frozenset({N1, N2, NodeName("n3")})
     live = LocalView(
@@ -198,8 +193,7 @@ def test_between_two_coordinators_nothing_is_lost() -> None:
     assert problem["text"] == "no coordinator: 2 of 3 votes are electing one"
 
 
-def test_one_of_two_that_runs_on_says_that_and_the_way_out() -> None:
-    """It gave nothing up, and a human word lets it decide again."""
+def test_one_of_two_nodes_reports_running_resources_and_confirm_off() -> None:
     text = "cluster: {properties: {no-quorum-policy: freeze}}"
     door = FakeBackend.with_nodes("n1", "n2", text=text)
     door.has_quorum = False
@@ -210,8 +204,7 @@ def test_one_of_two_that_runs_on_says_that_and_the_way_out() -> None:
     assert kept["text"].startswith("n1 lets run on what it runs")
 
 
-def test_what_a_lost_node_does_to_many_clones_is_said_once() -> None:
-    """Else the one line that matters drowns in its consequences."""
+def test_clones_affected_by_one_lost_node_are_one_problem() -> None:
     clones = {name: f"{{resource: {name}}}" for name in ("api", "cache", "web")}
     text = "resources:\n"
     text += "".join(f"  {name}: {{agent: 'clusterd:Dummy'}}\n" for name in clones)
@@ -232,8 +225,7 @@ def test_what_a_lost_node_does_to_many_clones_is_said_once() -> None:
     assert clones_short["cause"] == "n3 is offline"
 
 
-def test_an_old_view_is_unknown() -> None:
-    """Old data must not look like good news."""
+def test_stale_view_has_unknown_health() -> None:
     door = _door()
     door.freshness = 60.0
 
@@ -242,8 +234,7 @@ def test_an_old_view_is_unknown() -> None:
     assert document["health"] == "UNKNOWN"
 
 
-def test_standby_lowers_what_is_expected_of_a_clone() -> None:
-    """An operator's wish is a hold, not a problem."""
+def test_standby_lowers_the_expected_clone_instances() -> None:
     door = _door()
     hold = Hold(kind=HoldKind.STANDBY, node=NodeName("n3"), author="alice")
     state = replace(door.state(), status=replace(door.state().status, holds=(hold,)))
@@ -264,10 +255,9 @@ def test_standby_lowers_what_is_expected_of_a_clone() -> None:
         (None, VIP, "clusterctl maintenance off --resource vip"),
     ],
 )
-def test_every_hold_names_the_command_that_ends_it(
+def test_every_hold_has_an_undo_command(
     node: NodeName | None, resource: ResourceName | None, undo: str
 ) -> None:
-    """No command leaves hidden state."""
     door = _door()
     hold = Hold(kind=HoldKind.MAINTENANCE, node=node, resource=resource)
     state = replace(door.state(), status=replace(door.state().status, holds=(hold,)))
@@ -278,7 +268,6 @@ def test_every_hold_names_the_command_that_ends_it(
 
 
 def test_maintenance_shows_resources_as_unmanaged_without_a_problem() -> None:
-    """Hands off is a wish; nothing is wrong with what still runs."""
     door = _door()
     hold = Hold(kind=HoldKind.MAINTENANCE, author="bob", message="firmware")
     state = replace(door.state(), status=replace(door.state().status, holds=(hold,)))
@@ -290,8 +279,7 @@ def test_maintenance_shows_resources_as_unmanaged_without_a_problem() -> None:
     assert document["problems"] == []
 
 
-def test_a_failure_that_was_overcome_is_a_warning_with_the_way_to_forget_it() -> None:
-    """It runs again, but somebody should know; cleanup ends the warning."""
+def test_recovered_failure_is_a_warning_that_suggests_cleanup() -> None:
     door = _door()
     failed = replace(
         _result("monitor", ExitCode.GENERIC_ERROR), reason="cannot bind :443"
@@ -316,8 +304,7 @@ def test_a_failure_that_was_overcome_is_a_warning_with_the_way_to_forget_it() ->
     assert document["failures"][0]["count"] == 2
 
 
-def test_an_address_on_two_nodes_is_an_error() -> None:
-    """At most one is the promise; a breach must not hide."""
+def test_address_on_two_nodes_is_an_error() -> None:
     door = _door()
     status = door.state().status
     running = status.history[history_key(N1, VIP)]
@@ -333,8 +320,7 @@ def test_an_address_on_two_nodes_is_an_error() -> None:
     assert document["problems"][0]["text"] == "vip is active on 2 nodes: n1, n2"
 
 
-def test_a_node_that_left_in_good_order_is_only_a_warning() -> None:
-    """A planned reboot should not look like a crash."""
+def test_cleanly_stopped_node_is_only_a_warning() -> None:
     member = Member(
         name=N2,
         raft_id=2,
@@ -352,8 +338,7 @@ def test_a_node_that_left_in_good_order_is_only_a_warning() -> None:
     assert [each["severity"] for each in document["problems"]] == ["warning"]
 
 
-def test_an_empty_cluster_has_a_document() -> None:
-    """Right after `cluster init` there is no configuration and no resource."""
+def test_empty_cluster_has_a_status() -> None:
     state = Replicated(cluster="c", members=(ONLINE,), configuration=Configuration())
     live = LocalView(node=N1, has_quorum=True, freshness=0.0, voters=frozenset({N1}))
 
@@ -365,7 +350,6 @@ def test_an_empty_cluster_has_a_document() -> None:
 
 
 def test_pending_operations_mean_recovering() -> None:
-    """`wait` must not return while something is under way."""
     pending = _history(pending=(_operation("start"),))
     status = Status(history={history_key(N1, VIP): pending})
     state = Replicated(cluster="c", members=(ONLINE,), status=status)
@@ -374,8 +358,7 @@ def test_pending_operations_mean_recovering() -> None:
     assert status_document(state, live, NOW)["activity"] == "recovering"
 
 
-def test_history_of_a_resource_includes_its_copies() -> None:
-    """`history haproxy` finds `haproxy:1`; the newest are kept, oldest first."""
+def test_history_of_a_resource_includes_its_instances() -> None:
     state = _door().state()
 
     copies = history_since(state, resource="haproxy")

@@ -1,4 +1,4 @@
-"""Users in the log: whoever shows a known certificate, and nobody else."""
+"""Remote API users in the replicated state."""
 
 from dataclasses import replace
 
@@ -11,8 +11,7 @@ from clusterd.state.users import remove_user, set_user
 ALICE = User(name="alice", role=Role.READ, fingerprint="aa", expires_wall=10.0)
 
 
-def test_a_user_made_anew_loses_the_old_certificate() -> None:
-    """One name, one certificate: a lost file is answered by making the user again."""
+def test_recreated_user_loses_the_old_certificate() -> None:
     state, _ = set_user(Replicated(), SetUser(user=ALICE))
 
     again = replace(ALICE, role=Role.ADMIN, fingerprint="bb")
@@ -27,8 +26,7 @@ def test_a_user_made_anew_loses_the_old_certificate() -> None:
     ]
 
 
-def test_nobody_unknown_can_be_removed() -> None:
-    """A typing error must not look like a success."""
+def test_removing_an_unknown_user_is_refused() -> None:
     state, _ = set_user(Replicated(), SetUser(user=ALICE))
 
     same, reply = remove_user(state, RemoveUser(name="alcie"))
@@ -39,8 +37,7 @@ def test_nobody_unknown_can_be_removed() -> None:
     assert same.users == (ALICE,)
 
 
-def test_roles_include_those_before_them() -> None:
-    """An administrator need not be an operator as well."""
+def test_role_includes_the_lower_roles() -> None:
     assert Role.ADMIN.includes(Role.OPERATE)
     assert Role.READ.includes(Role.READ)
     assert not Role.READ.includes(Role.OPERATE)

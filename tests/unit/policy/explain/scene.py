@@ -10,21 +10,21 @@ from clusterd.policy.world.resource import Resource
 
 
 def decided(state: ClusterState) -> Decision:
-    """Return what is decided about the state."""
+    """Return the scheduler's decision for the state."""
     return decide(to_cib(state), state.now_wall)
 
 
 def spoken(state: ClusterState) -> tuple[Decision, LiveDescriber]:
-    """Return what is decided about the state, and its words."""
+    """Return the scheduler's decision for the state, and its describer."""
     decision = decided(state)
     return decision, LiveDescriber(state, decision)
 
 
 def leaf(decision: Decision, name: str) -> Resource:
-    """Return a primitive or copy by its id."""
+    """Return a primitive or instance by its id."""
     return decision.world.by_id[name]
 
 
 def everything(decision: Decision) -> Sequence[Resource]:
-    """Return every primitive and copy."""
+    """Return every primitive and instance."""
     return [each for top in decision.world.resources for each in top.leaves()]

@@ -1,4 +1,4 @@
-"""Why not there: the first check that fails, and what is behind it."""
+"""`why_not`: the first failing check and its cause."""
 
 from dataclasses import replace
 
@@ -38,8 +38,7 @@ def _blocking(told: Cluster, name: str, node: str) -> tuple[Subject, str]:
     return found.subject, found.text
 
 
-def test_where_it_is_nothing_fails() -> None:
-    """Every check passes, in the order of the subjects."""
+def test_all_checks_pass_on_the_current_node() -> None:
     told = cluster(["n1", "n2"], [primitive("vip")]).settle()
 
     found = _asked(told, "vip", told.places("vip")[0])
@@ -50,8 +49,7 @@ def test_where_it_is_nothing_fails() -> None:
     assert [check.subject for check in found.checks] == list(Subject)
 
 
-def test_a_better_node_is_the_last_reason() -> None:
-    """Nothing forbids it, and both totals are said."""
+def test_score_check_fails_if_another_node_is_better() -> None:
     wanted = [location("vip", "n1", 100)]
     told = cluster(["n1", "n2"], [primitive("vip")], wanted).settle()
 
@@ -61,8 +59,7 @@ def test_a_better_node_is_the_last_reason() -> None:
     assert text.startswith("n1 scores higher")
 
 
-def test_a_ban_names_its_constraint() -> None:
-    """Whoever wants it otherwise knows what to change."""
+def test_ban_names_its_constraint() -> None:
     bans = [location("vip", "n2", -INFINITY)]
     told = cluster(["n1", "n2"], [primitive("vip")], bans).settle()
 
@@ -72,8 +69,7 @@ def test_a_ban_names_its_constraint() -> None:
     assert (found.subject, found.source) == (Subject.LOCATION, "vip-n2")
 
 
-def test_an_operator_who_banned_it_is_named() -> None:
-    """A hold is not a constraint anybody finds in the configuration."""
+def test_ban_hold_names_its_author() -> None:
     told = cluster(["n1", "n2"], [primitive("vip")]).settle()
     ban = Hold(
         kind=HoldKind.BAN,
@@ -89,8 +85,7 @@ def test_an_operator_who_banned_it_is_named() -> None:
     assert (found.text, found.source) == ("ban", "bob")
 
 
-def test_a_lost_home_comes_before_scores() -> None:
-    """It could run twice, whatever speaks for the node."""
+def test_lost_previous_node_blocks_before_scores() -> None:
     wanted = [location("vip", "n1", 100)]
     told = cluster(["n1", "n2", "n3"], [primitive("vip")], wanted).settle()
     told.members["n1"] = MemberState.LOST
@@ -101,8 +96,7 @@ def test_a_lost_home_comes_before_scores() -> None:
     assert text == "was active on n1, which is lost and not yet fenced"
 
 
-def test_a_colocation_tells_what_is_behind_it() -> None:
-    """What it must be with is banned there: that is the answer people look for."""
+def test_colocation_check_includes_the_partners_failed_check() -> None:
     wanted: list[Constraint] = [together("vip", "db"), location("db", "n2", -INFINITY)]
     parts = [primitive("vip"), primitive("db")]
     told = cluster(["n1", "n2"], parts, wanted).settle()
@@ -117,8 +111,7 @@ def test_a_colocation_tells_what_is_behind_it() -> None:
     assert (found.behind.subject, found.behind.source) == (Subject.LOCATION, "db-n2")
 
 
-def test_colocations_in_a_circle_end() -> None:
-    """Each waits for the other; nobody is asked twice."""
+def test_colocation_cycle_terminates() -> None:
     wanted: list[Constraint] = [
         together("a", "b"),
         together("b", "a"),
@@ -136,8 +129,7 @@ def test_colocations_in_a_circle_end() -> None:
         (Meta(maintenance=True), Subject.MANAGED),
     ],
 )
-def test_what_nobody_touches_has_one_check(meta: Meta, subject: Subject) -> None:
-    """Nothing else matters then."""
+def test_unmanaged_resource_has_a_single_check(meta: Meta, subject: Subject) -> None:
     told = cluster(["n1", "n2"], [primitive("vip")]).settle()
     (vip,) = told.configuration.resources
     touched = (with_meta(primitive("vip"), meta),)
@@ -150,8 +142,7 @@ def test_what_nobody_touches_has_one_check(meta: Meta, subject: Subject) -> None
     assert found.blocking is not None
 
 
-def test_without_quorum_nothing_starts() -> None:
-    """The policy is said with it."""
+def test_quorum_check_fails_and_names_the_policy() -> None:
     told = cluster(["n1", "n2", "n3"], [primitive("vip")])
     told.has_quorum = False
 
@@ -161,8 +152,7 @@ def test_without_quorum_nothing_starts() -> None:
     assert text == "no quorum, and the policy is stop"
 
 
-def test_a_clone_answers_with_the_copy_that_could_come() -> None:
-    """Two copies, three nodes: the limit, not a copy that is somewhere else."""
+def test_clone_is_checked_through_its_unplaced_instance() -> None:
     copies = clone("all", primitive("each"), maximum=2)
     told = cluster(["n1", "n2", "n3"], [copies]).settle()
     (free,) = {"n1", "n2", "n3"} - set(told.places("each"))
@@ -170,8 +160,7 @@ def test_a_clone_answers_with_the_copy_that_could_come() -> None:
     assert _asked(told, "all", free).shall_be_there is False
 
 
-def test_a_node_in_standby_takes_nothing() -> None:
-    """With the author of the hold."""
+def test_standby_node_fails_the_node_check() -> None:
     told = cluster(["n1", "n2"], [primitive("vip")]).settle()
     away = Hold(kind=HoldKind.STANDBY, node=NodeName("n2"), author="alice")
     told.status = hold(told.status, away)
@@ -182,8 +171,7 @@ def test_a_node_in_standby_takes_nothing() -> None:
     assert (found.subject, found.source) == (Subject.NODE, "alice")
 
 
-def test_unknown_names_come_with_the_known_ones() -> None:
-    """So that whoever asks can say what was near."""
+def test_unknown_name_error_lists_the_known_names() -> None:
     decision, words = spoken(cluster(["n1"], [primitive("vip")]).state())
 
     with pytest.raises(UnknownObjectError) as resource:

@@ -1,4 +1,4 @@
-"""What a CIB itself says about nodes, holds and actions."""
+"""Descriptions of nodes and actions from a CIB alone."""
 
 import pytest
 
@@ -23,10 +23,9 @@ from tests.unit.policy.output.builders import add, online, primitive, world
         ({"shutdown": True}, "shutting down"),
     ],
 )
-def test_a_node_that_takes_nothing_says_why(
+def test_unavailable_node_reports_its_worst_state(
     flags: dict[str, object], said: str
 ) -> None:
-    """The worst first: what is lost is more than offline."""
     node = online("n1")
     for name, value in flags.items():
         setattr(node, name, value)
@@ -37,13 +36,12 @@ def test_a_node_that_takes_nothing_says_why(
     assert found.text == said
 
 
-def test_a_node_that_takes_resources_says_nothing() -> None:
-    """None, not an empty reason."""
+def test_available_node_has_no_reason() -> None:
     assert CibDescriber().unavailable(online("n1")) is None
 
 
-def test_only_what_needs_fencing_waits_for_it() -> None:
-    """ACT-87."""
+def test_only_resources_that_require_fencing_wait_for_it() -> None:
+    """Rule ACT-87."""
     lost: Node = online("n1")
     lost.unclean = True
     db = primitive("db", lost)
@@ -55,8 +53,7 @@ def test_only_what_needs_fencing_waits_for_it() -> None:
     assert CibDescriber().awaited_fencing(db, online("n2")) is lost
 
 
-def test_a_noted_reason_is_the_reason() -> None:
-    """The trail of the engine, with rule and source."""
+def test_recorded_scheduler_reason_is_used() -> None:
     w, db = world(), primitive("db")
     action = add(w, db, "start", online("n1"))
     action.reasons.append(("no quorum", "ACT-5", "no-quorum-policy"))
@@ -70,8 +67,7 @@ def test_a_noted_reason_is_the_reason() -> None:
     )
 
 
-def test_a_stop_says_what_keeps_it_from_starting_again() -> None:
-    """It is not "a restart" when nothing starts."""
+def test_stop_reports_what_prevents_the_restart() -> None:
     w, n1 = world(), online("n1")
     db = primitive("db", n1)
     db.assigned_node = n1
@@ -96,7 +92,6 @@ def test_a_stop_says_what_keeps_it_from_starting_again() -> None:
     ],
 )
 def test_every_action_has_a_reason(task: str, interval: int, rule: str) -> None:
-    """Also one nothing was noted about."""
     action = add(world(), primitive("db"), task, online("n1"), interval)
 
     (found,) = CibDescriber().reasons(action)

@@ -1,4 +1,4 @@
-"""How long operations take: measured, the longest of several, or unknown."""
+"""Measured operation durations."""
 
 from dataclasses import replace
 
@@ -30,31 +30,26 @@ def _start_of(name: str, base: str = "") -> float | None:
     return durations_of_cib(cib).of(action)
 
 
-def test_the_longest_success_counts() -> None:
-    """A node may be slow; a time-out is no measurement."""
+def test_longest_successful_duration_is_used() -> None:
     assert _start_of("web") == 1.5
 
 
-def test_copies_share_what_was_measured() -> None:
-    """Histories of anonymous copies have one name."""
+def test_clone_instances_share_measurements() -> None:
     assert _start_of("web:3", base="web") == 1.5
 
 
-def test_what_was_never_measured_is_unknown() -> None:
-    """Which is not the same as no time."""
+def test_unmeasured_duration_is_none() -> None:
     assert _start_of("db") is None
 
 
-def test_a_joint_takes_no_time() -> None:
-    """Nobody carries it out."""
+def test_pseudo_action_takes_no_time() -> None:
     action = add(world(), None, "all_stopped", None)
     action.pseudo = True
 
     assert durations_of_cib(Cib()).of(action) == 0.0
 
 
-def test_history_knows_more_than_the_last_result() -> None:
-    """A stop that went well is the last operation no more once it started again."""
+def test_cluster_history_supplies_older_durations() -> None:
     state = cluster(["n1"], [primitive("vip")]).settle().state()
     told = HistoryEntry(
         index=1, at_wall=0.0, kind="stopped", text="", resource="vip", duration=2.5

@@ -1,4 +1,4 @@
-"""Everything about one resource: where, why, what next."""
+"""`explain`: the placement, reasons and actions of one resource."""
 
 from clusterd.model.membership import MemberState
 from clusterd.model.resource import Resource
@@ -7,8 +7,7 @@ from tests.unit.policy.cluster import clone, cluster, group, location, primitive
 from tests.unit.policy.explain.scene import decided, spoken
 
 
-def test_it_says_where_it_is_and_what_decided() -> None:
-    """The reason with its rule, the nodes with their parts."""
+def test_explanation_has_placement_reasons_and_scores() -> None:
     wanted = [location("vip", "n2", 100)]
     told = cluster(["n1", "n2"], [primitive("vip")], wanted).settle()
 
@@ -26,8 +25,7 @@ def test_it_says_where_it_is_and_what_decided() -> None:
     assert totals["n2"] >= 100
 
 
-def test_an_action_tells_what_it_waits_for_and_whose_wish_that_is() -> None:
-    """Fencing first, by its rule."""
+def test_action_lists_its_predecessors_and_their_origin() -> None:
     told = cluster(["n1", "n2", "n3"], [primitive("vip")]).settle()
     (home,) = told.places("vip")
     told.members[home] = MemberState.LOST
@@ -42,8 +40,7 @@ def test_an_action_tells_what_it_waits_for_and_whose_wish_that_is() -> None:
     assert start.reasons[0].text == f"{home} is lost"
 
 
-def test_everything_in_a_group_or_clone_is_told() -> None:
-    """Members in their order, copies under the names people know."""
+def test_group_and_clone_list_all_their_instances() -> None:
     parts: list[Resource] = [
         group("web", primitive("disk"), primitive("site")),
         clone("all", primitive("each")),
@@ -61,8 +58,7 @@ def test_everything_in_a_group_or_clone_is_told() -> None:
     assert copies.instances == explain(decision, "all", words).instances
 
 
-def test_offline_and_live_agree_on_the_numbers() -> None:
-    """The words differ; scores do not."""
+def test_offline_and_live_scores_agree() -> None:
     told = cluster(["n1", "n2"], [primitive("vip")], [location("vip", "n1", 7)])
     decision, words = spoken(told.settle().state())
 
@@ -72,8 +68,7 @@ def test_offline_and_live_agree_on_the_numbers() -> None:
     assert [each.total for each in live.nodes] == [each.total for each in plain.nodes]
 
 
-def test_what_can_run_nowhere_says_why_for_every_node() -> None:
-    """One reason for each node that could be meant."""
+def test_unplaced_resource_has_a_reason_for_every_node() -> None:
     bans = [location("vip", "n1", -1_000_000), location("vip", "n2", -1_000_000)]
     decision = decided(cluster(["n1", "n2"], [primitive("vip")], bans).state())
 

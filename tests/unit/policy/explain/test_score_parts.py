@@ -1,4 +1,4 @@
-"""The parts of a score add up, and each has its rule."""
+"""Score components add up to the total, and each has a rule."""
 
 import pytest
 
@@ -40,8 +40,7 @@ def _decision(*, lost: str = "") -> Decision:
 
 
 @pytest.mark.parametrize("lost", ["", "n1", "n3"])
-def test_the_parts_of_a_score_add_up_to_it(lost: str) -> None:
-    """Without a remainder: whoever adds them up finds the total that decided."""
+def test_score_parts_add_up_to_the_total(lost: str) -> None:
     decision = _decision(lost=lost)
 
     for resource in everything(decision):
@@ -52,8 +51,7 @@ def test_the_parts_of_a_score_add_up_to_it(lost: str) -> None:
             assert found == total, (resource, node)
 
 
-def test_every_part_has_a_rule() -> None:
-    """A number nobody can look up explains little."""
+def test_every_score_part_has_a_rule() -> None:
     decision = _decision()
 
     rules = {
@@ -67,8 +65,7 @@ def test_every_part_has_a_rule() -> None:
     assert {"PLC-16", "PLC-22", "PLC-48", "PLC-92"} <= rules
 
 
-def test_a_ban_is_found_by_what_it_is_about() -> None:
-    """A location does not hide behind a colocation, nor the other way round."""
+def test_ban_is_found_by_its_subject() -> None:
     decision = _decision()
     node = decision.world.nodes_by_name["n2"]
 
@@ -89,8 +86,7 @@ def test_a_ban_is_found_by_what_it_is_about() -> None:
         ("the moon is full", "the moon is full", Subject.SCORE, ""),
     ],
 )
-def test_a_part_is_known_by_its_words(
+def test_score_part_is_classified_by_its_text(
     what: str, text: str, subject: Subject, rule: str
 ) -> None:
-    """What nobody knows is a part all the same, without a rule."""
     assert classify(what) == (text, subject, rule)

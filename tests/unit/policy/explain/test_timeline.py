@@ -1,4 +1,4 @@
-"""When steps begin, and who does not serve meanwhile."""
+"""Estimated action times and resource downtime."""
 
 from dataclasses import replace
 
@@ -19,8 +19,7 @@ from tests.unit.policy.output.builders import (
 MEASURED = Durations({("db", "stop"): 2.0, ("db", "start"): 5.0})
 
 
-def test_a_step_begins_when_what_it_waits_for_has_ended() -> None:
-    """Stop here, start there: seven seconds without it."""
+def test_action_begins_when_its_predecessors_end() -> None:
     w, n1, n2 = world(), online("n1"), online("n2")
     db = primitive("db", n1)
     stop, start = add(w, db, "stop", n1), add(w, db, "start", n2)
@@ -35,8 +34,7 @@ def test_a_step_begins_when_what_it_waits_for_has_ended() -> None:
     assert (found.resource, found.seconds, found.is_known) == (db, 7.0, True)
 
 
-def test_what_was_never_measured_makes_a_guess_of_all_after_it() -> None:
-    """It takes at least as long as the rest."""
+def test_unmeasured_action_makes_later_times_lower_bounds() -> None:
     w, n1, n2 = world(), online("n1"), online("n2")
     db, disk = primitive("db", n1), primitive("disk", n1)
     unmount, start = add(w, disk, "stop", n1), add(w, db, "start", n2)
@@ -48,8 +46,7 @@ def test_what_was_never_measured_makes_a_guess_of_all_after_it() -> None:
     assert times[start].end == 5.0
 
 
-def test_what_does_not_come_back_has_no_end() -> None:
-    """`None` is not zero seconds."""
+def test_resource_that_stays_stopped_has_no_downtime_end() -> None:
     w, n1 = world(), online("n1")
     db = primitive("db", n1)
     stop = add(w, db, "stop", n1)
@@ -61,8 +58,7 @@ def test_what_does_not_come_back_has_no_end() -> None:
     assert found.seconds is None
 
 
-def test_whoever_goes_on_is_not_interrupted() -> None:
-    """A monitor that begins anew is no reason."""
+def test_running_resource_is_not_interrupted_by_a_new_monitor() -> None:
     w, n1 = world(), online("n1")
     db = primitive("db", n1)
     watch = add(w, db, "monitor", n1, interval=10_000)
@@ -73,8 +69,7 @@ def test_whoever_goes_on_is_not_interrupted() -> None:
     assert list(interruptions(times, places, places)) == []
 
 
-def test_on_a_lost_node_nothing_serves() -> None:
-    """Although nobody knows whether it runs."""
+def test_resource_on_a_lost_node_counts_as_down() -> None:
     n1 = online("n1")
     n1.online, n1.unclean = False, True
     db = primitive("db", n1)
@@ -85,8 +80,7 @@ def test_on_a_lost_node_nothing_serves() -> None:
     assert found.seconds is None
 
 
-def test_nobody_takes_over_before_the_lease_of_a_lost_node_is_over() -> None:
-    """Without a fence device that is what the outage mostly consists of."""
+def test_takeover_waits_for_the_lease_of_a_lost_node() -> None:
     w, n1, n2 = world(), online("n1"), online("n2")
     n1.online, n1.unclean = False, True
     db = primitive("db", n1)

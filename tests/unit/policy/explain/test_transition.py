@@ -1,4 +1,4 @@
-"""Everything a plan says of one resource."""
+"""Extracting one resource's part of a transition."""
 
 from clusterd.model.membership import MemberState
 from clusterd.model.names import ResourceName
@@ -7,8 +7,7 @@ from clusterd.policy.explain.transition import explain
 from tests.unit.policy.cluster import clone, cluster, primitive
 
 
-def test_it_names_the_fencing_its_start_waits_for() -> None:
-    """Actions of others are told if they come before."""
+def test_explanation_includes_the_fencing_before_a_start() -> None:
     told = cluster(["n1", "n2"], [primitive("vip"), primitive("other")]).settle()
     told.members["n1"] = MemberState.LOST
 
@@ -18,8 +17,7 @@ def test_it_names_the_fencing_its_start_waits_for() -> None:
     assert [p.instance for p in found.placements] == ["vip"]
 
 
-def test_a_clone_is_explained_copy_by_copy() -> None:
-    """By its own name or by that of what it copies."""
+def test_clone_is_explained_by_its_own_or_its_childs_name() -> None:
     told = cluster(["n1", "n2"], [clone("all", primitive("each"))]).settle()
     transition = told.plan()
 
@@ -32,8 +30,7 @@ def test_a_clone_is_explained_copy_by_copy() -> None:
     )
 
 
-def test_nobody_knows_everything() -> None:
-    """A name that is not configured gets nothing, not an error."""
+def test_unknown_name_gives_an_empty_explanation() -> None:
     told = cluster(["n1"], [primitive("vip")])
 
     found = explain(told.plan(), told.configuration, ResourceName("vpi"))

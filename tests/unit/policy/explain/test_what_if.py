@@ -1,4 +1,4 @@
-"""Would it move, and for how long would it be away."""
+"""What-if predictions for node failures and returns."""
 
 from dataclasses import replace
 
@@ -37,8 +37,7 @@ def _entry(kind: str, seconds: float) -> HistoryEntry:
     )
 
 
-def test_the_loss_of_its_node_moves_it() -> None:
-    """With the time its start took, and honest about the fencing nobody measured."""
+def test_node_failure_moves_the_resource() -> None:
     wanted = [location("vip", "n1", 2), location("vip", "n2", 1)]
     told = cluster(["n1", "n2", "n3"], [primitive("vip")], wanted).settle()
 
@@ -50,8 +49,7 @@ def test_the_loss_of_its_node_moves_it() -> None:
     assert not found.is_known
 
 
-def test_the_return_of_a_better_node_is_asked_as_well() -> None:
-    """It moves back if the node is worth more than staying."""
+def test_return_of_a_preferred_node_moves_the_resource_back() -> None:
     wanted = [location("vip", "n1", 100)]
     told = cluster(["n1", "n2"], [primitive("vip")], wanted).settle()
     told.members["n1"] = MemberState.OFFLINE
@@ -63,8 +61,7 @@ def test_the_return_of_a_better_node_is_asked_as_well() -> None:
     assert (NodeChange.UP, "n1") in changes
 
 
-def test_nobody_moves_without_a_majority() -> None:
-    """The last but one of two nodes takes quorum with it."""
+def test_resource_does_not_move_without_quorum() -> None:
     told = cluster(["n1", "n2"], [primitive("vip")]).settle()
     (home,) = told.places("vip")
 
@@ -75,8 +72,7 @@ def test_nobody_moves_without_a_majority() -> None:
     assert lost.seconds is None
 
 
-def test_quorum_follows_the_members_unless_it_is_said() -> None:
-    """A majority of all members, as they vote."""
+def test_quorum_follows_node_events_unless_set_explicitly() -> None:
     state = cluster(["n1", "n2", "n3"], [primitive("vip")]).state()
     fail = [NodeEvent(change=NodeChange.FAIL, node=name) for name in ("n1", "n2")]
 
@@ -88,8 +84,7 @@ def test_quorum_follows_the_members_unless_it_is_said() -> None:
     assert (votes_of(one).to_spare, votes_of(state).to_spare) == (0, 1)
 
 
-def test_without_events_nothing_is_imagined() -> None:
-    """Also not quorum: what this node sees counts."""
+def test_no_events_leave_the_state_unchanged() -> None:
     state = cluster(["n1", "n2", "n3"], [primitive("vip")]).state()
     blind = replace(state, has_quorum=False)
 

@@ -1,4 +1,4 @@
-"""Which actions are carried out, and after which others."""
+"""Selecting and ordering the runnable actions."""
 
 from dataclasses import replace
 
@@ -37,8 +37,7 @@ def _no_stop(operation: Operation) -> ExitCode | None:
     return ExitCode.GENERIC_ERROR if operation.operation == "stop" else None
 
 
-def test_points_vanish_and_the_nearest_remain() -> None:
-    """Only real actions are named, and of a chain only its last."""
+def test_pseudo_actions_are_removed_and_only_direct_predecessors_remain() -> None:
     told = cluster(
         ["n1"],
         [group("web", primitive("ip"), primitive("app")), primitive("log")],
@@ -52,8 +51,7 @@ def test_points_vanish_and_the_nearest_remain() -> None:
     ]
 
 
-def test_what_cannot_run_does_not_hold_back_what_only_avoids_it() -> None:
-    """Serialized: never at the same time. Without a first there is no such time."""
+def test_unrunnable_action_does_not_block_a_serialized_one() -> None:
     off = with_meta(primitive("off"), Meta(target_role=Role.STOPPED))
     told = cluster(
         ["n1"],
@@ -64,8 +62,8 @@ def test_what_cannot_run_does_not_hold_back_what_only_avoids_it() -> None:
     assert started(told) == ["start b:0 n1"]
 
 
-def test_a_loop_is_named_and_the_rest_goes_on() -> None:
-    """ORD-81."""
+def test_order_loop_is_reported_and_other_actions_run() -> None:
+    """Rule ORD-81."""
     told = cluster(
         ["n1"],
         [primitive("a"), primitive("b"), primitive("c")],
@@ -78,8 +76,7 @@ def test_a_loop_is_named_and_the_rest_goes_on() -> None:
     assert loops[0].reasons[0].text == "order loop: start of a on n1, start of b on n1"
 
 
-def test_a_start_waits_for_the_fencing_that_ends_what_did_not_stop() -> None:
-    """The node answers, and what has to be the only one still runs there."""
+def test_start_waits_for_fencing_after_a_failed_stop() -> None:
     device = replace(primitive("power"), agent=AgentName("fence", "", "fence_sim"))
     told = cluster(["n1", "n2", "n3"], [device, primitive("vip")]).settle()
     (holder,) = told.places("vip")
@@ -95,8 +92,7 @@ def test_a_start_waits_for_the_fencing_that_ends_what_did_not_stop() -> None:
     assert start.endswith("after 1")
 
 
-def test_nobody_fences_without_quorum() -> None:
-    """Not even if quorum is ignored: only a majority can know who is lost."""
+def test_no_fencing_without_quorum() -> None:
     told = cluster(
         ["n1", "n2"],
         [primitive("vip")],
@@ -111,16 +107,16 @@ def test_nobody_fences_without_quorum() -> None:
     assert [each.verb for each in transition.summary] == [Verb.BLOCKED, Verb.BLOCKED]
 
 
-def test_a_lost_node_stays_in_the_plan() -> None:
-    """FENCE is there until it is OFFLINE, also if nobody waits for it (ACT-85)."""
+def test_lost_node_is_fenced_even_if_no_action_waits() -> None:
+    """Rule ACT-85."""
     told = cluster(["n1", "n2"], [])
     told.members["n2"] = MemberState.LOST
 
     assert lines(plan(told.state())) == ["fence n2"]
 
 
-def test_nothing_unmanaged_keeps_a_node_from_being_fenced() -> None:
-    """The scheduler fences only for what it manages; we want to know (ACT-85)."""
+def test_lost_node_with_only_unmanaged_resources_is_fenced() -> None:
+    """Rule ACT-85."""
     told = cluster(["n1", "n2"], [with_meta(primitive("vip"), Meta(is_managed=False))])
     told.members["n2"] = MemberState.LOST
 

@@ -1,4 +1,4 @@
-"""What has another name now, or another's address, waits until that is free."""
+"""A renamed resource, or one that takes over an address, waits for the old owner."""
 
 from dataclasses import replace
 
@@ -27,7 +27,7 @@ from tests.unit.policy.cluster import (
 
 
 def vip(name: str, ip: str, **others: str) -> Primitive:
-    """Return an address, of which the agent says that it is unique."""
+    """Return an address resource whose agent declares the address unique."""
     return replace(primitive(name, ip=ip, **others), unique=(("ip",),))
 
 
@@ -38,7 +38,7 @@ def running(*resources: Resource, on: str = "n1") -> Cluster:
 
 
 def reconfigure(told: Cluster, *resources: Resource, on: str = "n2") -> Cluster:
-    """Replace all that is configured; it would rather be on `on`."""
+    """Replace the configuration, with a preference for node `on`."""
     told.configuration = replace(
         told.configuration,
         resources=resources,
@@ -50,13 +50,12 @@ def reconfigure(told: Cluster, *resources: Resource, on: str = "n2") -> Cluster:
 
 
 def order_of(told: Cluster) -> list[str]:
-    """Carry everything out; return the starts and stops as they were done."""
+    """Run all plans and return the starts and stops in order."""
     told.settle()
     return [each for each in told.executed if each.split()[0] in ("start", "stop")]
 
 
-def test_a_renamed_address_starts_when_the_old_one_has_stopped() -> None:
-    """Also where the rest of it was changed at once; nothing takes it for its own."""
+def test_renamed_address_starts_after_the_old_one_stopped() -> None:
     told = reconfigure(running(vip("old", "::1")), vip("new", "::1", nic="eth1"))
 
     plan = told.plan()
@@ -70,8 +69,7 @@ def test_a_renamed_address_starts_when_the_old_one_has_stopped() -> None:
     ]
 
 
-def test_addresses_can_be_exchanged() -> None:
-    """Neither starts before the other has let go."""
+def test_swapped_addresses_stop_before_either_starts() -> None:
     told = running(vip("a", "::1"), vip("b", "::2"))
 
     done = order_of(reconfigure(told, vip("a", "::2"), vip("b", "::1"), on="n1"))
@@ -81,8 +79,9 @@ def test_addresses_can_be_exchanged() -> None:
 
 
 @pytest.mark.parametrize("first", ["a", "b"])
-def test_an_address_is_given_to_what_is_ordered_with_it(first: str) -> None:
-    """The scheduler looks for `b` everywhere before it stops `a`: not there."""
+def test_address_moves_to_a_resource_that_is_ordered_with_the_old_owner(
+    first: str,
+) -> None:
     told = reconfigure(running(vip("a", "::1")), vip("a", "::2"), vip("b", "::1"))
     both = order(first, "b" if first == "a" else "a")
     told.configuration = replace(told.configuration, constraints=(both,))
@@ -102,10 +101,9 @@ def test_an_address_is_given_to_what_is_ordered_with_it(first: str) -> None:
         (replace(primitive("new", port="1"), agent=AgentName("lsb", "", "x")), False),
     ],
 )
-def test_without_a_word_of_the_agent_all_must_be_the_same(
+def test_without_unique_parameters_the_whole_definition_is_compared(
     new: Primitive, *, waits: bool
 ) -> None:
-    """Units of systemd have no parameters: the same unit is the same thing."""
     told = reconfigure(running(primitive("old", port="1")), new)
 
     (start,) = (each for each in lines(told.plan()) if each.startswith("start"))
@@ -113,8 +111,7 @@ def test_without_a_word_of_the_agent_all_must_be_the_same(
     assert ("3" in start.partition("after")[2].split()) is waits
 
 
-def test_it_does_not_start_while_the_old_one_cannot_be_stopped() -> None:
-    """Whatever else happens meanwhile."""
+def test_successor_does_not_start_while_the_old_owner_cannot_stop() -> None:
 
     def fault(operation: Operation) -> ExitCode | None:
         return ExitCode.GENERIC_ERROR if operation.operation == "stop" else None
@@ -126,8 +123,7 @@ def test_it_does_not_start_while_the_old_one_cannot_be_stopped() -> None:
     assert told.places("new") == []
 
 
-def test_a_lost_node_holds_back_what_it_may_still_run_under_an_old_name() -> None:
-    """As it would under its own name."""
+def test_renamed_resource_waits_for_the_lost_node() -> None:
     told = running(vip("old", "::1"))
     told.members["n1"] = MemberState.LOST
 
@@ -137,8 +133,7 @@ def test_a_lost_node_holds_back_what_it_may_still_run_under_an_old_name() -> Non
     assert lines(plan)[-1].startswith("start new n2 after 1")
 
 
-def test_an_address_that_is_left_alone_is_not_given_away() -> None:
-    """In maintenance it keeps what it has, and the next plan still knows that."""
+def test_address_in_maintenance_is_not_taken_over() -> None:
     hands_off = Meta(is_managed=False)
     told = running(vip("a", "::1"))
     reconfigure(told, with_meta(vip("a", "::2"), hands_off), vip("b", "::1"))
@@ -152,8 +147,7 @@ def test_an_address_that_is_left_alone_is_not_given_away() -> None:
     assert plan_incrementally(told.state(), planned).transition.actions == ()
 
 
-def test_copies_wait_for_what_is_on_their_own_node() -> None:
-    """They are bound to it; a lost node elsewhere is in nobody's way."""
+def test_clone_instances_wait_only_for_conflicts_on_their_node() -> None:
     told = cluster(["n1", "n2"], [clone("olds", vip("old", "::1"))]).settle()
     told.members["n1"] = MemberState.LOST
 
@@ -166,8 +160,7 @@ def test_copies_wait_for_what_is_on_their_own_node() -> None:
     ]
 
 
-def test_a_probe_does_not_hold_up_the_monitor_that_it_waits_for() -> None:
-    """A copy that was found and demoted is not restarted: its monitor will tell."""
+def test_probe_does_not_block_the_monitor_that_it_waits_for() -> None:
 
     def databases(mark: str) -> Resource:
         copies = clone("dbs", primitive("db", monitor(), mark=mark))

@@ -1,4 +1,4 @@
-"""The live cluster as a CIB: nodes and what they remember."""
+"""Converting nodes, attributes and histories to a CIB."""
 
 from dataclasses import replace
 
@@ -17,7 +17,7 @@ from tests.unit.policy.cluster import Cluster, cluster, hold, primitive
 
 
 def cib_of(told: Cluster) -> Cib:
-    """Return the document for a cluster."""
+    """Return the CIB of a cluster."""
     return to_cib(told.state())
 
 
@@ -41,10 +41,10 @@ def attributes_of(cib: Cib, node: str) -> dict[str, str]:
         pytest.param(MemberState.PENDING, "false", "down", id="never admitted: clean"),
     ],
 )
-def test_a_member_is_where_it_stands(
+def test_member_state_maps_to_node_state(
     state: MemberState, in_ccm: str, expected: str
 ) -> None:
-    """INP-34: a node that is gone is fenced exactly if it is expected to be there."""
+    """Rule INP-34."""
     told = cluster(["n1"], [])
     told.members["n1"] = state
 
@@ -53,8 +53,7 @@ def test_a_member_is_where_it_stands(
     assert (found.get("in_ccm"), found.get("expected")) == (in_ccm, expected)
 
 
-def test_what_never_joined_is_offline() -> None:
-    """A configured node without member holds nothing, and nobody waits for it."""
+def test_node_that_never_joined_is_offline() -> None:
     told = cluster(["n1"], [], settings=[NodeSettings(name=NodeName("n2"))])
 
     assert state_of(cib_of(told), "n2").get("expected") == "down"
@@ -69,18 +68,15 @@ def test_what_never_joined_is_offline() -> None:
         pytest.param(MemberState.PENDING, 0, id="pending has never held anything"),
     ],
 )
-def test_histories_count_as_long_as_they_can_be_true(
-    state: MemberState, remembered: int
-) -> None:
-    """HIS-2: of a node that is proven to be down nothing is active."""
+def test_offline_node_has_no_history(state: MemberState, remembered: int) -> None:
+    """Rule HIS-2."""
     told = cluster(["n1"], [primitive("vip")]).settle()
     told.members["n1"] = state
 
     assert len(state_of(cib_of(told), "n1").resources) == remembered
 
 
-def test_what_nobody_can_stop_is_not_told() -> None:
-    """Without configuration and without memory of its start no agent is known."""
+def test_removed_resource_with_unknown_agent_is_omitted() -> None:
     told = cluster(["n1"], [primitive("vip")])
     told.carry_out(told.plan())
     told.status = replace(
@@ -95,8 +91,8 @@ def test_what_nobody_can_stop_is_not_told() -> None:
     assert state_of(cib_of(told), "n1").resources == ()
 
 
-def test_fail_counts_are_attributes_of_the_node() -> None:
-    """HIS-85: ours do not tell operations apart."""
+def test_fail_counts_become_node_attributes() -> None:
+    """Rule HIS-85."""
     told = cluster(["n1"], [primitive("vip")])
     count = FailCount(
         node=NodeName("n1"),
@@ -114,8 +110,8 @@ def test_fail_counts_are_attributes_of_the_node() -> None:
     }
 
 
-def test_holds_of_nodes_are_attributes() -> None:
-    """INP-25: by an operator or by configuration, it is the same; until it ends."""
+def test_node_holds_become_attributes() -> None:
+    """Rule INP-25."""
     told = cluster(
         ["n1", "n2", "n3"],
         [],
@@ -134,8 +130,8 @@ def test_holds_of_nodes_are_attributes() -> None:
     assert attributes_of(cib, "n3") == {}
 
 
-def test_an_attribute_cannot_undo_a_hold() -> None:
-    """Within a block the first of a name counts (INP-17)."""
+def test_attribute_cannot_override_a_hold() -> None:
+    """Rule INP-17."""
     settings = NodeSettings(
         name=NodeName("n1"), attributes={"standby": "false", "rack": "3"}, standby=True
     )
@@ -147,8 +143,8 @@ def test_an_attribute_cannot_undo_a_hold() -> None:
 
 
 @pytest.mark.parametrize("held", [True, False])
-def test_the_cluster_rests_by_a_hold_or_by_configuration(held: bool) -> None:  # noqa: FBT001  # A case.
-    """INP-45: maintenance of everything is an option."""
+def test_cluster_maintenance_comes_from_a_hold_or_the_configuration(held: bool) -> None:  # noqa: FBT001  # A case.
+    """Rule INP-45."""
     told = cluster(["n1"], [], properties=Properties(maintenance=not held))
     if held:
         told.status = hold(told.status, Hold(kind=HoldKind.MAINTENANCE))
@@ -158,8 +154,7 @@ def test_the_cluster_rests_by_a_hold_or_by_configuration(held: bool) -> None:  #
     assert ("maintenance-mode", "true") in options.pairs
 
 
-def test_the_order_of_histories_does_not_show() -> None:
-    """Equal input gives an equal document, whatever order the log kept."""
+def test_cib_is_independent_of_history_order() -> None:
     told = cluster(["n1", "n2"], [primitive("a"), primitive("b")]).settle()
     turned = dict(reversed(list(told.status.history.items())))
     other = replace(told, status=replace(told.status, history=turned))
@@ -172,8 +167,7 @@ def an_attribute(name: str, value: str | None, kind: AttributeKind) -> NodeAttri
     return NodeAttribute(node=NodeName("n1"), name=name, kind=kind, value=value)
 
 
-def test_attributes_that_were_set_outweigh_what_is_configured() -> None:
-    """Rules read them; what is private nobody is told."""
+def test_set_attributes_override_configured_ones() -> None:
     settings = NodeSettings(
         name=NodeName("n1"), attributes={"rack": "a1", "disk": "ssd"}
     )
@@ -189,8 +183,7 @@ def test_attributes_that_were_set_outweigh_what_is_configured() -> None:
     assert attributes_of(cib_of(told), "n1") == {"rack": "b2", "disk": "ssd"}
 
 
-def test_what_an_agent_found_out_outweighs_what_a_resource_is_said_to_need() -> None:
-    """Who runs a virtual machine knows its size."""
+def test_utilization_set_by_an_agent_overrides_the_configured_one() -> None:
     told = cluster(["n1"], [primitive("vm"), primitive("vm2")])
     need = an_attribute("vm/cpu", "4", AttributeKind.NEED)
     told.status = replace(told.status, attributes=(need,))
@@ -203,8 +196,8 @@ def test_what_an_agent_found_out_outweighs_what_a_resource_is_said_to_need() -> 
     assert second.utilization == ()
 
 
-def test_transient_attributes_stand_in_the_status() -> None:
-    """Promotion scores above all (PLC-110); what was deleted is not there."""
+def test_transient_attributes_are_in_the_status_section() -> None:
+    """Rule PLC-110."""
     told = cluster(["n1"], [])
     told.status = replace(
         told.status,

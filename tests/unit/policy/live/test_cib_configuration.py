@@ -1,4 +1,4 @@
-"""What is wanted, as a CIB says it; where our semantics are not the defaults."""
+"""Converting the configuration to a CIB, including clusterd's own defaults."""
 
 from dataclasses import replace
 
@@ -45,12 +45,12 @@ from tests.unit.policy.cluster import (
 
 
 def cib_of(*resources: Resource, constraints: tuple[Constraint, ...] = ()) -> Cib:
-    """Return the document of two nodes with these resources."""
+    """Return the CIB of two nodes with these resources."""
     return to_cib(cluster(["n1", "n2"], resources, constraints).state())
 
 
 def pairs(blocks: tuple[Block, ...]) -> dict[str, str]:
-    """Return what a list of at most one block says."""
+    """Return the pairs of a list of at most one block."""
     return {k: v for block in blocks for k, v in block.pairs}
 
 
@@ -71,8 +71,8 @@ def ops_of(made: Primitive) -> dict[str, Op]:
     return {op.attributes["name"]: op for op in as_primitive(found).operations}
 
 
-def test_every_meta_attribute_is_written() -> None:
-    """Ours too: so the scheduler's inheritance holds for them (INP-40)."""
+def test_all_meta_attributes_are_written() -> None:
+    """Rule INP-40."""
     meta = Meta(
         target_role=Role.STOPPED,
         is_managed=False,
@@ -105,15 +105,13 @@ def test_every_meta_attribute_is_written() -> None:
     }
 
 
-def test_what_is_not_set_is_not_written() -> None:
-    """A group's or the cluster's value applies then."""
+def test_unset_meta_attribute_is_omitted() -> None:
     (found,) = cib_of(primitive("vip")).resources
 
     assert meta_of(found) == {"requires": "quorum"}
 
 
-def test_parameters_and_agent() -> None:
-    """They are what agents get."""
+def test_parameters_and_agent_are_written() -> None:
     (found,) = cib_of(primitive("vip", ip="10.0.0.1")).resources
     vip = as_primitive(found)
 
@@ -121,8 +119,7 @@ def test_parameters_and_agent() -> None:
     assert pairs(vip.params) == {"ip": "10.0.0.1"}
 
 
-def test_only_what_a_lost_node_may_hold_needs_fencing() -> None:
-    """D10: the rest goes on at once."""
+def test_only_resources_on_a_lost_node_require_fencing() -> None:
     told = cluster(["n1", "n2"], [primitive("vip"), primitive("app")]).settle()
     (lost,) = {each for each in ("n1", "n2") if told.places("vip") == [each]}
     told.members[lost] = MemberState.LOST
@@ -134,8 +131,8 @@ def test_only_what_a_lost_node_may_hold_needs_fencing() -> None:
     assert needs == {"vip": "fencing", "app": "quorum"}
 
 
-def test_a_failed_stop_blocks_unseen() -> None:
-    """HIS-64 without fencing; as an attribute it would never expire (HIS-88)."""
+def test_stop_gets_on_fail_block_as_a_meta_attribute() -> None:
+    """Rules HIS-64, HIS-88."""
     stop = ops_of(primitive("vip"))["stop"]
 
     assert "on-fail" not in stop.attributes
@@ -151,25 +148,25 @@ def test_a_failed_stop_blocks_unseen() -> None:
         pytest.param(OnFail.RESTART, None, {"on-fail": "block"}, id="impossible"),
     ],
 )
-def test_what_a_failed_stop_can_lead_to(
+def test_on_fail_of_a_stop_is_limited_without_fencing(
     wanted: OnFail, written: str | None, implied: dict[str, str]
 ) -> None:
-    """HIS-61: nothing that answers is fenced."""
+    """Rule HIS-61."""
     stop = ops_of(primitive("vip", OperationSpec(name="stop", on_fail=wanted)))["stop"]
 
     assert stop.attributes.get("on-fail") == written
     assert pairs(stop.meta) == implied
 
 
-def test_what_would_fence_stops() -> None:
-    """HIS-62 without fence devices."""
+def test_on_fail_fence_becomes_stop_without_a_device() -> None:
+    """Rule HIS-62."""
     spec = OperationSpec(name="monitor", interval=10.0, on_fail=OnFail.FENCE)
 
     assert ops_of(primitive("vip", spec))["monitor"].attributes["on-fail"] == "stop"
 
 
-def test_an_operation_is_written_in_milliseconds() -> None:
-    """INP-13: a fraction of a second would be skipped."""
+def test_operation_times_are_written_in_milliseconds() -> None:
+    """Rule INP-13."""
     spec = OperationSpec(
         name="monitor",
         interval=0.5,
@@ -193,8 +190,8 @@ def test_an_operation_is_written_in_milliseconds() -> None:
     assert pairs(watch.params) == {"OCF_CHECK_LEVEL": "10"}
 
 
-def test_operations_alike_have_names_of_their_own() -> None:
-    """Two ops with one id would be one (INP-4)."""
+def test_similar_operations_get_distinct_ids() -> None:
+    """Rule INP-4."""
     (found,) = cib_of(primitive("vip", monitor(), monitor())).resources
 
     ids = [op.id for op in as_primitive(found).operations]
@@ -202,16 +199,16 @@ def test_operations_alike_have_names_of_their_own() -> None:
     assert len(set(ids)) == 3
 
 
-def test_a_group_keeps_its_order() -> None:
-    """INP-52."""
+def test_group_keeps_its_member_order() -> None:
+    """Rule INP-52."""
     (found,) = cib_of(group("web", primitive("ip"), primitive("app"))).resources
 
     assert isinstance(found, CibGroup)
     assert [each.id for each in found.members] == ["ip", "app"]
 
 
-def test_a_clone_says_how_its_copies_are() -> None:
-    """INP-52: anonymous, and never more copies than nodes."""
+def test_clone_is_anonymous_and_limited_to_the_node_count() -> None:
+    """Rule INP-52."""
     made = clone("all", primitive("each"), maximum=7, interleave=True, ordered=True)
 
     (found,) = cib_of(made).resources
@@ -224,8 +221,8 @@ def test_a_clone_says_how_its_copies_are() -> None:
     }
 
 
-def test_a_group_inside_stays_ordered() -> None:
-    """A clone's `ordered=false` would be inherited by the group in it (INP-40)."""
+def test_cloned_group_stays_ordered() -> None:
+    """Rule INP-40."""
     (found,) = cib_of(clone("all", group("web", primitive("ip")))).resources
 
     assert "ordered" not in meta_of(found)
@@ -234,10 +231,10 @@ def test_a_group_inside_stays_ordered() -> None:
 @pytest.mark.parametrize(
     ("score", "interleaved"), [(-INFINITY, "false"), (-5, "false"), (INFINITY, "true")]
 )
-def test_clones_that_repel_each_other_are_not_interleaved(
+def test_anti_colocated_clones_are_not_interleaved(
     score: int, interleaved: str
 ) -> None:
-    """PLC-101: matched copy by copy they would change places for ever."""
+    """Rule PLC-101."""
     made = (
         clone("a", primitive("x")),
         clone("b", primitive("y"), interleave=True),
@@ -249,8 +246,8 @@ def test_clones_that_repel_each_other_are_not_interleaved(
     assert meta_of(cib.resources[1])["interleave"] == interleaved
 
 
-def test_a_hold_reaches_the_primitives_in_what_it_names() -> None:
-    """INP-45: their own meta-attribute outweighs what they say themselves."""
+def test_maintenance_hold_applies_to_nested_primitives() -> None:
+    """Rule INP-45."""
     stubborn = with_meta(primitive("app"), Meta(maintenance=False))
     told = cluster(["n1"], [group("web", stubborn), primitive("other")])
     told.status = hold(
@@ -270,8 +267,8 @@ def wished(told: Cluster) -> list[tuple[str | None, str | None, str | None]]:
     return [(each.get("rsc"), each.get("node"), each.get("score")) for each in found]
 
 
-def test_what_operators_wish_is_newest() -> None:
-    """PLC-14: newer locations are applied first."""
+def test_hold_constraints_come_last() -> None:
+    """Rule PLC-14."""
     told = cluster(["n1", "n2"], [primitive("vip")], [location("vip", "n2", 5)])
     vip, n1 = ResourceName("vip"), NodeName("n1")
     told.status = replace(
@@ -294,8 +291,8 @@ def test_what_operators_wish_is_newest() -> None:
     ]
 
 
-def test_letting_nodes_in_is_not_the_business_of_the_scheduler() -> None:
-    """`node.fences` does it before they join; here it would be waited for for ever."""
+def test_unfencing_is_hidden_from_the_scheduler() -> None:
+    """The node unfences members before admission; the scheduler would wait forever."""
     gate = with_meta(primitive("gate"), Meta(extra={"provides": "unfencing"}))
     gate = replace(gate, agent=AgentName("fence", "", "fence_scsi"))
     told = cluster(["n1", "n2"], [gate]).settle()

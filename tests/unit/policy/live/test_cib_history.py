@@ -1,4 +1,4 @@
-"""What nodes remember, entry by entry."""
+"""Converting operation histories to CIB entries."""
 
 from dataclasses import replace
 
@@ -43,7 +43,7 @@ def a_result(
 
 
 def an_order(operation: str, agent: str = "ocf:test:Dummy") -> Operation:
-    """Return an order to n1."""
+    """Return an operation for n1."""
     return Operation(
         operation_id="7",
         node=N1,
@@ -62,7 +62,7 @@ BLANK = NodeHistory(node=N1, instance=NAME)
 def entries(
     history: NodeHistory, primitive: Primitive | None = VIP
 ) -> tuple[HistoryOp, ...]:
-    """Return what a history becomes."""
+    """Return the CIB entries of a history."""
     return history_resource(history, primitive).operations
 
 
@@ -78,8 +78,8 @@ def told(history: NodeHistory) -> list[tuple[str, str, str]]:
     ]
 
 
-def test_entries_are_numbered_from_the_oldest() -> None:
-    """HIS-32: the call-id decides, and no two entries share an id."""
+def test_entries_have_unique_ids_and_ascending_call_ids() -> None:
+    """Rule HIS-32."""
     failed = a_result("start", 1)
     broken = a_result("monitor", 7, interval=10.0)
     history = replace(
@@ -103,8 +103,8 @@ def test_entries_are_numbered_from_the_oldest() -> None:
     assert found[2].get("last-rc-change") == "900"
 
 
-def test_a_failure_is_filed_once_more() -> None:
-    """HIS-45: the copy outlives the operation it came from."""
+def test_failure_gets_a_second_entry() -> None:
+    """Rule HIS-45."""
     broken = a_result("monitor", 7, interval=10.0)
     history = replace(
         BLANK,
@@ -131,48 +131,46 @@ def test_a_failure_is_filed_once_more() -> None:
         pytest.param(Outcome.ERROR, 7, "4", "1", id="nobody looked"),
     ],
 )
-def test_how_an_execution_ended(
+def test_outcome_maps_to_op_status(
     outcome: Outcome, code: int, status: str, written: str
 ) -> None:
-    """HIS-40, HIS-51."""
+    """Rules HIS-40, HIS-51."""
     history = replace(BLANK, last=a_result("start", code, outcome=outcome))
 
     assert told(history) == [("start", status, written)]
 
 
-def test_a_lost_result_leaves_nothing_known() -> None:
-    """Somebody has to look again, whatever was known before."""
+def test_lost_result_clears_the_history() -> None:
     lost = a_result("start", outcome=Outcome.LOST)
     history = replace(BLANK, last=lost, last_start=STARTED, failure=lost)
 
     assert entries(history) == ()
 
 
-def test_a_lost_monitor_begins_anew() -> None:
-    """It is no longer in force as far as anybody knows."""
+def test_lost_monitor_has_no_entry() -> None:
     lost = a_result("monitor", interval=10.0, outcome=Outcome.LOST)
     history = replace(BLANK, last=STARTED, monitors={"monitor-10000": lost})
 
     assert told(history) == [("start", "0", "0")]
 
 
-def test_a_cancelled_operation_says_nothing() -> None:
-    """HIS-40."""
+def test_cancelled_operation_has_no_entry() -> None:
+    """Rule HIS-40."""
     history = replace(BLANK, last=a_result("stop", outcome=Outcome.CANCELLED))
 
     assert entries(history) == ()
 
 
-def test_a_monitor_in_force_counts_as_answered() -> None:
-    """Else it would be ordered again until its first answer (HIS-81)."""
+def test_active_monitor_without_a_result_counts_as_successful() -> None:
+    """Rule HIS-81."""
     waits = a_result("monitor", interval=10.0, outcome=Outcome.PENDING)
     history = replace(BLANK, last=STARTED, monitors={"monitor-10000": waits})
 
     assert told(history)[1] == ("monitor", "0", "0")
 
 
-def test_a_watch_for_absence_in_force_has_seen_none() -> None:
-    """ACT-56: exit code 7 is what it expects."""
+def test_stopped_role_monitor_without_a_result_counts_as_not_running() -> None:
+    """Rule ACT-56."""
     spec = OperationSpec(name="monitor", interval=10.0, role=Role.STOPPED)
     waits = a_result("monitor", interval=10.0, outcome=Outcome.PENDING)
     history = replace(BLANK, last=STOPPED, monitors={"monitor-10000": waits})
@@ -183,15 +181,14 @@ def test_a_watch_for_absence_in_force_has_seen_none() -> None:
     assert watch.get("transition-key") == "0:0:7:clusterd"
 
 
-def test_what_is_under_way_is_pending_and_newest() -> None:
-    """HIS-54."""
+def test_pending_operation_is_the_newest_entry() -> None:
+    """Rule HIS-54."""
     history = replace(BLANK, last=STOPPED, pending=(an_order("start"),))
 
     assert told(history) == [("monitor", "0", "7"), ("start", "-1", "193")]
 
 
-def test_a_probe_under_way_tells_nothing() -> None:
-    """The state is as unknown as before."""
+def test_pending_probe_has_no_entry() -> None:
     history = replace(BLANK, pending=(an_order("monitor"),))
 
     assert entries(history) == ()
@@ -205,8 +202,9 @@ def test_a_probe_under_way_tells_nothing() -> None:
         pytest.param(replace(BLANK, last=STARTED), False, id="known to run"),
     ],
 )
-def test_what_is_about_to_stop_may_run(history: NodeHistory, assumed: bool) -> None:  # noqa: FBT001  # A case.
-    """D10: whatever is about to change may be active."""
+def test_pending_stop_implies_a_start_entry(
+    history: NodeHistory, assumed: bool
+) -> None:  # noqa: FBT001  # A case.
     stopping = replace(history, pending=(an_order("stop"),))
 
     ids = [each.get("id") for each in entries(stopping)]
@@ -223,8 +221,10 @@ def test_what_is_about_to_stop_may_run(history: NodeHistory, assumed: bool) -> N
         pytest.param("another", False, id="another"),
     ],
 )
-def test_digests_match_as_ours_do(digest: str, matches: bool) -> None:  # noqa: FBT001  # A case.
-    """HIS-104: ours decides, told in the scheduler's."""
+def test_digests_match_exactly_when_the_recorded_ones_do(
+    digest: str, matches: bool
+) -> None:  # noqa: FBT001  # A case.
+    """Rule HIS-104."""
     history = replace(BLANK, last=replace(STARTED, digest=digest))
 
     (entry,) = entries(history)
@@ -232,8 +232,8 @@ def test_digests_match_as_ours_do(digest: str, matches: bool) -> None:  # noqa: 
     assert entry.get("op-digest") == (current_digest(VIP, None) if matches else CHANGED)
 
 
-def test_what_is_no_longer_configured_has_the_agent_it_began_with() -> None:
-    """HIS-14: it has to be stopped by somebody."""
+def test_removed_resource_keeps_the_agent_it_started_with() -> None:
+    """Rule HIS-14."""
     history = replace(BLANK, last=STARTED, started=an_order("start", "ocf:test:Old"))
 
     found = history_resource(history, None)
@@ -242,7 +242,6 @@ def test_what_is_no_longer_configured_has_the_agent_it_began_with() -> None:
     assert found.get("type") == "Old"
 
 
-def test_without_memory_there_is_no_agent() -> None:
-    """It is a mistake to ask: nobody could stop it."""
+def test_removed_resource_without_a_recorded_operation_raises() -> None:
     with pytest.raises(ValueError, match="nobody knows the agent of vip"):
         recorded_agent(BLANK)

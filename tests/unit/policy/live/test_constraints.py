@@ -1,4 +1,4 @@
-"""Constraints of every kind, as a CIB says them."""
+"""Converting every kind of constraint to a CIB."""
 
 import pytest
 
@@ -29,7 +29,7 @@ BOTH = (ResourceSet(members=(A, B), sequential=False, role=Role.PROMOTED),)
 
 
 def written(constraint: Constraint) -> CibConstraint:
-    """Return what a constraint becomes."""
+    """Return the CIB form of a constraint."""
     told = cluster(["n1"], [primitive("a"), primitive("b")], [constraint])
     (found,) = to_cib(told.state()).constraints
     return found
@@ -110,25 +110,24 @@ def written(constraint: Constraint) -> CibConstraint:
         ),
     ],
 )
-def test_every_kind_says_what_it_says(
+def test_constraint_has_only_the_attributes_that_are_set(
     constraint: Constraint, kind: str, said: dict[str, str]
 ) -> None:
-    """What is not said is not written: Pacemaker's defaults apply."""
     found = written(constraint)
 
     assert (found.kind, found.id, dict(found.attributes)) == (kind, "c", said)
 
 
-def test_sets_keep_their_members_in_order() -> None:
-    """INP-111."""
+def test_sets_keep_their_member_order() -> None:
+    """Rule INP-111."""
     (found,) = written(SetColocation(name=C, sets=BOTH)).sets
 
     assert found.members == ("a", "b")
     assert (found.get("sequential"), found.get("role")) == ("false", "Promoted")
 
 
-def test_a_rule_carries_score_and_role() -> None:
-    """INP-109: they do not stand beside it."""
+def test_rule_carries_score_and_role() -> None:
+    """Rule INP-109."""
     when = Expression(attribute="rack", operation="eq", value="3")
     ruled = RuledLocation(name=C, resource=A, when=when, score=7, role=Role.PROMOTED)
 

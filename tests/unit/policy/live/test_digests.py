@@ -1,4 +1,4 @@
-"""Our digests in the scheduler's words: equal here is equal there."""
+"""Translating parameter digests for the scheduler."""
 
 from dataclasses import replace
 
@@ -18,12 +18,12 @@ ODD = 'a "quoted" & <tagged>\ttext'
 
 
 def running(made: Primitive) -> Cluster:
-    """Return a cluster in which it runs, and nothing is left to do."""
+    """Return a converged cluster that runs the resource."""
     return cluster(["n1"], [made]).settle()
 
 
 def changed(told: Cluster, made: Primitive) -> list[str]:
-    """Return what is planned once it is configured like this."""
+    """Return the plan after this configuration change."""
     told.configuration = replace(told.configuration, resources=(made,))
     transition = plan(told.state())
     monitors = [
@@ -63,8 +63,8 @@ def changed(told: Cluster, made: Primitive) -> list[str]:
         ),
     ],
 )
-def test_what_did_not_change_goes_on(made: Primitive) -> None:
-    """HIS-104: the digests recorded are the scheduler's own."""
+def test_unchanged_definition_causes_no_action(made: Primitive) -> None:
+    """Rule HIS-104."""
     assert changed(running(made), made) == []
 
 
@@ -91,8 +91,8 @@ def test_what_did_not_change_goes_on(made: Primitive) -> None:
         ),
     ],
 )
-def test_what_changed_begins_anew(
+def test_changed_definition_is_rescheduled(
     before: Primitive, after: Primitive, planned: list[str]
 ) -> None:
-    """HIS-103."""
+    """Rule HIS-103."""
     assert changed(running(before), after) == planned

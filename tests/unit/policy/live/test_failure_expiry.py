@@ -1,4 +1,4 @@
-"""Fail counts to clear, and when to look again."""
+"""Fail count expiry and the recheck time."""
 
 from dataclasses import replace
 
@@ -19,7 +19,7 @@ from tests.unit.policy.cluster import (
 
 
 def failed(name: str = "vip", *, timeout: float | None = 60.0) -> Cluster:
-    """Return a cluster that counts a failure at 1000, and remembers nothing of it."""
+    """Return a cluster with a fail count from time 1000 and no history of it."""
     made = with_meta(primitive("vip"), Meta(failure_timeout=timeout))
     told = cluster(["n1"], [made]).settle()
     count = FailCount(
@@ -29,8 +29,8 @@ def failed(name: str = "vip", *, timeout: float | None = 60.0) -> Cluster:
     return told
 
 
-def test_a_count_expires_the_second_after_its_time() -> None:
-    """HIS-89: until then the plan says when to look again."""
+def test_fail_count_expires_one_second_after_its_timeout() -> None:
+    """Rule HIS-89."""
     told = failed()
 
     assert plan(told.state()).recheck_wall == 1061.0
@@ -38,8 +38,8 @@ def test_a_count_expires_the_second_after_its_time() -> None:
     assert lines(plan(told.state())) == ["forget vip n1"]
 
 
-def test_a_count_without_history_is_forgotten_as_well() -> None:
-    """The scheduler looks for failures in histories only (HIS-45)."""
+def test_fail_count_without_history_expires() -> None:
+    """Rule HIS-45."""
     told = failed()
     told.now_wall = 1061.0
     told.members["n1"] = MemberState.OFFLINE
@@ -47,8 +47,7 @@ def test_a_count_without_history_is_forgotten_as_well() -> None:
     assert lines(plan(told.state())) == ["forget vip n1"]
 
 
-def test_without_timeout_it_stays() -> None:
-    """Failures are forgotten by people then."""
+def test_fail_count_without_timeout_stays() -> None:
     told = failed(timeout=None)
     told.now_wall = 1e9
 
@@ -56,16 +55,15 @@ def test_without_timeout_it_stays() -> None:
     assert plan(told.state()).recheck_wall is None
 
 
-def test_what_is_no_longer_configured_has_no_failures() -> None:
-    """ACT-10: also if nothing else is known of it."""
+def test_fail_count_of_a_removed_resource_is_cleared() -> None:
+    """Rule ACT-10."""
     (forget,) = plan(failed("old").state()).actions
 
     assert forget.instance == "old"
     assert forget.reasons[0].text == "it is no longer configured"
 
 
-def test_a_hold_that_ends_is_a_time_to_look() -> None:
-    """D11: what is over is no reason to look again."""
+def test_hold_expiry_sets_the_recheck_time() -> None:
     told = cluster(["n1"], [primitive("vip")]).settle()
     told.status = hold(
         told.status,

@@ -1,4 +1,4 @@
-"""What waits for a lost node."""
+"""Which resources wait for the release of a lost node."""
 
 from dataclasses import replace
 
@@ -38,8 +38,7 @@ def member(state: ClusterState, *cleared: Release) -> Member:
     return replace(state.members[0], cleared=cleared)
 
 
-def test_what_ran_there_waits() -> None:
-    """D5: it may still run."""
+def test_resource_that_ran_on_the_lost_node_waits() -> None:
     state = state_of(primitive("vip"))
 
     assert awaits_proof(state, VIP, member(state)) is True
@@ -54,8 +53,7 @@ def test_what_ran_there_waits() -> None:
         pytest.param(clone("all", primitive("vip")), id="a copy"),
     ],
 )
-def test_what_may_run_twice_never_waits(resource: Resource) -> None:
-    """Rather two than none; a copy is bound to its node."""
+def test_non_exclusive_resource_never_waits(resource: Resource) -> None:
     state = state_of(resource)
 
     assert awaits_proof(state, VIP, member(state)) is False
@@ -69,16 +67,16 @@ def test_what_may_run_twice_never_waits(resource: Resource) -> None:
         pytest.param([Release.KERNEL, Release.PROCESS], False, id="of its class"),
     ],
 )
-def test_a_node_is_cleared_class_by_class(cleared: list[Release], waits: bool) -> None:  # noqa: FBT001  # A case.
-    """Member.cleared: of these it certainly holds nothing."""
+def test_cleared_release_class_does_not_wait(
+    cleared: list[Release], waits: bool
+) -> None:  # noqa: FBT001  # A case.
     state = state_of(primitive("vip"))
 
     assert awaits_proof(state, VIP, member(state, *cleared)) is waits
 
 
 @pytest.mark.parametrize("gone", [MemberState.ONLINE, MemberState.OFFLINE])
-def test_only_lost_nodes_keep_anybody_waiting(gone: MemberState) -> None:
-    """Who answers is asked; who is down holds nothing."""
+def test_only_lost_nodes_cause_a_wait(gone: MemberState) -> None:
     state = state_of(primitive("vip"), lost=gone)
 
     assert awaits_proof(state, VIP, member(state)) is False
@@ -127,11 +125,10 @@ def a_history(
         pytest.param(a_history("stop", 0, pending="monitor"), True, id="being asked"),
     ],
 )
-def test_only_the_node_itself_can_say_that_it_stopped(
+def test_only_a_stop_or_probe_result_proves_a_resource_stopped(
     history: NodeHistory,
     stopped: bool,  # noqa: FBT001  # A case.
 ) -> None:
-    """Everything else means: perhaps."""
     assert is_surely_stopped(history) is stopped
 
 
@@ -143,8 +140,8 @@ def two_lost() -> Cluster:
     return told
 
 
-def test_a_start_waits_for_no_other_node_than_its_own() -> None:
-    """The scheduler lets it wait for every fencing (ACT-87); we know more."""
+def test_start_waits_only_for_the_node_it_ran_on() -> None:
+    """Rule ACT-87."""
     assert lines(plan(two_lost().state())) == [
         "fence n1",
         "fence n2",
@@ -152,8 +149,7 @@ def test_a_start_waits_for_no_other_node_than_its_own() -> None:
     ]
 
 
-def test_what_was_never_asked_for_keeps_it_waiting() -> None:
-    """It might run there as well."""
+def test_unprobed_resource_waits_for_the_lost_node() -> None:
     told = two_lost()
     kept = {k: h for k, h in told.status.history.items() if h.node != "n2"}
     told.status = replace(told.status, history=kept)

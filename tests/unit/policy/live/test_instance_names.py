@@ -1,4 +1,4 @@
-"""Copies keep their names, whatever the scheduler numbers them."""
+"""Clone instances keep their names when the scheduler renumbers them."""
 
 from dataclasses import replace
 
@@ -10,13 +10,12 @@ from tests.unit.policy.cluster import Cluster, clone, cluster, group, hold, prim
 
 
 def copies(told: Cluster) -> dict[str, str]:
-    """Return which copy runs where."""
+    """Return the instance on each node."""
     placements = plan(told.state()).placements
     return {node: each.instance for each in placements for node in each.current}
 
 
-def test_a_copy_that_runs_keeps_its_name() -> None:
-    """Also when a node before it is gone, so that the scheduler counts anew."""
+def test_running_instance_keeps_its_name() -> None:
     told = cluster(["n1", "n2", "n3"], [clone("all", primitive("each"))]).settle()
     before = copies(told)
 
@@ -25,8 +24,7 @@ def test_a_copy_that_runs_keeps_its_name() -> None:
     assert copies(told) == {node: before[node] for node in ("n2", "n3")}
 
 
-def test_what_is_told_a_copy_has_its_name() -> None:
-    """The node, the log and the plan speak of the same copy."""
+def test_operation_uses_the_stable_instance_name() -> None:
     told = cluster(["n1", "n2"], [clone("all", primitive("each"))]).settle()
     kept = {k: h for k, h in told.status.history.items() if h.node == "n2"}
     told.status = replace(told.status, history=kept)
@@ -40,8 +38,8 @@ def test_what_is_told_a_copy_has_its_name() -> None:
     assert stop.operation.meta["clone"] == "1"
 
 
-def test_no_good_number_is_spent_on_a_lost_node() -> None:
-    """HIS-21: the copy that takes over gets the name, the lost one what is left."""
+def test_online_instances_have_priority_for_numbers() -> None:
+    """Rule HIS-21."""
     told = cluster(
         ["n1", "n2", "n3"], [clone("all", primitive("each"), maximum=2)]
     ).settle()
@@ -52,8 +50,8 @@ def test_no_good_number_is_spent_on_a_lost_node() -> None:
     assert (start.node, start.instance) == ("n3", "each:0")
 
 
-def test_members_of_a_copy_share_its_number() -> None:
-    """INP-39."""
+def test_cloned_group_members_share_the_instance_number() -> None:
+    """Rule INP-39."""
     told = cluster(
         ["n1", "n2"], [clone("all", group("web", primitive("ip"), primitive("app")))]
     ).settle()

@@ -1,4 +1,4 @@
-"""Live migration in the live cluster: sent, taken over, what is left is stopped."""
+"""Live migration: migrate_to, migrate_from, then a stop on the source."""
 
 from dataclasses import replace
 
@@ -15,7 +15,7 @@ VM = ResourceName("vm")
 
 
 def a_machine(*, may: bool = True) -> Cluster:
-    """Return two nodes and a virtual machine that runs on n1 and shall go to n2."""
+    """Return two nodes and a virtual machine that must move from n1 to n2."""
     machine = replace(primitive(VM), meta=Meta(allow_migrate=may))
     found = cluster([N1, N2], [machine]).settle()
     assert found.places(VM) == [N1]
@@ -25,7 +25,7 @@ def a_machine(*, may: bool = True) -> Cluster:
 
 
 def order_of(action: Action) -> Operation:
-    """Return what a node is told."""
+    """Return the operation of an action."""
     assert action.operation is not None
     return action.operation
 
@@ -36,8 +36,8 @@ def do_first(machine: Cluster, transition: Transition) -> None:
     machine.now_wall += 2
 
 
-def test_it_is_sent_taken_over_and_stopped_where_it_was() -> None:
-    """Both agents are told both ends (ACT-61 to ACT-63)."""
+def test_migration_runs_on_both_nodes_and_then_stops_the_source() -> None:
+    """Rules ACT-61, ACT-63."""
     transition = a_machine().plan()
 
     assert lines(transition) == [
@@ -52,16 +52,15 @@ def test_it_is_sent_taken_over_and_stopped_where_it_was() -> None:
     assert [each.verb for each in transition.summary] == [Verb.MIGRATE]
 
 
-def test_what_may_not_migrate_is_moved() -> None:
-    """Stopped here, started there."""
+def test_resource_without_allow_migrate_is_stopped_and_started() -> None:
     assert lines(a_machine(may=False).plan()) == [
         "stop vm n1",
         "start vm n2 after 1",
     ]
 
 
-def test_a_plan_made_halfway_goes_on() -> None:
-    """Sent is sent: it is taken over, not started (HIS-117)."""
+def test_plan_made_halfway_continues_the_migration() -> None:
+    """Rule HIS-117."""
     machine = a_machine()
     do_first(machine, machine.plan())
 
@@ -74,8 +73,7 @@ def test_a_plan_made_halfway_goes_on() -> None:
     assert machine.places(VM) == [N2]
 
 
-def test_a_migration_under_way_is_waited_for() -> None:
-    """Neither half is ordered again (D10)."""
+def test_pending_migration_is_not_dispatched_again() -> None:
     machine = a_machine()
     leaving, arriving, _ = machine.plan().actions
     machine.begin(order_of(leaving))
@@ -88,8 +86,7 @@ def test_a_migration_under_way_is_waited_for() -> None:
     assert machine.plan().actions == ()
 
 
-def test_what_cannot_be_sent_is_started_anew() -> None:
-    """Nobody knows where it runs then: it is stopped wherever it may be."""
+def test_failed_migration_is_recovered_by_a_restart() -> None:
     machine = a_machine()
     machine.fault = lambda order: (
         ExitCode.GENERIC_ERROR if order.operation == "migrate_to" else None
@@ -101,8 +98,7 @@ def test_what_cannot_be_sent_is_started_anew() -> None:
     assert "stop vm n1" in machine.executed
 
 
-def test_a_lost_source_ends_the_migration() -> None:
-    """It may still run there: the other node waits for the proof."""
+def test_lost_source_aborts_the_migration() -> None:
     machine = a_machine()
     machine.members[N1] = MemberState.LOST
 

@@ -1,4 +1,4 @@
-"""Copies that have names in the live cluster: each goes its own way."""
+"""Named clone instances are placed independently."""
 
 from dataclasses import replace
 
@@ -15,7 +15,7 @@ NAMES = ("web-0", "web-1", "web-2")
 
 
 def bundle(*, per_node: int = 2, promotable: bool = False) -> Cluster:
-    """Return three nodes with a copy each."""
+    """Return three nodes with one instance each."""
     web = Clone(
         name=ResourceName("web"),
         child=primitive("httpd", monitor()),
@@ -28,12 +28,11 @@ def bundle(*, per_node: int = 2, promotable: bool = False) -> Cluster:
 
 
 def homes(webs: Cluster) -> dict[str, NodeName]:
-    """Return where each copy runs."""
+    """Return the node of each instance."""
     return {name: node for node, name in webs.running}
 
 
-def test_each_has_its_own_parameters() -> None:
-    """And says which one it is."""
+def test_each_instance_has_its_own_parameters() -> None:
     started = cluster([N1, N2, N3], bundle().configuration.resources).settle()
 
     for name in NAMES:
@@ -47,8 +46,7 @@ def test_each_has_its_own_parameters() -> None:
         assert history.started.meta["clone"] == name[-1]
 
 
-def test_two_may_share_a_node_if_they_are_allowed_to() -> None:
-    """The others stay where they are."""
+def test_instances_share_a_node_if_allowed() -> None:
     webs, strict = bundle(), bundle(per_node=1)
     before, (gone,) = homes(webs), {k for k, v in homes(webs).items() if v == N3}
     for each in (webs, strict):
@@ -64,8 +62,7 @@ def test_two_may_share_a_node_if_they_are_allowed_to() -> None:
     assert len(homes(strict)) == 2
 
 
-def test_one_of_a_lost_node_waits_for_a_proof() -> None:
-    """As an address does that is alone."""
+def test_instance_on_a_lost_node_waits_for_its_release() -> None:
     webs = bundle()
     webs.members[N3] = MemberState.LOST
 
@@ -76,8 +73,7 @@ def test_one_of_a_lost_node_waits_for_a_proof() -> None:
     assert fence.number in start.after
 
 
-def test_a_move_of_one_takes_no_other_along() -> None:
-    """A constraint that names a copy of Pacemaker's means all of them."""
+def test_moving_one_instance_leaves_the_others() -> None:
     webs = bundle()
     before = homes(webs)
     target = next(each for each in (N1, N2, N3) if each != before["web-1"])
@@ -87,8 +83,7 @@ def test_a_move_of_one_takes_no_other_along() -> None:
     assert homes(webs.settle()) == {**before, "web-1": target}
 
 
-def test_a_ban_of_what_they_have_in_common_is_one_of_all() -> None:
-    """People know it by the name it has in the configuration."""
+def test_ban_of_the_template_applies_to_all_instances() -> None:
     webs = bundle()
     hold = Hold(kind=HoldKind.BAN, node=N1, resource=ResourceName("httpd"))
     webs.status = replace(webs.status, holds=(hold,))
@@ -96,8 +91,7 @@ def test_a_ban_of_what_they_have_in_common_is_one_of_all() -> None:
     assert set(homes(webs.settle()).values()) == {N2, N3}
 
 
-def test_the_best_is_promoted_by_its_own_score() -> None:
-    """Two on a node have a score each."""
+def test_instance_is_promoted_by_its_own_score() -> None:
     webs = bundle(promotable=True)
     rated = NodeAttribute(
         node=homes(webs)["web-1"],
@@ -110,8 +104,7 @@ def test_the_best_is_promoted_by_its_own_score() -> None:
     assert webs.settle().promoted == {(homes(webs)["web-1"], "web-1")}
 
 
-def test_a_score_of_whoever_is_there_is_that_of_the_copy_there() -> None:
-    """Agents rate other nodes, and do not know which copy those have."""
+def test_shared_promotion_score_applies_to_the_instance_on_the_node() -> None:
     webs = bundle(per_node=1, promotable=True)
     before = homes(webs)
     rated = NodeAttribute(
@@ -126,8 +119,7 @@ def test_a_score_of_whoever_is_there_is_that_of_the_copy_there() -> None:
     assert homes(webs) == before
 
 
-def test_what_was_a_copy_before_they_had_names_is_gone_first() -> None:
-    """A folder or a port may still be in use, and an only copy is to be the only."""
+def test_anonymous_instance_stops_before_named_ones_start() -> None:
     named = bundle().configuration.resources[0]
     assert isinstance(named, Clone)
     alike = replace(named, copies=(), maximum=1)

@@ -1,4 +1,4 @@
-"""What is under way is a fact: nobody orders it again, what needs it waits (D10)."""
+"""Pending operations are not dispatched again, and their dependents wait."""
 
 from dataclasses import replace
 
@@ -23,7 +23,7 @@ from tests.unit.policy.cluster import (
 
 
 def tell(told: Cluster, task: str, name: str, node: str) -> None:
-    """Let a node be told something it has not answered yet."""
+    """Add a pending operation to a node."""
     told.begin(
         Operation(
             operation_id=f"{task}-{name}-{node}",
@@ -37,7 +37,7 @@ def tell(told: Cluster, task: str, name: str, node: str) -> None:
 
 
 def a_fresh_pair() -> Cluster:
-    """Return an app that wants to follow a database; both known to be stopped."""
+    """Return an app ordered after a database, both probed and stopped."""
     told = cluster(
         ["n1"], [primitive("db", monitor()), primitive("app")], [order("db", "app")]
     )
@@ -46,8 +46,7 @@ def a_fresh_pair() -> Cluster:
     return told
 
 
-def test_what_follows_a_start_under_way_waits() -> None:
-    """Its monitor, and what depends on it."""
+def test_successors_wait_for_a_pending_start() -> None:
     told = a_fresh_pair()
     tell(told, "start", "db", "n1")
 
@@ -58,8 +57,7 @@ def test_what_follows_a_start_under_way_waits() -> None:
     assert app.reasons[0].text == "waits: start of db on n1 is under way"
 
 
-def test_a_preference_also_waits_for_a_start_under_way() -> None:
-    """An optional order orders what happens anyway, and this happens."""
+def test_optional_order_waits_for_a_pending_start() -> None:
     told = a_fresh_pair()
     told.configuration = replace(
         told.configuration, constraints=(order("db", "app", OrderKind.OPTIONAL),)
@@ -69,8 +67,7 @@ def test_a_preference_also_waits_for_a_start_under_way() -> None:
     assert lines(plan(told.state())) == []
 
 
-def test_what_follows_a_group_waits_for_its_member_under_way() -> None:
-    """The group as a whole is not there before its last member."""
+def test_successor_of_a_group_waits_for_a_pending_member() -> None:
     told = cluster(
         ["n1"],
         [group("web", primitive("ip"), primitive("db")), primitive("app")],
@@ -83,8 +80,7 @@ def test_what_follows_a_group_waits_for_its_member_under_way() -> None:
     assert "start app" not in " ".join(lines(plan(told.state())))
 
 
-def test_nothing_starts_on_what_is_being_stopped() -> None:
-    """The scheduler sees it run, and would start what depends on it at once."""
+def test_dependent_does_not_start_during_a_pending_stop() -> None:
     told = a_fresh_pair()
     for action in told.plan().actions:
         if action.instance == "db":
@@ -94,16 +90,14 @@ def test_nothing_starts_on_what_is_being_stopped() -> None:
     assert lines(plan(told.state())) == []
 
 
-def test_a_monitor_does_not_begin_while_its_resource_stops() -> None:
-    """A node carries out one operation of a resource at a time."""
+def test_monitor_is_not_started_during_a_pending_stop() -> None:
     told = cluster(["n1"], [primitive("db", monitor())]).settle()
     tell(told, "stop", "db", "n1")
 
     assert lines(plan(told.state())) == []
 
 
-def test_a_second_change_waits_for_the_first() -> None:
-    """The stop of what is starting has to wait, and so has the start elsewhere."""
+def test_second_change_waits_for_the_pending_one() -> None:
     told = cluster(["n1", "n2"], [primitive("db")])
     for action in told.plan().actions[:2]:
         told.do(action)
@@ -113,8 +107,8 @@ def test_a_second_change_waits_for_the_first() -> None:
     assert lines(plan(told.state())) == []
 
 
-def test_no_start_before_a_probe_under_way_answers() -> None:
-    """ACT-43: it might run there."""
+def test_start_waits_for_a_pending_probe() -> None:
+    """Rule ACT-43."""
     told = cluster(["n1", "n2"], [primitive("db")])
     first, second = told.plan().actions[:2]
     told.do(first)
@@ -138,8 +132,7 @@ def proxies() -> Cluster:
     )
 
 
-def test_nobody_waits_for_a_slow_copy_elsewhere() -> None:
-    """D10: where a proxy runs the address may go."""
+def test_pending_clone_instance_on_another_node_does_not_block() -> None:
     told = proxies().settle()
     tell(told, "stop", "proxy:2", "n3")
     (where,) = told.places("vip")
@@ -150,8 +143,7 @@ def test_nobody_waits_for_a_slow_copy_elsewhere() -> None:
     assert len(started) == 1
 
 
-def test_the_address_waits_for_the_proxy_on_its_own_node() -> None:
-    """There it is needed."""
+def test_address_waits_for_the_pending_proxy_on_its_node() -> None:
     told = proxies()
     for action in told.plan().actions:
         if action.kind is ActionKind.PROBE:
@@ -162,8 +154,7 @@ def test_the_address_waits_for_the_proxy_on_its_own_node() -> None:
     assert lines(plan(told.state())) == []
 
 
-def test_operations_of_lost_nodes_are_not_awaited() -> None:
-    """Nobody will answer: it may be active, and the proof is awaited instead."""
+def test_pending_operations_of_a_lost_node_are_not_awaited() -> None:
     told = cluster(["n1", "n2"], [primitive("db")])
     for action in told.plan().actions[:2]:
         told.do(action)
@@ -173,8 +164,8 @@ def test_operations_of_lost_nodes_are_not_awaited() -> None:
     assert lines(plan(told.state())) == ["fence n1", "start db n2 after 1"]
 
 
-def test_what_is_held_in_maintenance_is_left_alone_while_it_starts() -> None:
-    """INP-45 outweighs what was ordered before."""
+def test_starting_resource_in_maintenance_is_left_alone() -> None:
+    """Rule INP-45."""
     told = a_fresh_pair()
     tell(told, "start", "db", "n1")
     told.status = hold(

@@ -1,4 +1,4 @@
-"""While copies start, or change their roles: who waits for whom (D10)."""
+"""What waits while clone instances start or change their roles."""
 
 from dataclasses import replace
 
@@ -17,7 +17,7 @@ from tests.unit.policy.live.test_promotion import (
 
 
 def half_started(*, notify: bool) -> Cluster:
-    """Return copies of which one runs, the best; the others are starting."""
+    """Return a clone whose best instance runs while the others are starting."""
     dbs = a_database(notify=notify)
     for probe in chosen(dbs.plan(), ActionKind.PROBE):
         dbs.do(probe)
@@ -30,15 +30,13 @@ def half_started(*, notify: bool) -> Cluster:
     return rate(dbs, n2=10)
 
 
-def test_nobody_waits_with_a_promotion_for_a_slow_copy() -> None:
-    """Where copies know nothing of each other."""
+def test_promotion_does_not_wait_for_a_slow_start_without_notify() -> None:
     (promote,) = chosen(half_started(notify=False).plan(), ActionKind.PROMOTE)
 
     assert promote.node == N2
 
 
-def test_a_copy_that_starts_would_miss_the_promotion_of_another() -> None:
-    """So it waits; and no monitor looks for a promoted copy that is none yet."""
+def test_promotion_waits_for_a_starting_instance_with_notify() -> None:
     transition = half_started(notify=True).plan()
 
     assert chosen(transition, ActionKind.PROMOTE) == []
@@ -46,14 +44,13 @@ def test_a_copy_that_starts_would_miss_the_promotion_of_another() -> None:
 
 
 def begin(dbs: Cluster, kind: ActionKind) -> None:
-    """Let the only action of this kind be under way."""
+    """Make the only action of this kind pending."""
     (action,) = chosen(dbs.plan(), kind)
     assert action.operation is not None
     dbs.begin(action.operation)
 
 
-def test_nobody_is_promoted_before_the_other_is_demoted() -> None:
-    """Whoever plans in between must not take the demotion for done."""
+def test_promotion_waits_for_a_pending_demotion() -> None:
     dbs = rate(a_database().settle(), n1=10, n2=5).settle()
     rate(dbs, n1=5, n2=10)
     begin(dbs, ActionKind.DEMOTE)
@@ -62,7 +59,7 @@ def test_nobody_is_promoted_before_the_other_is_demoted() -> None:
 
 
 def with_address(dbs: Cluster) -> Cluster:
-    """Add an address that is to be where a copy is promoted."""
+    """Add an address that is colocated with the promoted role."""
     follows: Order = replace(order("dbs", "vip"), first_action="promote")
     beside: Colocation = replace(together("vip", "dbs"), with_role=Role.PROMOTED)
     configuration = dbs.configuration
@@ -74,8 +71,7 @@ def with_address(dbs: Cluster) -> Cluster:
     return dbs
 
 
-def test_an_address_waits_for_the_promotion_that_waits_for_news() -> None:
-    """It is started on what is a replica otherwise, and again after the promotion."""
+def test_address_waits_for_a_promotion_delayed_by_notifications() -> None:
     dbs = with_address(a_database(notify=True)).settle()
     rate(dbs, n1=10)
     told = [e for e in chosen(dbs.plan(), ActionKind.NOTIFY) if e.node == N2]
@@ -85,16 +81,14 @@ def test_an_address_waits_for_the_promotion_that_waits_for_news() -> None:
     assert chosen(dbs.plan(), ActionKind.START) == []
 
 
-def test_an_address_waits_for_a_promotion_under_way() -> None:
-    """The copy there runs, but takes no writes yet."""
+def test_address_waits_for_a_pending_promotion() -> None:
     dbs = rate(with_address(a_database()).settle(), n1=10)
     begin(dbs, ActionKind.PROMOTE)
 
     assert chosen(dbs.plan(), ActionKind.START) == []
 
 
-def test_an_address_may_go_to_a_copy_that_is_promoted_already() -> None:
-    """Of several that take writes a slow one holds nobody up."""
+def test_address_may_start_beside_an_already_promoted_instance() -> None:
     dbs = a_database()
     (clone,) = dbs.configuration.resources
     assert isinstance(clone, Clone)

@@ -1,4 +1,4 @@
-"""Promotable clones in the live cluster: scores, roles, and what copies are told."""
+"""Promotable clones in the live cluster: scores, roles and notifications."""
 
 from dataclasses import replace
 
@@ -28,7 +28,7 @@ def a_database(*, notify: bool = False) -> Cluster:
 
 
 def rate(dbs: Cluster, **scores: int) -> Cluster:
-    """Say how good each node would be, as the agents do."""
+    """Set the promotion score of each node."""
     attributes = tuple(
         NodeAttribute(
             node=NodeName(node),
@@ -48,21 +48,21 @@ def chosen(transition: Transition, kind: ActionKind) -> list[Action]:
 
 
 def meta_of(action: Action) -> dict[str, str]:
-    """Return what the agent is told in CRM_meta_*."""
+    """Return an operation's CRM_meta_* values."""
     assert action.operation is not None
     return dict(action.operation.meta)
 
 
-def test_without_a_score_nobody_is_promoted() -> None:
-    """An agent that says nothing may know that its data are old (PLC-118)."""
+def test_no_promotion_without_a_score() -> None:
+    """Rule PLC-118."""
     dbs = a_database().settle()
 
     assert dbs.places(DB) == [N1, N2, N3]
     assert dbs.promoted == set()
 
 
-def test_the_best_score_is_promoted() -> None:
-    """The attribute master-NAME of the node, as agents write it (PLC-110)."""
+def test_instance_with_the_highest_score_is_promoted() -> None:
+    """Rule PLC-110."""
     dbs = rate(a_database().settle(), n1=5, n2=10, n3=5)
 
     (promote,) = chosen(dbs.plan(), ActionKind.PROMOTE)
@@ -72,8 +72,7 @@ def test_the_best_score_is_promoted() -> None:
     assert dbs.promoted == {(N2, DB)}
 
 
-def test_a_better_score_moves_the_promotion() -> None:
-    """First demoted there, then promoted here: never two at once."""
+def test_higher_score_elsewhere_demotes_and_then_promotes() -> None:
     dbs = rate(a_database().settle(), n1=10, n2=5).settle()
     rate(dbs, n1=5, n2=10)
 
@@ -89,8 +88,7 @@ def test_a_better_score_moves_the_promotion() -> None:
     assert dbs.promoted == {(N2, DB)}
 
 
-def test_the_monitor_of_a_promoted_copy_expects_a_promoted_one() -> None:
-    """Exit code 8: anything else is a failure."""
+def test_promoted_monitor_expects_exit_code_8() -> None:
     dbs = rate(a_database().settle(), n1=10)
 
     monitors = chosen(dbs.plan(), ActionKind.MONITOR)
@@ -103,8 +101,7 @@ def test_the_monitor_of_a_promoted_copy_expects_a_promoted_one() -> None:
     assert (N1, 10.0, 8) in watched
 
 
-def test_a_promoted_copy_stays_promoted_while_its_monitor_has_not_answered() -> None:
-    """What was ordered counts as answered: as promoted, not as merely started."""
+def test_instance_stays_promoted_before_its_first_monitor_result() -> None:
     dbs = rate(a_database().settle(), n1=10)
     for action in dbs.plan().actions:
         assert action.operation is not None
@@ -116,8 +113,7 @@ def test_a_promoted_copy_stays_promoted_while_its_monitor_has_not_answered() -> 
     assert dbs.plan().actions == ()
 
 
-def test_a_promotion_under_way_is_not_ordered_again() -> None:
-    """It is a fact (D10)."""
+def test_pending_promotion_is_not_dispatched_again() -> None:
     dbs = rate(a_database().settle(), n1=10)
     (promote,) = chosen(dbs.plan(), ActionKind.PROMOTE)
     assert promote.operation is not None
@@ -126,8 +122,7 @@ def test_a_promotion_under_way_is_not_ordered_again() -> None:
     assert chosen(dbs.plan(), ActionKind.PROMOTE) == []
 
 
-def test_a_lost_promoted_copy_is_replaced_when_it_is_certainly_gone() -> None:
-    """Two promoted databases at once are two histories of the data."""
+def test_lost_promoted_instance_is_replaced_after_its_release() -> None:
     dbs = rate(a_database().settle(), n1=10, n2=5).settle()
     dbs.members[N1] = MemberState.LOST
     rate(dbs, n2=5)
@@ -149,8 +144,7 @@ def _before(transition: Transition, action: Action) -> set[int]:
     return found
 
 
-def test_a_copy_is_told_how_many_may_be_promoted() -> None:
-    """Also under the names that old agents read."""
+def test_promotion_limits_are_passed_to_the_agent() -> None:
     dbs = a_database()
 
     (start, *_) = chosen(dbs.plan(), ActionKind.START)
@@ -161,8 +155,7 @@ def test_a_copy_is_told_how_many_may_be_promoted() -> None:
     assert told["clone_max"] == "3"
 
 
-def test_a_promotable_copy_needs_a_lease() -> None:
-    """A node that is cut off must stop being promoted by itself."""
+def test_promotable_instance_needs_a_lease() -> None:
     dbs = a_database()
 
     (start, *_) = chosen(dbs.plan(), ActionKind.START)
@@ -171,8 +164,8 @@ def test_a_promotable_copy_needs_a_lease() -> None:
     assert (start.operation.exclusive, start.operation.release) == (True, "process")
 
 
-def test_copies_are_told_before_and_after_a_promotion() -> None:
-    """All that are active hear of it; the promotion waits for them (ACT-100)."""
+def test_instances_are_notified_before_and_after_a_promotion() -> None:
+    """Rule ACT-100."""
     dbs = rate(a_database(notify=True).settle(), n1=10)
 
     transition = dbs.plan()
@@ -187,8 +180,7 @@ def test_copies_are_told_before_and_after_a_promotion() -> None:
     assert all(promote.number in _before(transition, each) for each in after)
 
 
-def test_a_promotion_waits_until_every_copy_has_heard_of_it() -> None:
-    """Also in a plan made meanwhile; and nobody hears of it as done before it is."""
+def test_promotion_waits_for_all_pre_notifications() -> None:
     dbs = rate(a_database(notify=True).settle(), n1=10)
     slow = next(e for e in chosen(dbs.plan(), ActionKind.NOTIFY) if e.node == N2)
     assert slow.operation is not None
@@ -201,8 +193,8 @@ def test_a_promotion_waits_until_every_copy_has_heard_of_it() -> None:
     assert {meta_of(each)["notify_type"] for each in told} == {"pre"}
 
 
-def test_a_notification_says_who_is_what() -> None:
-    """Lists of names and nodes side by side; an empty one is one blank (ACT-105)."""
+def test_notification_lists_instances_and_nodes() -> None:
+    """Rule ACT-105."""
     dbs = rate(a_database(notify=True).settle(), n1=10)
 
     told = meta_of(chosen(dbs.plan(), ActionKind.NOTIFY)[0])
@@ -217,8 +209,7 @@ def test_a_notification_says_who_is_what() -> None:
     assert told["notify_all_uname"] == "n1 n2 n3"
 
 
-def test_the_lists_come_with_the_promotion_itself() -> None:
-    """There without type and operation."""
+def test_promote_operation_gets_the_notification_lists() -> None:
     dbs = rate(a_database(notify=True).settle(), n1=10)
 
     (promote,) = chosen(dbs.plan(), ActionKind.PROMOTE)
@@ -228,8 +219,7 @@ def test_the_lists_come_with_the_promotion_itself() -> None:
     assert "notify_type" not in told
 
 
-def test_nobody_is_told_anything_unless_it_was_asked_for() -> None:
-    """Most agents have no such action."""
+def test_no_notifications_unless_enabled() -> None:
     dbs = rate(a_database().settle(), n1=10)
 
     transition = dbs.plan()
@@ -237,8 +227,7 @@ def test_nobody_is_told_anything_unless_it_was_asked_for() -> None:
     assert chosen(transition, ActionKind.NOTIFY) == []
 
 
-def test_a_promotion_is_told_with_its_score() -> None:
-    """And a start with its own reason: nobody is promoted yet."""
+def test_promotion_reason_includes_the_score() -> None:
     dbs = a_database()
     (starting, *_) = dbs.plan().summary
     rate(dbs.settle(), n1=10)
@@ -250,8 +239,7 @@ def test_a_promotion_is_told_with_its_score() -> None:
     assert promoting.reasons[0].text == "its promotion score is the best (10)"
 
 
-def test_a_demotion_says_what_is_better() -> None:
-    """A person asks why a database moved."""
+def test_demotion_reason_mentions_the_higher_score() -> None:
     dbs = rate(a_database().settle(), n1=10, n2=5).settle()
     rate(dbs, n1=5, n2=10)
 

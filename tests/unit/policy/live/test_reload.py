@@ -1,4 +1,4 @@
-"""New parameters without a restart, where the agent can take them over."""
+"""Reloading changed parameters without a restart."""
 
 import pytest
 
@@ -41,7 +41,7 @@ def _change(port: int, limit: int) -> Configure:
 
 
 def _configure(door: FakeBackend, port: int, limit: int) -> list[str]:
-    """Put parameters in force; return what was done to which resource."""
+    """Change the parameters and return the resulting actions."""
     before = door.replicated.index
     door.commit(_change(port, limit))
     door.settle()
@@ -57,15 +57,13 @@ def door() -> FakeBackend:
     return door
 
 
-def test_what_the_agent_takes_over_restarts_nothing(door: FakeBackend) -> None:
-    """Neither the resource nor what depends on it; and it is done once."""
+def test_reloadable_change_restarts_nothing(door: FakeBackend) -> None:
     assert _configure(door, port=80, limit=2) == ["proxy reloaded"]
     assert _configure(door, port=80, limit=2) == []
     assert _configure(door, port=80, limit=1) == ["proxy reloaded"]
 
 
-def test_the_plan_says_that_it_is_only_reloaded(door: FakeBackend) -> None:
-    """Nobody waits for the night to raise a limit."""
+def test_summary_shows_a_reload(door: FakeBackend) -> None:
     door.commit(_change(port=80, limit=2))
     view = door.replicated.view(has_quorum=True, now_wall=door.wall)
 
@@ -74,16 +72,14 @@ def test_the_plan_says_that_it_is_only_reloaded(door: FakeBackend) -> None:
     assert told == "reload proxy on n1: its definition changed"
 
 
-def test_another_parameter_means_a_restart(door: FakeBackend) -> None:
-    """Also together with one that could be taken over."""
+def test_non_reloadable_change_causes_a_restart(door: FakeBackend) -> None:
     done = ["vip stopped", "proxy stopped", "proxy started", "vip started"]
 
     assert _configure(door, port=81, limit=2) == done
     assert _configure(door, port=81, limit=3) == ["proxy reloaded"]
 
 
-def test_a_failed_reload_is_recovered_from(door: FakeBackend) -> None:
-    """Whatever state it left behind: a restart brings the new parameters."""
+def test_failed_reload_is_recovered_by_a_restart(door: FakeBackend) -> None:
     door.failing.add(("n1", "proxy", "reload-agent"))
 
     done = _configure(door, port=80, limit=2)
@@ -93,8 +89,7 @@ def test_a_failed_reload_is_recovered_from(door: FakeBackend) -> None:
     assert _configure(door, port=80, limit=2) == []
 
 
-def test_a_reload_that_is_asked_for_is_done_once(door: FakeBackend) -> None:
-    """Another file than yesterday, the same parameters: only a person knows."""
+def test_requested_reload_runs_once(door: FakeBackend) -> None:
     before = door.replicated.index
     request = Request(verb="reload", args={"resource": "proxy"}, author="alice")
     for command in METHODS["reload"].build(request, door.state(), door.wall).commands:

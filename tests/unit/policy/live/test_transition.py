@@ -1,4 +1,4 @@
-"""The transition as a whole."""
+"""Numbering, reasons and placements of a whole transition."""
 
 from dataclasses import replace
 
@@ -43,16 +43,14 @@ def busy() -> Cluster:
     return told
 
 
-def test_actions_are_numbered_from_one() -> None:
-    """And name only what stands before them."""
+def test_actions_are_numbered_from_one_in_dependency_order() -> None:
     actions = plan(busy().state()).actions
 
     assert [each.number for each in actions] == list(range(1, len(actions) + 1))
     assert all(n < each.number for each in actions for n in each.after)
 
 
-def test_every_action_says_why() -> None:
-    """An action without a reason is one nobody can check."""
+def test_every_action_has_a_reason() -> None:
     told = cluster(["n1", "n2"], [primitive("a", monitor())])
 
     actions = [*plan(told.state()).actions, *plan(busy().state()).actions]
@@ -60,8 +58,7 @@ def test_every_action_says_why() -> None:
     assert [each for each in actions if not each.reasons] == []
 
 
-def test_only_fencing_and_forgetting_need_no_operation() -> None:
-    """Everything else is told to a node."""
+def test_only_fence_and_forget_have_no_operation() -> None:
     actions = plan(busy().state()).actions
 
     kinds = {each.kind for each in actions if each.operation is None}
@@ -69,8 +66,7 @@ def test_only_fencing_and_forgetting_need_no_operation() -> None:
     assert kinds == {ActionKind.FENCE}
 
 
-def test_what_is_no_longer_configured_is_stopped_as_it_was_started() -> None:
-    """NodeHistory.started: its agent and parameters are known from nowhere else."""
+def test_removed_resource_is_stopped_with_its_start_parameters() -> None:
     told = cluster(["n1"], [primitive("old", ip="1")]).settle()
     (key,) = told.status.history
     history = replace(told.status.history[key], started=STARTED)
@@ -89,7 +85,7 @@ def test_what_is_no_longer_configured_is_stopped_as_it_was_started() -> None:
 
 
 def in_question(*, is_configured: bool) -> Cluster:
-    """Return a cluster that only knows how `old` was started on its node, once."""
+    """Return a cluster whose only record of `old` is its start operation."""
     told = cluster(["n1"], [primitive("old")]).settle()
     (key,) = told.status.history
     known = NodeHistory(node=STARTED.node, instance=STARTED.instance, started=STARTED)
@@ -99,16 +95,14 @@ def in_question(*, is_configured: bool) -> Cluster:
     return told
 
 
-def test_what_may_run_on_is_looked_for() -> None:
-    """A probe knows more than what was true before the node was lost."""
+def test_possibly_running_resource_is_probed() -> None:
     (probe, *_) = plan(in_question(is_configured=True).state()).actions
 
     assert probe.operation is not None
     assert (probe.operation.operation, probe.operation.expected) == ("monitor", 7)
 
 
-def test_what_may_run_on_and_is_no_longer_configured_is_stopped() -> None:
-    """There is no probe of it, so it would run on for ever."""
+def test_possibly_running_removed_resource_is_stopped() -> None:
     (stop,) = plan(in_question(is_configured=False).state()).actions
 
     assert stop.operation is not None
@@ -116,7 +110,7 @@ def test_what_may_run_on_and_is_no_longer_configured_is_stopped() -> None:
 
 
 def placed(transition: Transition, name: str) -> dict[str, tuple[int, str]]:
-    """Return the score of each node, and what came last of it, in words."""
+    """Return each node's score with the text of its last component."""
     (found,) = (each for each in transition.placements if each.instance == name)
     return {
         each.node: (each.total, each.parts[0].what if each.parts else "")
@@ -124,8 +118,7 @@ def placed(transition: Transition, name: str) -> dict[str, tuple[int, str]]:
     }
 
 
-def test_a_placement_tells_the_score_of_every_node() -> None:
-    """First what keeps a node from running anything."""
+def test_placement_has_a_score_for_every_node() -> None:
     told = cluster(
         ["n1", "n2"],
         [primitive("a"), primitive("b")],
@@ -139,8 +132,7 @@ def test_a_placement_tells_the_score_of_every_node() -> None:
     assert scores["n2"] == (-1_000_000, "lost")
 
 
-def test_what_runs_nowhere_says_what_is_in_the_way() -> None:
-    """The first blocking check first."""
+def test_unplaced_resource_lists_the_blocking_check_first() -> None:
     told = cluster(["n1"], [primitive("a")])
     told.fault = lambda op: ExitCode.NOT_CONFIGURED if op.operation == "start" else None
     told.settle()
@@ -153,8 +145,7 @@ def test_what_runs_nowhere_says_what_is_in_the_way() -> None:
     )
 
 
-def test_a_blocked_resource_is_told_though_nothing_is_done() -> None:
-    """Somebody has to look at it."""
+def test_blocked_resource_appears_in_the_summary() -> None:
     told = cluster(["n1", "n2"], [primitive("a")]).settle()
     told.fault = lambda op: ExitCode.GENERIC_ERROR if op.operation == "stop" else None
     told.configuration = replace(told.configuration, resources=(primitive("a", x="2"),))
@@ -168,8 +159,7 @@ def test_a_blocked_resource_is_told_though_nothing_is_done() -> None:
     assert blocked.reasons[0].text == "stop failed on n1: exit 1 (generic error)"
 
 
-def test_what_nobody_here_can_do_is_a_mistake() -> None:
-    """It must not be left out in silence."""
+def test_unsupported_action_raises() -> None:
     told = cluster(["n1"], [primitive("a")])
     state = told.state()
     decision = decide(to_cib(state), state.now_wall)

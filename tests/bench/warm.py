@@ -33,7 +33,7 @@ def main(arguments: list[str]) -> None:
             cib = read_cib(Path(path).read_bytes())
             whole = min(_timed(lambda: decide(cib, NOW)) for _ in range(ROUNDS))
             changed = _changed(cib)
-            memory = decide_incrementally(cib, NOW, None).memory
+            memory = decide_incrementally(cib, NOW, None).cache
             part = _timed(lambda: _again(changed, memory)) / MANY
             sys.stdout.write(f"{whole:.4f} {part:.4f}\n")
         case _:

@@ -23,7 +23,7 @@ def test_memory_of_another_case_does_not_leak(
     if directory is None:
         pytest.skip("no --corpus given")
     cases = unpacked(directory, tmp_path_factory.mktemp("corpus"))
-    memory: DecisionCache | None = None
+    cache: DecisionCache | None = None
     different: list[str] = []
 
     for path in sorted((cases / "expected").glob("*.json")):
@@ -32,9 +32,9 @@ def test_memory_of_another_case_does_not_leak(
         now = case_time(args, cib.get("execution-date"))
         whole = outcome(decide(cib, now, trail=False))
         for _ in range(2):
-            again = decide_incrementally(cib, now, memory, trail=False)
-            memory = again.memory
-            if outcome(again.decision) != whole:
+            result = decide_incrementally(cib, now, cache, trail=False)
+            cache = result.cache
+            if outcome(result.decision) != whole:
                 different.append(path.stem)
 
     assert not different

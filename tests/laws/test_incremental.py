@@ -50,16 +50,16 @@ def test_deciding_again_is_deciding(seed: int) -> None:
     """Actions, their order, words and recheck, after each of many small changes."""
     rng = Random(seed)  # noqa: S311  # Reproducible on purpose.
     cib, now = _settled(rng), NOW
-    memory = decide_incrementally(cib, now, None, trail=False).memory
+    cache = decide_incrementally(cib, now, None, trail=False).cache
 
     for step in range(STEPS):
         cib = changed(cib, rng, step, now)
         now += rng.choice((0, 1, 30, 100, 4000))
-        again = decide_incrementally(cib, now, memory, trail=False)
+        result = decide_incrementally(cib, now, cache, trail=False)
         whole = decide(cib, now, trail=False)
-        memory = again.memory
+        cache = result.cache
 
-        assert outcome(again.decision) == outcome(whole)
+        assert outcome(result.decision) == outcome(whole)
         if rng.random() < 0.5:
             cib = carried_out(cib, whole, now)
 

@@ -138,7 +138,7 @@ def _assign_nowhere(w: World, dependent: Resource, c: Colocation, rule: str) -> 
     """Leave the dependent without a node, because no primary instance matches."""
     set_assigned_node(w, dependent, None, forced=True, final=True)
     if w.trail:
-        text = f"no {c.primary.id} it could be with"
+        text = f"no instance of {c.primary.id} to colocate with"
         for leaf in dependent.leaves():
             leaf.notes.append((text, rule, c.id))
 

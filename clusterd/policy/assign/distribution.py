@@ -44,7 +44,7 @@ def distribute(
         if instance.assigned:
             continue
         if assigned >= limits.total:
-            add_score_everywhere(w, instance, -INFINITY, "enough instances run already")
+            add_score_everywhere(w, instance, -INFINITY, "instance limit reached")
         elif _assign_instance(w, collective, instance, None, limits) is not None:
             assigned += 1
 
@@ -85,13 +85,13 @@ def _ban_unusable(
     parent, scores = collective.table, instance.table.scores
     for node in scores:
         if instance.removed:
-            _ban(w, instance, node, "one copy too many")
+            _ban(w, instance, node, "surplus instance")
         elif not node.avail:
             _ban(w, instance, node, "the node is not available")
         elif parent.scores.get(node, -INFINITY) < 0:
-            _ban(w, instance, node, f"{collective.id} may not be there")
+            _ban(w, instance, node, f"{collective.id} is not allowed here")
         elif parent.count(node) >= limits.per_node:
-            _ban(w, instance, node, "the clone may not have one more there")
+            _ban(w, instance, node, "per-node instance limit reached")
 
 
 def _ban(w: World, instance: Resource, node: Node, why: str) -> None:

@@ -129,7 +129,7 @@ def _apply_next_role(w: World, resource: Resource) -> None:
     """Ban a resource that must stop; under quorum freeze, keep its role (PLC-31.8)."""
     freeze = w.options.no_quorum_policy is QuorumPolicy.FREEZE
     if resource.next_role is Role.STOPPED:
-        add_score_everywhere(w, resource, -INFINITY, "shall be stopped")
+        add_score_everywhere(w, resource, -INFINITY, "must be stopped")
     elif resource.next_role > resource.role and not w.quorate and freeze:
         resource.next_role = resource.role
 

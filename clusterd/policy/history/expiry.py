@@ -38,9 +38,9 @@ def _by_time(replay: Replay, record: Record) -> tuple[bool, str]:
     """Return (expired, reason to clear the fail count or "")."""
     w, resource, node = replay.w, replay.resource, replay.node
     timeout = seconds(resource.failure_timeout)
-    if timeout <= 0 or record.change < 0:
+    if timeout <= 0 or record.changed_at < 0:
         return False, ""
-    old = w.now >= record.change + timeout and not _awaits_fencing(replay, record)
+    old = w.now >= record.changed_at + timeout and not _awaits_fencing(replay, record)
     effective = fail_count(w, resource, node, entry=record.entry)
     if effective > 0:
         w.note_recheck(last_failure(resource, node) + timeout + 1)

@@ -163,7 +163,7 @@ def _apply_partial_migration(
         if origin is not None and origin.online:
             resource.partial_source = origin
             resource.partial_target = active
-            replay.note(f"half migrated to {active.name}", "HIS-117")
+            replay.note(f"partially migrated to {active.name}", "HIS-117")
     elif may_fail:
         _require_recovery(resource)
 

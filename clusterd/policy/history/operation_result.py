@@ -152,7 +152,7 @@ def _limit_next_role(replay: Replay, record: Record, on_fail: OnFail) -> None:
     if role == Role.STOPPED:
         top = resource.top_below_bundle
         stopped = top if top.is_clone and not top.unique else resource
-        reset_to_banned(replay.w, stopped, "on-fail allows no start (HIS-56)")
+        reset_to_banned(replay.w, stopped, "on-fail keeps it stopped (HIS-56)")
 
 
 def apply_operation(replay: Replay, record: Record) -> None:
@@ -173,7 +173,7 @@ def _apply_masked_probe(replay: Replay, record: Record) -> None:
     _apply_success(replay, record, record.expected)
     replay.note(f"probe returned {record.rc}", "HIS-53")
     banned = ban_target(replay.resource)
-    ban(replay.w, banned, replay.node, "masked probe failure (HIS-53)")
+    ban(replay.w, banned, replay.node, "probe: not installed or invalid (HIS-53)")
 
 
 def _apply_outcome(replay: Replay, outcome: Outcome) -> None:
@@ -224,5 +224,5 @@ def _failed_since(replay: Replay, record: Record) -> bool:
     return (
         failure is not None
         and (failure.task, failure.interval) == (record.task, record.interval)
-        and 0 <= record.change <= failure.change
+        and 0 <= record.changed_at <= failure.changed_at
     )

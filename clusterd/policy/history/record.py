@@ -84,7 +84,7 @@ class Record:
         """Milliseconds."""
         self.call_id = _number(get("call-id"), -1)
         """-1: pending."""
-        self.change = _number(get("last-rc-change"), -1)
+        self.changed_at = _number(get("last-rc-change"), -1)
         """last-rc-change in seconds since 1970, -1 if unknown."""
         self.rc = parse_int(get("rc-code"))
         self.status = parse_int(get("op-status"))
@@ -194,9 +194,9 @@ def compare(a: Record, b: Record, *, same_node: bool | None = None) -> int:
 
 def _by_change(a: Record, b: Record) -> int:
     """Compare by the instant at which the result changed."""
-    if 0 <= a.change < b.change:
+    if 0 <= a.changed_at < b.changed_at:
         return OLDER
-    if 0 <= b.change < a.change:
+    if 0 <= b.changed_at < a.changed_at:
         return NEWER
     return EQUAL
 

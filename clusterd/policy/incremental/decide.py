@@ -13,9 +13,9 @@ from clusterd.policy.incremental.dependencies import (
 from clusterd.policy.incremental.diff import changed_tops, same_global_config
 from clusterd.policy.incremental.partial import partial_cib, skipped_resources
 from clusterd.policy.incremental.stable import (
-    facts_of_nodes,
     ignores_failures,
     is_local,
+    node_facts,
     stable_resources,
 )
 from clusterd.policy.interpreter import deep_recursion, gc_paused
@@ -28,7 +28,7 @@ class IncrementalDecision:
 
     decision: Decision
     """Its working set contains only the resources that were recomputed."""
-    memory: DecisionCache | None
+    cache: DecisionCache | None
     """None if the next decision must be a full one."""
     skipped: frozenset[str]
     """The top-level resources that were skipped because they are stable."""
@@ -37,7 +37,7 @@ class IncrementalDecision:
 def decide_incrementally(
     cib: Cib,
     now: float | None,
-    memory: DecisionCache | None,
+    cache: DecisionCache | None,
     *,
     trail: bool = True,
     sanitized: bool = False,
@@ -48,14 +48,14 @@ def decide_incrementally(
     `decide(cib, now)`.
     """
     when = decision_time(cib, now)
-    if memory is not None and memory.sanitized is sanitized and when >= memory.now:
+    if cache is not None and cache.sanitized is sanitized and when >= cache.now:
         try:
-            return _decide_partially(cib, when, memory, trail=trail)
+            return _decide_partially(cib, when, cache, trail=trail)
         except FullDecisionRequiredError:
             pass
     decision = decide(cib, when, trail=trail, sanitized=sanitized)
     return IncrementalDecision(
-        decision=decision, memory=_build_cache(decision), skipped=frozenset()
+        decision=decision, cache=_build_cache(decision), skipped=frozenset()
     )
 
 
@@ -80,51 +80,51 @@ def _new_cache(
         now=w.now,
         sanitized=w.sanitized,
         dependencies=dependencies,
-        nodes=facts_of_nodes(w),
+        nodes=node_facts(w),
         fencing=(w.fence_devices, w.unfencing),
         stable=rest,
     )
 
 
 def _decide_partially(
-    cib: Cib, now: float, memory: DecisionCache, *, trail: bool
+    cib: Cib, now: float, cache: DecisionCache, *, trail: bool
 ) -> IncrementalDecision:
     """Recompute changed and unstable resources. Raises FullDecisionRequiredError."""
-    old = memory.cib
+    old = cache.cib
     if not same_global_config(old, cib):
         raise FullDecisionRequiredError
-    dependencies = memory.dependencies
+    dependencies = cache.dependencies
     if old.resources != cib.resources or old.constraints != cib.constraints:
         dependencies = find_dependencies(cib)
-    changed = changed_tops(old, cib, memory.dependencies, dependencies)
-    unstable = {r.id for r in cib.resources if r.id not in memory.stable}
+    changed = changed_tops(old, cib, cache.dependencies, dependencies)
+    unstable = {r.id for r in cib.resources if r.id not in cache.stable}
     tops = dependencies.with_connected(changed | unstable | dependencies.fencing)
-    rest = skipped_resources(cib, tops, dependencies, memory.stable)
+    rest = skipped_resources(cib, tops, dependencies, cache.stable)
     w = World(
         cib=partial_cib(cib, tops, dependencies),
         now=now,
         trail=trail,
-        sanitized=memory.sanitized,
+        sanitized=cache.sanitized,
     )
     with deep_recursion(), gc_paused(collect_first=False):
         decision = run_phases(w, rest.assign)
-    _check(w, memory, order_ambiguous=rest.order_ambiguous)
+    _check(w, cache, order_ambiguous=rest.order_ambiguous)
     left_out = frozenset(r.id for r in cib.resources if r.id not in tops)
-    stays = {name: memory.stable[name] for name in left_out}
+    stays = {name: cache.stable[name] for name in left_out}
     stays.update(stable_resources(decision, dependencies))
     return IncrementalDecision(
         decision=decision,
-        memory=_new_cache(w, cib, dependencies, stays),
+        cache=_new_cache(w, cib, dependencies, stays),
         skipped=left_out,
     )
 
 
-def _check(w: World, memory: DecisionCache, *, order_ambiguous: bool) -> None:
+def _check(w: World, cache: DecisionCache, *, order_ambiguous: bool) -> None:
     """Require a full decision if the recomputed and skipped resources interact."""
     if (
         not is_local(w)
-        or facts_of_nodes(w) != memory.nodes
-        or (w.fence_devices, w.unfencing) != memory.fencing
+        or node_facts(w) != cache.nodes
+        or (w.fence_devices, w.unfencing) != cache.fencing
         or (order_ambiguous and w.balanced)
     ):
         raise FullDecisionRequiredError

@@ -75,11 +75,11 @@ def is_local(w: World) -> bool:
         and not w.has_remote_nodes
         and all(key.startswith(_OF_CONSTRAINTS) for key in w.global_actions)
         and not any(resource.removed for resource in w.resources)
-        and not any(_unsettled(node) for node in w.nodes)
+        and not any(_is_special(node) for node in w.nodes)
     )
 
 
-def _unsettled(node: Node) -> bool:
+def _is_special(node: Node) -> bool:
     return node.is_remote or node.unclean or node.pending or node.shutdown
 
 
@@ -92,7 +92,7 @@ def ignores_failures(cib: Cib) -> bool:
     )
 
 
-def facts_of_nodes(w: World) -> tuple[NodeFacts, ...]:
+def node_facts(w: World) -> tuple[NodeFacts, ...]:
     """Return the node state that the decision depended on."""
     return tuple(_facts(node) for node in w.nodes)
 
@@ -128,7 +128,7 @@ def stable_resources(
     w = decision.world
     if w.time_dependent:
         return
-    busy = _busy(decision, dependencies)
+    busy = _unstable(decision, dependencies)
     if busy is None:
         return
     busy |= _with_expiring_history(w, dependencies)
@@ -137,7 +137,7 @@ def stable_resources(
             yield resource.id, _as_stable(resource)
 
 
-def _busy(decision: Decision, dependencies: Dependencies) -> set[str] | None:
+def _unstable(decision: Decision, dependencies: Dependencies) -> set[str] | None:
     """Return the ids of the unstable top-level resources; None if that is unknown."""
     w = decision.world
     busy = {resource.id for resource in w.balanced}

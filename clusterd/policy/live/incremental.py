@@ -34,10 +34,10 @@ def plan_incrementally(state: ClusterState, before: Planned | None) -> Planned:
     if before is not None and found.skipped:
         transition = _merge_unchanged(state, found, before)
         if transition is not None:
-            return Planned(state=state, transition=transition, memory=found.memory)
+            return Planned(state=state, transition=transition, memory=found.cache)
         found = decide_incrementally(cib, state.now_wall, None)
     transition = to_transition(state, found.decision)
-    return Planned(state=state, transition=transition, memory=found.memory)
+    return Planned(state=state, transition=transition, memory=found.cache)
 
 
 def _same_global_state(old: ClusterState, new: ClusterState) -> bool:

@@ -50,7 +50,7 @@ def _without_partner(
         return 0
     if p.w.trail:
         for leaf in instance.leaves():
-            text = f"no {leading.id} beside which it could start"
+            text = f"no instance of {leading.id} on the same node"
             leaf.notes.append((text, "TRP-20", leading.id))
     return THEN_CHANGED
 

@@ -73,7 +73,7 @@ def _bind_to_node_of(w: World, resource: Resource, connection: Resource) -> None
     scores = resource.table.scores
     for node in scores:
         if node.connection is not connection:
-            what = f"runs only behind {connection.id}"
+            what = f"must run on node {connection.id}"
             set_score(w, resource, node, -INFINITY, what)
 
 
@@ -82,5 +82,5 @@ def _ban_remote(w: World, resource: Resource) -> None:
     scores = resource.table.scores
     for node in scores:
         if node.connection is not None:
-            what = "a guest runs on no node behind a connection"
+            what = "cannot run on remote or guest nodes"
             set_score(w, resource, node, -INFINITY, what)

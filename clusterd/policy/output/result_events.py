@@ -81,5 +81,5 @@ def _of_resource(
             interval=action.interval,
         )
     elif action.task in _CLEARED:
-        memory = _CLEARED[action.task]
-        yield ClearHistoryEvent(scope=memory, resource=name, node=node.name)
+        scope = _CLEARED[action.task]
+        yield ClearHistoryEvent(scope=scope, resource=name, node=node.name)

@@ -101,7 +101,7 @@ def _connect(
     connection = _part(w, bundle, build_primitive(w, element, bundle))
     for other in connection.table.scores:
         if other.is_remote:
-            what = "no connection runs on a node behind another"
+            what = "cannot run on remote or guest nodes"
             set_score(w, connection, other, -INFINITY, what)
     connection.replica = replica
     connection.launcher = replica.container
@@ -130,7 +130,7 @@ def _bundle_node(w: World, name: str) -> Node:
     node.attributes["#kind"] = "container"
     for known in w.by_id.values():
         if node in known.table.scores:
-            what = "only for what is in the bundle"
+            what = "bundle node is reserved for its replica"
             set_score(w, known, node, -INFINITY, what)
             known.table.modes[node] = ProbeMode.NEVER
     return node

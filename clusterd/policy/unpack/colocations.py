@@ -104,9 +104,9 @@ def unpack_colocation(w: World, constraint: CibConstraint) -> None:
             score,
         )
         return
-    sides = [_read_side(w, each, score) for each in constraint.sets]
-    for side in sides:
-        _colocate_within(w, constraint, side)
+    sides = [_resolve_set(w, each, score) for each in constraint.sets]
+    for resource_set in sides:
+        _colocate_within(w, constraint, resource_set)
     for one, other in pairwise(sides):
         _colocate_between(w, constraint, one, other, score)
 
@@ -155,7 +155,7 @@ def _side(
     )
 
 
-def _read_side(w: World, one: ResourceSet, default: int) -> _ResolvedSet:
+def _resolve_set(w: World, one: ResourceSet, default: int) -> _ResolvedSet:
     """Resolve a set. Raises ValueError before any colocation is created."""
     return _ResolvedSet(
         members=tuple(_resource(w, name) for name in one.members),
@@ -166,18 +166,20 @@ def _read_side(w: World, one: ResourceSet, default: int) -> _ResolvedSet:
     )
 
 
-def _colocate_within(w: World, constraint: CibConstraint, side: _ResolvedSet) -> None:
+def _colocate_within(
+    w: World, constraint: CibConstraint, resource_set: _ResolvedSet
+) -> None:
     """INP-111: each with its predecessor; a negative score keeps all apart."""
-    if not side.sequential:
+    if not resource_set.sequential:
         return
-    role, score = side.role, side.score
-    for index, member in enumerate(side.members):
+    role, score = resource_set.role, resource_set.score
+    for index, member in enumerate(resource_set.members):
         if score < 0:
-            for earlier in side.members[:index]:
+            for earlier in resource_set.members[:index]:
                 _colocate(w, constraint, (member, role), (earlier, role), score)
         elif index > 0:
-            previous = side.members[index - 1]
-            pair = (previous, member) if side.reverse else (member, previous)
+            previous = resource_set.members[index - 1]
+            pair = (previous, member) if resource_set.reverse else (member, previous)
             _colocate(w, constraint, (pair[0], role), (pair[1], role), score)
 
 

@@ -30,7 +30,7 @@ def new_removed(w: World, history: HistoryResource) -> Resource:
     w.resources.append(resource)
     register(w, resource)
     if w.options.stop_removed_resources:
-        add_score_everywhere(w, resource, -INFINITY, "it is removed")
+        add_score_everywhere(w, resource, -INFINITY, "no longer configured")
     else:
         resource.managed = False
     return resource

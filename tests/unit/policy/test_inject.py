@@ -82,8 +82,8 @@ def test_a_node_forgets_what_it_is_told_to() -> None:
     """First how often it failed, then that it ever ran."""
     failed = [_op("monitor", 10_000, 7)]
     failures, everything = (
-        ClearHistoryEvent(scope=memory, resource="db", node="n1")
-        for memory in (HistoryScope.FAILURES, HistoryScope.EVERYTHING)
+        ClearHistoryEvent(scope=scope, resource="db", node="n1")
+        for scope in (HistoryScope.FAILURES, HistoryScope.EVERYTHING)
     )
 
     forgiven = _state(inject(CIB, [*failed, failures], NOW), "n1")

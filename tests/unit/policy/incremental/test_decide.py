@@ -17,13 +17,13 @@ def _quiet() -> Cib:
 
 
 def _after(old: Cib, new: Cib) -> IncrementalDecision:
-    memory = decide_incrementally(old, NOW, None).memory
-    assert memory is not None
-    return decide_incrementally(new, NOW + 1, memory)
+    cache = decide_incrementally(old, NOW, None).cache
+    assert cache is not None
+    return decide_incrementally(new, NOW + 1, cache)
 
 
-def _decided(again: IncrementalDecision) -> set[str]:
-    return {each.id for each in again.decision.world.resources}
+def _decided(result: IncrementalDecision) -> set[str]:
+    return {each.id for each in result.decision.world.resources}
 
 
 def _stopped(cib: Cib, name: str) -> Cib:
@@ -39,10 +39,10 @@ def test_only_the_changed_resource_is_decided() -> None:
     """The others rest: nothing was to be done about them."""
     cib = _quiet()
 
-    again = _after(cib, _stopped(cib, "single1"))
+    result = _after(cib, _stopped(cib, "single1"))
 
-    assert _decided(again) == {"single1"}
-    assert [each.action.key for each in again.decision.graph.synapses] == [
+    assert _decided(result) == {"single1"}
+    assert [each.action.key for each in result.decision.graph.synapses] == [
         "single1_stop_0"
     ]
 
@@ -53,9 +53,9 @@ def test_what_is_tied_to_the_changed_resource_is_decided_with_it() -> None:
     tie = CibConstraint(kind="rsc_colocation", id="tie", attributes=names)
     cib = replace(_quiet(), constraints=(tie,))
 
-    again = _after(cib, _stopped(cib, "single1"))
+    result = _after(cib, _stopped(cib, "single1"))
 
-    assert _decided(again) == {"single1", "single2"}
+    assert _decided(result) == {"single1", "single2"}
 
 
 def test_a_lost_node_is_everybodys_business() -> None:
@@ -63,9 +63,9 @@ def test_a_lost_node_is_everybodys_business() -> None:
     cib = _quiet()
     lost = NodeEvent(change=NodeChange.FAIL, node="node0")
 
-    again = _after(cib, inject(cib, [lost], NOW))
+    result = _after(cib, inject(cib, [lost], NOW))
 
-    assert not again.skipped
+    assert not result.skipped
 
 
 def test_what_is_being_done_stays_in_sight() -> None:
@@ -74,7 +74,7 @@ def test_what_is_being_done_stays_in_sight() -> None:
     stopping = _stopped(cib, "single1")
     first = _after(cib, stopping)
 
-    second = decide_incrementally(stopping, NOW + 2, first.memory)
+    second = decide_incrementally(stopping, NOW + 2, first.cache)
 
     assert _decided(second) == {"single1"}
 
@@ -82,9 +82,9 @@ def test_what_is_being_done_stays_in_sight() -> None:
 def test_a_clock_that_went_back_leaves_nothing_out() -> None:
     """What could not become true with time may have been true before."""
     cib = _quiet()
-    memory = decide_incrementally(cib, NOW, None).memory
+    cache = decide_incrementally(cib, NOW, None).cache
 
-    again = decide_incrementally(cib, NOW - 1, memory)
+    result = decide_incrementally(cib, NOW - 1, cache)
 
-    assert memory is not None
-    assert not again.skipped
+    assert cache is not None
+    assert not result.skipped

@@ -107,7 +107,7 @@ def completion_of(action: Action) -> Action:
 
 
 def update(w: World, action: Action) -> None:
-    """Apply every edge into `action`, and carry on what changes (ORD-30)."""
+    """Apply every edge into `action` and propagate the changes (ORD-30)."""
     _Propagation(w).update(action)
 
 

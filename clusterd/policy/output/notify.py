@@ -75,7 +75,7 @@ class Boundaries:
 
     @property
     def actions(self) -> tuple[Action, ...]:
-        """Return those that exist."""
+        """The pseudo-actions that exist."""
         every = (self.pre, self.pre_done, self.post, self.post_done)
         return tuple(each for each in every if each is not None)
 

@@ -21,7 +21,7 @@ class Change:
     current: Node | None
     assigned: Node | None
     role: Role
-    """Its role, STARTED if it is active while that is Stopped."""
+    """The current role; STARTED if it is active although its role is Stopped."""
     next_role: Role
     start: Action | None
     promote: Action | None

@@ -70,7 +70,7 @@ _TEXTS = {
 
 
 def unpack_options(w: World) -> None:
-    """Read quorum and the cluster options into the world (INP-1, INP-19, INP-36)."""
+    """Read quorum and the cluster options (INP-1, INP-19, INP-36)."""
     w.quorate = parse_bool(w.cib.get("have-quorum")) is True
     table = _table(w)
     options = Options()

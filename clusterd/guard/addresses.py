@@ -17,8 +17,9 @@ from typing import Protocol
 
 from clusterd.guard.host_network import HostNetwork
 from clusterd.host.guard_protocol import Expect, Hold
-from clusterd.host.netlink import FOREVER, Address, Lifetime, Removal
+from clusterd.host.netlink import Address, Lifetime, Removal
 from clusterd.host.reserved_addresses import reserved_reason
+from clusterd.netlink.route import FOREVER
 
 MIN_REMAINING_LEASE = 0.050
 """Seconds of lease an address must have left to be worth bringing up."""

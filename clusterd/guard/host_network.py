@@ -29,19 +29,18 @@ from clusterd.guard.routes import (
 from clusterd.host.files import write_atomically
 from clusterd.host.netlink import (
     LOOPBACK,
-    RTM_DELADDR,
     RTMGRP_ADDRESSES,
     Address,
     Addresses,
     Lifetime,
-    Message,
-    NetlinkSocket,
     Removal,
     keep_secondaries,
     parse_address,
     subnet,
 )
 from clusterd.host.reserved_addresses import ReservedAddresses
+from clusterd.netlink.messages import Message, NetlinkSocket
+from clusterd.netlink.route import RTM_DELADDR
 
 _RTMGRP_LINK, _RTM_NEWLINK, _RTM_DELLINK, _IFF_UP = 0x1, 16, 17, 0x1
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")

@@ -13,17 +13,15 @@ import socket
 import struct
 from collections.abc import Container, Iterable
 
-from clusterd.host.netlink import (
+from clusterd.host.netlink import Address, packed, subnet
+from clusterd.netlink.messages import (
     NLM_F_APPEND,
     NLM_F_CREATE,
     NLM_F_REPLACE,
-    Address,
     Message,
     NetlinkSocket,
     attribute,
-    packed,
     parse_attributes,
-    subnet,
 )
 
 RTMGRP_ROUTES = 0x40 | 0x400

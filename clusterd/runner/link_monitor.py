@@ -6,7 +6,8 @@ import socket
 import struct
 from collections.abc import Callable
 
-from clusterd.host.netlink import NetlinkSocket, packed, parse_attributes
+from clusterd.host.netlink import packed
+from clusterd.netlink.messages import NetlinkSocket, parse_attributes
 
 # linux/rtnetlink.h, linux/if_addr.h, linux/if_link.h
 _GROUPS = 0x1 | 0x10 | 0x100  # RTMGRP_LINK, RTMGRP_IPV4_IFADDR, RTMGRP_IPV6_IFADDR

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from contextlib import closing, suppress
 from dataclasses import dataclass
 
-from clusterd.host.netlink import NetlinkSocket, parse_attributes
+from clusterd.netlink.messages import NetlinkSocket, parse_attributes
 from clusterd.runner.evidence.storage import Mount, storage_mounts
 from clusterd.runner.evidence.store import FENCE, STOP, Evidence
 

@@ -11,7 +11,8 @@ from clusterd.host.guard_protocol import (
     Hold,
     Lease,
 )
-from clusterd.host.netlink import Address, Lifetime, NetlinkError
+from clusterd.host.netlink import Address, Lifetime
+from clusterd.netlink.messages import NetlinkError
 
 VIP = Hold(resource="vip", address=Address(ip="192.0.2.9", prefix=24, nic="eth0"))
 OTHER = Hold(resource="web", address=Address(ip="2001:db8::9", prefix=64, nic="eth0"))

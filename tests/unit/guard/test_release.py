@@ -6,8 +6,8 @@ import pytest
 
 from clusterd.guard.release import POLL_INTERVAL, STOP_RETRY_INTERVAL, TEARDOWN_MARGIN
 from clusterd.host.guard_protocol import Lease
-from clusterd.host.netlink import FOREVER
 from clusterd.model.protection import StopStep
+from clusterd.netlink.route import FOREVER
 from tests.unit.guard.fake_kernel import VIP, FakeKernel, after, lease, make_enforcer
 
 FIVE_SECONDS = StopStep(stop_timeout=5.0, within=5.0)

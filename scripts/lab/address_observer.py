@@ -1,7 +1,7 @@
-"""The observer: who holds the address, seen from outside, every few milliseconds.
+"""Observe which lab hosts hold an IP address, every few milliseconds.
 
-It keeps a netlink socket inside each node's network namespace and lists the
-addresses there. It shares no code with what it watches.
+The observer keeps a netlink socket in each host's network namespace. It shares no code
+with clusterd.
 """
 
 import ctypes
@@ -27,7 +27,6 @@ class AddressObserver:
     """Watches one IPv4 address on several hosts."""
 
     def __init__(self, address: str) -> None:
-        """Begin without hosts."""
         self._needle = socket.inet_aton(address)
         self._sockets: dict[str, socket.socket] = {}
         self._lock = threading.Lock()
@@ -46,7 +45,7 @@ class AddressObserver:
             self._sockets[name] = channel
 
     def unwatch(self, name: str) -> None:
-        """Forget a host: without power, its port unplugged, it holds nothing."""
+        """Stop watching a host that has lost power and so holds nothing."""
         with self._lock:
             channel = self._sockets.pop(name, None)
             if channel is not None:
@@ -54,17 +53,17 @@ class AddressObserver:
 
     @property
     def now(self) -> tuple[str, ...]:
-        """Who holds the address at this moment."""
+        """The names of the hosts that currently hold the address."""
         return self._now
 
     def overlap_seconds(self, since: float) -> float:
-        """For how long, since then, more than one host held the address."""
+        """Return how long more than one host has held the address since `since`."""
         return sum(
             end - max(start, since) for start, end in self._overlaps if end > since
         )
 
     def stop(self) -> None:
-        """End the observation."""
+        """Stop the observer thread and close its sockets."""
         self._ended.set()
         self._thread.join()
         for name in list(self._sockets):
@@ -78,7 +77,7 @@ class AddressObserver:
             now = _now()
             self._now = tuple(holders)
             if len(holders) > 1:
-                # A look can only tell that it was so since the look before.
+                # Count the whole interval since the previous sample.
                 self._overlaps.append((before, now))
             before = now
 
@@ -105,7 +104,7 @@ def _is_last(data: bytes) -> bool:
 def socket_in(pid: int, family: int, kind: int, protocol: int) -> socket.socket:
     """Return a socket in the network namespace of process `pid`."""
     found: list[socket.socket] = []
-    # The namespace of a thread is its own: one that ends takes it along.
+    # setns affects only the calling thread, so use a temporary one.
     thread = threading.Thread(
         target=lambda: found.append(_socket_in(pid, family, kind, protocol))
     )

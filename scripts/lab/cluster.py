@@ -1,8 +1,7 @@
-"""The real programs on the lab's hosts, used as an operator uses them.
+"""Run and operate the installed clusterd on the lab's hosts.
 
-What changes something goes through `clusterctl` inside a host. What only looks
-goes to the daemon's socket directly: a look every few tenths of a second through
-a new process each would load the machine whose quietness the figures depend on.
+Changes go through `clusterctl` inside a host. Queries go directly to the API socket,
+because a new process for each poll would load the machine and distort the measurements.
 """
 
 import json
@@ -26,9 +25,9 @@ ROOT = Path(__file__).resolve().parents[2]
 BIN = Path(sys.prefix) / "bin"
 INSTALLED_AGENTS = Path(sys.prefix) / "lib/ocf/resource.d/clusterd"
 DAEMON = "bin/clusterd( |$)"
-"""The daemon's command line; guard, runner and planner have others."""
+"""Pattern for the daemon's command line; it does not match its child processes."""
 PERIOD = 0.3
-"""Seconds between two looks at the status."""
+"""Seconds between status polls."""
 API_SOCKET = "run/clusterd/api.sock"
 
 
@@ -36,11 +35,10 @@ class Cluster:
     """clusterd on every node of a lab."""
 
     def __init__(self, lab: Lab, *, log_level: str = "info") -> None:
-        """Begin; nothing runs yet."""
         self.lab = lab
         self._log_level = log_level
         self.prefix: Sequence[str] = ()
-        """Words before the command line of each daemon that is started from now on."""
+        """Command prefix for daemons started from now on."""
         self._agents = lab.directory / "agents"
         self._agents.mkdir()
         (self._agents / "example").symlink_to(ROOT / "examples/agents")
@@ -49,11 +47,11 @@ class Cluster:
 
     @property
     def programs(self) -> Path:
-        """The folder with `clusterd` and `clusterctl`."""
+        """The directory that contains `clusterd` and `clusterctl`."""
         return BIN
 
     def prepare_services(self) -> None:
-        """Put on each node's disk what examples/control-plane.yaml runs."""
+        """Copy the files that examples/control-plane.yaml needs to each node."""
         for node in self.lab.nodes:
             shutil.copy(ROOT / "examples/haproxy.cfg", node.disk / "etc/haproxy.cfg")
             shutil.copytree(
@@ -62,7 +60,7 @@ class Cluster:
 
     @property
     def agents(self) -> Path:
-        """The folder with agents, `PROVIDER/TYPE`, that all nodes share."""
+        """The agent directory (`PROVIDER/TYPE`) that all nodes share."""
         return self._agents
 
     def launch(self, node: Host) -> subprocess.Popen[bytes]:
@@ -71,13 +69,13 @@ class Cluster:
         return node.spawn([*command, "--log-level", self._log_level], self.log_of(node))
 
     def start(self, node: Host) -> subprocess.Popen[bytes]:
-        """Start the daemon of a node and wait until it answers."""
+        """Start a node's daemon and wait until it responds."""
         process = self.launch(node)
         self._await(node, process)
         return process
 
     def start_all(self) -> None:
-        """Start the daemons of all nodes at once, and wait until they answer."""
+        """Start all daemons in parallel and wait until they respond."""
         started = [(node, self.launch(node)) for node in self.lab.nodes]
         for node, process in started:
             self._await(node, process)
@@ -96,17 +94,17 @@ class Cluster:
                 )
             return False
 
-        what = f"an answer from clusterd on {node.name}"
+        what = f"a response from clusterd on {node.name}"
         wait_until(what, answers, interval=0.05, logs=[log], error=LabError)
 
     def log_of(self, node: Host) -> Path:
-        """Return where the daemon of a node writes."""
+        """Return the path of a node's daemon log."""
         return self.lab.directory / f"{node.name}.log"
 
     def form(self, *, timing: str = "") -> None:
-        """Found a cluster on the first node and let the others in, one by one.
+        """Bootstrap a cluster on the first node and join the others.
 
-        `timing`: a profile; without, the founder chooses.
+        `timing` names a profile; if empty, the first node chooses.
         """
         first, *others = self.lab.nodes
         chosen = ("--timing", timing) if timing else ()
@@ -117,7 +115,7 @@ class Cluster:
         self.wait("all nodes online", lambda: self.has_all_nodes(self.status()), 30.0)
 
     def token(self) -> str:
-        """Make a token that lets one node in."""
+        """Create a join token."""
         output = self.ctl(self.lab.nodes[0], "cluster", "token", "-o", "json")
         return str(json.loads(output.stdout)["token"])
 
@@ -147,7 +145,7 @@ class Cluster:
         *,
         avoid: Host | None = None,
     ) -> Json:
-        """Return what the first living node that answers says. Raises AnswerFault."""
+        """Send an API request to the first live node that responds."""
         refusal = ApiError(Fault(code="E-UNREACHABLE", text="no node has power"))
         for node in self._live_nodes(avoid):
             try:
@@ -157,20 +155,20 @@ class Cluster:
         raise refusal
 
     def status(self, *, avoid: Host | None = None) -> StatusDocument | None:
-        """Return what a living node says; None if none answers."""
+        """Return the status from any live node, or None if none responds."""
         try:
             return cast("StatusDocument", self.request("status", avoid=avoid))
         except ApiError:
             return None
 
     def status_of(self, node: Host) -> StatusDocument:
-        """Return what this very node says. Raises AnswerFault."""
+        """Return the status as this node sees it."""
         return cast("StatusDocument", self._client(node).request("status"))
 
     def history(
         self, since_wall: float, *, avoid: Host | None = None
     ) -> list[HistoryDocument]:
-        """Return what happened since then, oldest first."""
+        """Return the history entries since `since_wall`, oldest first."""
         wanted: dict[str, Json] = {"since_wall": since_wall, "limit": 500}
         try:
             answer = self.request("history", wanted, avoid=avoid)
@@ -193,7 +191,7 @@ class Cluster:
         return online == {each.name for each in self.lab.nodes}
 
     def has_quorum(self) -> bool:
-        """Tell whether a majority works together and one of them coordinates."""
+        """Tell whether the cluster has quorum and a coordinator."""
         status = self.status()
         return (
             status is not None
@@ -202,7 +200,7 @@ class Cluster:
         )
 
     def is_converged(self, status: StatusDocument | None) -> bool:
-        """Tell whether all nodes are online, everything runs, nothing is under way."""
+        """Tell whether all nodes are online and all resources are running."""
         return (
             status is not None
             and self.has_all_nodes(status)
@@ -212,7 +210,7 @@ class Cluster:
         )
 
     def is_healthy(self, status: StatusDocument | None) -> bool:
-        """Tell whether, besides, the cluster has nothing to complain about."""
+        """Tell whether the cluster has converged and its health is OK."""
         return (
             status is not None
             and self.is_converged(status)
@@ -220,10 +218,10 @@ class Cluster:
         )
 
     def describe_state(self) -> list[str]:
-        """Return what the cluster itself says is not as it should be."""
+        """Return the activity, node and resource states, and problems as text."""
         status = self.status()
         if status is None:
-            return ["no node answers"]
+            return ["no node responds"]
         away = [f"{n['name']} is {n['state']}" for n in status["nodes"]]
         return [
             status["activity"],
@@ -233,7 +231,7 @@ class Cluster:
         ]
 
     def wait(self, what: str, condition: Callable[[], bool], timeout: float) -> None:
-        """Poll `is_so`. After `limit` seconds, raise LabFault with the daemon logs."""
+        """Poll `condition`; on timeout, raise LabError with the daemon logs."""
         wait_until(
             what,
             condition,

@@ -1,8 +1,8 @@
-"""One host of the lab: its own network, mounts, processes, name; its own disk.
+"""A lab host: its own network, mount, PID, UTS and IPC namespaces, and a disk.
 
-The host's process 1 is a shell that waits. A power cut unplugs the port first
-and kills process 1 then: killing alone would send resets, which flatter every
-figure. The folder `disk` is what survives.
+PID 1 is an idle shell. A power cut removes the switch port before it kills PID 1,
+because killing alone would send TCP resets and shorten every outage. Only the `disk`
+directory survives.
 """
 
 import os
@@ -51,12 +51,12 @@ while :; do sleep 1000 & wait $! || true; done
 
 
 class LabError(Exception):
-    """The lab itself could not do what it was asked to."""
+    """A lab operation failed or timed out."""
 
 
 @dataclass
 class Host:
-    """A machine. `switch_pid`: a process in the network namespace of the bridge."""
+    """One host. `switch_pid` is a process in the bridge's network namespace."""
 
     name: str
     address: str
@@ -64,7 +64,7 @@ class Host:
     switch_pid: int
     number: int
     second_address: str = ""
-    """On another switch, by an interface of its own (`eth1`); empty: there is none."""
+    """The address of `eth1`, on a second switch; empty if there is none."""
     pid: int | None = None
     _outer: subprocess.Popen[bytes] | None = None
     _children: list[subprocess.Popen[bytes]] = field(default_factory=list)
@@ -76,7 +76,7 @@ class Host:
 
     @property
     def outer_pid(self) -> int | None:
-        """The process whose end is the end of the host, seen from outside."""
+        """The PID, outside the host, whose exit kills the host."""
         return None if self._outer is None else self._outer.pid
 
     @property
@@ -88,7 +88,7 @@ class Host:
         return f"q{self.number}"
 
     def boot(self) -> None:
-        """Give it power and plug it in."""
+        """Start the host and connect it to the switch."""
         self.disk.mkdir(parents=True, exist_ok=True)
         booted = self.disk / "booted"
         booted.unlink(missing_ok=True)
@@ -112,13 +112,13 @@ class Host:
         deadline = time.monotonic() + BOOT_SECONDS
         while not booted.exists():
             if self._outer.poll() is not None or time.monotonic() > deadline:
-                raise LabError(f"{self.name} does not boot: may we use namespaces?")
-            time.sleep(0.005)  # Nothing announces that a mount namespace is ready.
+                raise LabError(f"{self.name} did not boot; are namespaces permitted?")
+            time.sleep(0.005)  # There is no notification for this.
         self.pid = _first_child(self._outer.pid)
         self._wire()
 
     def _wire(self) -> None:
-        # Made where the switch is: the machine's own network is not ours to touch.
+        # Create the veth pairs in the switch's namespace, not in the machine's.
         self._plug_in(self._port, "eth0", self.address, "br0")
         if self.second_address:
             self._plug_in(self._second_port, "eth1", self.second_address, "br1")
@@ -132,7 +132,7 @@ class Host:
         self._on_switch("set", port, "up")
 
     def power_cut(self) -> None:
-        """Take the port away, then all processes at once."""
+        """Remove the switch ports, then kill all processes."""
         if self.pid is None:
             return
         self._on_switch("del", self._port)
@@ -141,29 +141,29 @@ class Host:
         self.kill()
 
     def kill(self) -> None:
-        """End every process of the host; its disk stays."""
+        """Kill every process of the host and keep its disk."""
         if self.pid is not None:
             os.kill(self.pid, signal.SIGKILL)
             self.pid = None
         if self._outer is not None:
-            self._outer.kill()  # Its child goes with it.
+            self._outer.kill()  # unshare kills its child.
             self._outer.wait()
             self._outer = None
         for child in self._children:
-            child.kill()  # One that was stopped stopped its `nsenter` with it.
+            child.kill()  # A stopped child leaves its `nsenter` stopped too.
             child.wait()
         self._children.clear()
 
     def pull_cable(self) -> None:
-        """Take the carrier away: the host notices at once."""
+        """Take the link down; the host loses carrier immediately."""
         self._on_switch("set", self._port, "down")
 
     def plug_cable(self) -> None:
-        """Give the carrier back."""
+        """Bring the link up again."""
         self._on_switch("set", self._port, "up")
 
     def black_hole(self, *, second: bool = False) -> None:
-        """Let the switch drop everything; the carrier stays."""
+        """Drop all packets at the switch, without loss of carrier."""
         self._bridge_state("0", self._second_port if second else self._port)
 
     def end_black_hole(self, *, second: bool = False) -> None:
@@ -173,7 +173,7 @@ class Host:
     def run(
         self, command: Sequence[str], *, check: bool = True, timeout: float = 30.0
     ) -> subprocess.CompletedProcess[str]:
-        """Run a command inside and return what it said."""
+        """Run a command in the host and capture its output."""
         done = subprocess.run(
             [*self.nsenter_command(), *command],
             capture_output=True,
@@ -188,7 +188,7 @@ class Host:
         return done
 
     def spawn(self, command: Sequence[str], log: Path) -> subprocess.Popen[bytes]:
-        """Start a program inside that goes on; its output is appended to `log`."""
+        """Start a background process in the host, appending its output to `log`."""
         with log.open("ab") as out:
             child = subprocess.Popen(
                 [*self.nsenter_command(), *command],
@@ -201,7 +201,7 @@ class Host:
         return child
 
     def nsenter_command(self) -> list[str]:
-        """Return the words that take a command into the host."""
+        """Return the command prefix that enters the host's namespaces."""
         if self.pid is None:
             raise LabError(f"{self.name} has no power")
         namespaces = ("--mount", "--net", "--uts", "--ipc", "--pid")
@@ -213,18 +213,18 @@ class Host:
         return [int(word) for word in found.stdout.split()]
 
     def send_signal(self, number: signal.Signals, pattern: str) -> None:
-        """Send it to all whose command line matches `pattern`: at least one has to.
+        """Signal all processes that match `pattern`; at least one must match.
 
-        One that ends by itself between the look and the signal is no fault.
+        A process that exits between the match and the signal is not an error.
         """
         pids = self.pids(pattern)
         if not pids:
-            raise LabError(f"no process like `{pattern}` on {self.name}")
+            raise LabError(f"no process matches `{pattern}` on {self.name}")
         words = ["kill", f"-{number.name}", *map(str, pids)]
         self.run(words, check=False)
 
     def erase_disk(self) -> None:
-        """Lose everything it ever stored."""
+        """Delete the host's disk."""
         shutil.rmtree(self.disk, ignore_errors=True)
 
     def _on_switch(self, verb: str, port: str, *rest: str) -> None:
@@ -244,7 +244,7 @@ def _needed_in_srv() -> set[str]:
 def _first_child(pid: int) -> int:
     children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
     if not children:
-        raise LabError("a host's process 1 has gone")
+        raise LabError("PID 1 of a lab host has exited")
     return int(children[0])
 
 

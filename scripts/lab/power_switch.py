@@ -1,8 +1,7 @@
-"""A power switch for the lab's hosts, and the fence agent that reaches it.
+"""A power switch for the lab's hosts, controlled by the `fence_lab` agent.
 
-The agent runs inside a host and writes a line into a pipe; the switch, outside of all
-hosts, does what it says. It has several ways to be asked (`feed`), each of which can
-be broken: then it refuses everything.
+The agent writes a request to a FIFO, and the switch executes it outside all hosts. Each
+fence device uses its own feed; a broken feed fails every request.
 """
 
 import contextlib
@@ -20,10 +19,10 @@ _DONE, _FAILED, _OFF = 0, 1, 2
 
 
 class PowerSwitch:
-    """Switches the nodes of a cluster, unless the feed that asks is in `broken`."""
+    """Executes fence requests, except those from the feeds in `broken`."""
 
     def __init__(self, cluster: Cluster) -> None:
-        """Install the agent on all nodes and wait for orders."""
+        """Install the fence agent on all nodes and start serving requests."""
         self._cluster = cluster
         self.directory = cluster.lab.directory / "power"
         self.directory.mkdir()
@@ -32,25 +31,25 @@ class PowerSwitch:
         (own / AGENT.name).symlink_to(AGENT)
         self.broken: set[str] = set()
         self.log: list[tuple[str, str, str]] = []
-        """Feed, action and node of everything that was to be switched."""
+        """Feed, action and node of every power request."""
         self.on_cut: Callable[[str], None] = lambda _: None
-        """Hears the name of a node whose power is about to be cut."""
+        """Called with a node's name just before its power is cut."""
         self.lock = threading.Lock()
-        """While somebody holds it, nothing is switched."""
+        """Hold this to delay all power requests."""
         requests = self.directory / "requests"
         os.mkfifo(requests)
-        self._pipe = os.open(requests, os.O_RDWR)  # So that it never ends.
+        self._pipe = os.open(requests, os.O_RDWR)  # O_RDWR avoids EOF between writers.
         self._thread = threading.Thread(target=self._serve, daemon=True)
         self._thread.start()
 
     def device(self, feed: str) -> dict[str, object]:
-        """Return the resource of a configuration that asks by this feed."""
+        """Return the configuration of a fence device that uses this feed."""
         nodes = " ".join(each.name for each in self._cluster.lab.nodes)
         params = {"switch": str(self.directory), "feed": feed, "pcmk_host_list": nodes}
         return {"agent": "fence:fence_lab", "params": params}
 
     def stop(self) -> None:
-        """Switch nothing any more."""
+        """Stop serving requests."""
         os.write(self._pipe, b"- end - -\n")
         self._thread.join()
         os.close(self._pipe)
@@ -63,7 +62,7 @@ class PowerSwitch:
                     return
                 with self.lock:
                     code = self._switch(feed, action, plug)
-                # Opened for reading too: else an agent that was killed would block us.
+                # Open read-write, so that a killed agent cannot block the switch.
                 with contextlib.suppress(OSError), Path(answer).open("r+b", 0) as pipe:
                     pipe.write(b"%d\n" % code)
 

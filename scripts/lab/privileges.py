@@ -1,4 +1,4 @@
-"""Namespaces: as root, or as root of a user namespace of one's own."""
+"""Obtain the privileges to create namespaces, as root or in a user namespace."""
 
 import os
 import subprocess
@@ -11,20 +11,20 @@ _OWN_ROOT = ("unshare", "--user", "--map-root-user")
 
 
 def ensure(program: str, words: list[str]) -> None:
-    """Return if this process may build the lab; else run `program` where it may.
+    """Re-execute `program` in a user namespace if this process lacks privileges.
 
-    Ends with status 1 and a hint when the kernel permits neither.
+    Exits with status 1 and a hint if the kernel permits neither.
     """
     if os.geteuid() == 0 and _works(*_LAB_NEEDS):
         return
     if MARK not in os.environ and _works(*_OWN_ROOT, *_LAB_NEEDS):
         command = [*_OWN_ROOT, sys.executable, "-m", program, *words]
-        os.execvpe(command[0], command, {**os.environ, MARK: "1"})  # noqa: S606  # To become it is the purpose.
+        os.execvpe(command[0], command, {**os.environ, MARK: "1"})  # noqa: S606
     _exit_with_hint()
 
 
 def in_user_namespace() -> bool:
-    """Tell whether root is that of a user namespace."""
+    """Tell whether this process is root only in a user namespace."""
     return MARK in os.environ
 
 
@@ -35,8 +35,7 @@ def _works(*words: str) -> bool:
 
 def _exit_with_hint() -> NoReturn:
     sys.exit(
-        "the demo builds hosts out of namespaces, and this kernel does not let this "
-        "user do so\n"
+        "cannot create the lab: this user may not create namespaces\n"
         "hint: run it as root (in a container: with CAP_SYS_ADMIN and CAP_NET_ADMIN), "
         "or permit user namespaces:\n"
         "      sysctl kernel.unprivileged_userns_clone=1 "

@@ -1,8 +1,8 @@
-"""The client: a new HTTP request every 10 ms, whatever happened to the last one.
+"""HTTP load probe: start a request every 10 ms, regardless of earlier ones.
 
-Runs inside the client host: `python probe.py ADDRESS PORT [TIMEOUT]`. Prints one
-line a request: start and end (boot-time seconds) and `ok`, or why not. Also how
-late it was itself: a probe that starves proves nothing.
+Runs in the client host as `python probe.py ADDRESS PORT [TIMEOUT]`. It prints one line
+per request: start and end in CLOCK_BOOTTIME seconds, then `ok` or the error. It also
+reports its own scheduling delays, which would invalidate a measurement.
 """
 
 import errno
@@ -53,7 +53,7 @@ class _Probe:
 
     def _begin(self, now: float) -> None:
         channel = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
-        channel.setblocking(False)
+        channel.settimeout(0)
         attempt = _Request(channel, now)
         code = channel.connect_ex(self._target)
         if code not in (0, errno.EINPROGRESS):

@@ -1,7 +1,7 @@
-"""What people see while it runs: a table that grows, and what is being done.
+"""Progress display for the demo and the storm: a result table and a status line.
 
-On a terminal it is drawn live; elsewhere each step is a line. With `--json` it all
-goes to stderr, because stdout belongs to the document.
+On a terminal it is redrawn live; otherwise each step prints a line. With `--json` it
+goes to stderr.
 """
 
 import sys
@@ -20,7 +20,7 @@ PIPE_WIDTH = 140
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Row:
-    """One line of the table. `is_bad`: something that must not be."""
+    """One table row; `is_bad` highlights a failure."""
 
     cells: tuple[str, ...]
     is_bad: bool
@@ -30,7 +30,6 @@ class Screen:
     """Shows progress; use it as a context manager."""
 
     def __init__(self, head: tuple[str, ...], *, on_stderr: bool) -> None:
-        """Begin with an empty table."""
         stream = sys.stderr if on_stderr else sys.stdout
         width = None if stream.isatty() else PIPE_WIDTH
         self._console = Console(file=stream, width=width, highlight=False)
@@ -62,7 +61,7 @@ class Screen:
             self._console.print(self._table())
 
     def doing(self, text: str) -> None:
-        """Say what is being done now."""
+        """Set the status line."""
         if text == self._doing:
             return
         self._doing = text
@@ -79,7 +78,7 @@ class Screen:
             self._live.update(self._render())
 
     def say(self, text: str) -> None:
-        """Print something that stays."""
+        """Print a permanent line."""
         self._console.print(Text(text))
 
     def _render(self) -> Group:

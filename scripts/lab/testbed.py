@@ -1,4 +1,4 @@
-"""The stage: lab, cluster, client and observer, and their end whatever happens."""
+"""A running lab cluster with an HTTP client and an address observer."""
 
 import contextlib
 import signal
@@ -20,24 +20,24 @@ CONTROL_PLANE = ROOT / "examples/control-plane.yaml"
 CUSTOM_AGENT = {"agent": "example:Greeter", "params": {"text": "good morning"}}
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGHUP, signal.SIGINT)
 RECOVERY_TIMEOUT = 60.0
-"""Seconds the cluster has to recover from a fault, and again after its healing."""
+"""Seconds allowed for recovery from a fault, and again after it is healed."""
 
 
 def boot_now() -> float:
-    """Return the instant on the clock that client and observer use."""
+    """Return the time on the clock of the client and the observer."""
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
 def wall_now() -> float:
-    """Return the instant on the clock of the cluster's history."""
+    """Return the time on the clock of the cluster history."""
     return time.clock_gettime(time.CLOCK_REALTIME)
 
 
 class Testbed:
-    """Everything a fault is played on."""
+    """The lab, cluster, client and observer that faults are injected into."""
 
     def __init__(self, built: Lab, cluster: Cluster, screen: Screen) -> None:
-        """Begin to probe and to observe; the cluster already runs."""
+        """Start the client and the observer on a running cluster."""
         self.lab = built
         self.cluster = cluster
         self.screen = screen
@@ -49,31 +49,31 @@ class Testbed:
             self.watch(node)
 
     def watch(self, node: Host) -> None:
-        """Observe the addresses of a node that has just got power."""
+        """Observe the addresses of a node that has just booted."""
         assert node.pid is not None
         self.holders.watch(node.name, node.pid)
 
     def stop(self) -> None:
-        """End the client and the observer."""
+        """Stop the client and the observer."""
         self.traffic.stop()
         self.holders.stop()
 
     def vip_node(self) -> Host:
-        """Return the node that has the VIP. Raises LabFault if none has it."""
+        """Return the node that has the VIP; raise LabError if there is none."""
         node = self.cluster.holder(self.cluster.status())
         if node is None:
-            raise LabError("the VIP is nowhere")
+            raise LabError("the VIP is not running")
         return node
 
     def coordinator(self) -> Host:
-        """Return the node that coordinates. Raises LabFault if none does."""
+        """Return the coordinator; raise LabError if there is none."""
         status = self.cluster.status()
         if status is None or status["coordinator"] is None:
-            raise LabError("nobody coordinates")
+            raise LabError("the cluster has no coordinator")
         return self.lab.node(status["coordinator"])
 
     def move_vip(self, to: Host) -> None:
-        """Let the operator move the VIP, and wait until everything is well again."""
+        """Move the VIP and wait until the cluster has converged."""
         self.screen.doing(f"moving the VIP to {to.name} first")
         self.cluster.ctl(to, "move", "vip", to.name, "--yes", "--no-wait")
         self.cluster.wait(
@@ -83,11 +83,11 @@ class Testbed:
         )
 
     def is_converged(self) -> bool:
-        """Tell whether everything runs everywhere, and clients are served."""
+        """Tell whether the cluster has converged and requests succeed."""
         return self.cluster.is_converged(self.cluster.status()) and self._is_served()
 
     def is_healthy(self) -> bool:
-        """Tell whether, besides, the cluster has nothing to complain about."""
+        """Tell whether the cluster's health is OK and requests succeed."""
         return self.cluster.is_healthy(self.cluster.status()) and self._is_served()
 
     def _is_served(self) -> bool:
@@ -98,11 +98,11 @@ class Testbed:
 def example_testbed(
     screen: Screen, *, keep: bool, timing: str = ""
 ) -> Iterator[Testbed]:
-    """Raise everything, with the configurations of the examples."""
+    """Yield a testbed that runs the example configuration and a custom agent."""
     with bootstrapped_cluster(screen, keep=keep, timing=timing) as cluster:
         screen.doing(f"clusterctl config apply {CONTROL_PLANE.relative_to(ROOT)}")
         cluster.apply(CONTROL_PLANE)
-        screen.doing("clusterctl config apply: the same with a custom agent added")
+        screen.doing("clusterctl config apply: adding a custom agent")
         _apply_custom_agent(cluster)
         with observed(cluster, screen) as ready:
             yield ready
@@ -112,7 +112,7 @@ def example_testbed(
 def bootstrapped_cluster(
     screen: Screen, *, keep: bool, timing: str = ""
 ) -> Iterator[Cluster]:
-    """Raise a cluster; drop it at the end, on a failure and on a signal."""
+    """Yield an empty cluster, and destroy it on exit, error or signal."""
     with _signals_interrupt(), lab(keep=keep) as built, _uninterrupted_cleanup():
         cluster = Cluster(built)
         cluster.prepare_services()
@@ -126,11 +126,11 @@ def bootstrapped_cluster(
 
 @contextlib.contextmanager
 def observed(cluster: Cluster, screen: Screen) -> Iterator[Testbed]:
-    """Let a client and the observer look at what the cluster serves."""
+    """Yield a testbed for a running cluster, once requests succeed."""
     ready = Testbed(cluster.lab, cluster, screen)
     try:
-        screen.doing(f"the client asks http://{VIP}/ every 10 ms")
-        cluster.wait("the client is served", ready.is_healthy, RECOVERY_TIMEOUT)
+        screen.doing(f"the client requests http://{VIP}/ every 10 ms")
+        cluster.wait("successful requests", ready.is_healthy, RECOVERY_TIMEOUT)
         yield ready
     finally:
         ready.stop()
@@ -138,7 +138,7 @@ def observed(cluster: Cluster, screen: Screen) -> Iterator[Testbed]:
 
 @contextlib.contextmanager
 def power_switch(built: Testbed, *, is_known: bool) -> Iterator[PowerSwitch]:
-    """Give the nodes a power switch; `is_known`: the cluster turns them off by it."""
+    """Yield a power switch; with `is_known`, configure it as a fence device."""
     switch = PowerSwitch(built.cluster)
     switch.on_cut = built.holders.unwatch
     try:
@@ -167,7 +167,7 @@ def _apply(cluster: Cluster, document: object, name: str) -> None:
 
 @contextlib.contextmanager
 def _signals_interrupt() -> Iterator[None]:
-    """Let SIGTERM and SIGHUP unwind as Ctrl-C does; let nothing stop the unwinding."""
+    """Turn SIGTERM and SIGHUP into KeyboardInterrupt."""
     old = {each: signal.signal(each, _interrupt) for each in STOP_SIGNALS}
     try:
         yield
@@ -178,7 +178,7 @@ def _signals_interrupt() -> Iterator[None]:
 
 @contextlib.contextmanager
 def _uninterrupted_cleanup() -> Iterator[None]:
-    """Let no signal stop the dropping of the lab, which comes next."""
+    """Ignore signals on exit, so that they cannot interrupt the lab's cleanup."""
     try:
         yield
     finally:
@@ -187,7 +187,7 @@ def _uninterrupted_cleanup() -> Iterator[None]:
 
 def _ignore_signals() -> None:
     for each in STOP_SIGNALS:
-        # Not SIG_IGN: Python complains of a signal that came just before it.
+        # With SIG_IGN, Python reports an error for a signal that is already pending.
         signal.signal(each, lambda *_: None)
 
 

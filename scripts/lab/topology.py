@@ -1,4 +1,4 @@
-"""Three nodes and a client on one bridge; everything is gone at the end."""
+"""The lab network: nodes and a client on a bridge in its own namespace."""
 
 import contextlib
 import os
@@ -14,7 +14,7 @@ from scripts.lab.host import BOOT_SECONDS, Host, LabError
 
 NETWORK = "203.0.113"
 SECOND_NETWORK = "198.51.100"
-"""Of the nodes alone, in a lab with two links."""
+"""The subnet of the second link, which only nodes have."""
 VIP = f"{NETWORK}.10"
 
 
@@ -22,7 +22,7 @@ class Lab:
     """The bridge, the nodes `n1`.., and the client `c`."""
 
     def __init__(self, directory: Path, nodes: int, *, has_two_links: bool) -> None:
-        """Begin; `folder` holds the hosts' disks and logs."""
+        """Keep the hosts' disks and logs in `directory`."""
         self._has_two_links = has_two_links
         self.directory = directory
         self._switch: subprocess.Popen[bytes] | None = None
@@ -56,7 +56,7 @@ class Lab:
         self.client.boot()
 
     def plug_in(self, port: str, pid: int) -> None:
-        """Give a machine that is none of ours an `eth0` on the switch."""
+        """Connect the network namespace of an external process as `eth0`."""
         assert self._switch is not None, "the switch has power"
         inside = ["nsenter", "-t", str(self._switch.pid), "-n", "ip", "link"]
         peer = ["type", "veth", "peer", "name", "eth0", "netns", str(pid)]
@@ -64,7 +64,7 @@ class Lab:
         subprocess.run([*inside, "set", port, "master", "br0", "up"], check=True)
 
     def destroy(self) -> None:
-        """End everything that was started."""
+        """Kill all hosts and the switch."""
         hosts = [*self.nodes, *([self.client] if self.client else [])]
         for host in hosts:
             host.kill()
@@ -74,7 +74,7 @@ class Lab:
             self._switch = None
 
     def cleanup_command(self) -> str:
-        """Return the command that ends a lab that was kept."""
+        """Return the shell command that destroys a lab that was kept."""
         hosts = [*self.nodes, *([self.client] if self.client else [])]
         pids = [host.outer_pid for host in hosts if host.outer_pid is not None]
         if self._switch is not None:
@@ -115,7 +115,7 @@ class Lab:
             with contextlib.suppress(OSError):
                 if theirs.readlink() != own:
                     return
-            time.sleep(0.002)  # Nothing announces a namespace.
+            time.sleep(0.002)  # There is no notification for this.
         raise LabError("no network namespace: root or a user namespace is needed")
 
 
@@ -123,7 +123,7 @@ class Lab:
 def lab(
     nodes: int = 3, *, keep: bool = False, has_two_links: bool = False
 ) -> Iterator[Lab]:
-    """Yield a lab that is up; drop it whatever happens, unless it is to be kept."""
+    """Yield a running lab, and destroy it on exit unless `keep` is set."""
     directory = Path(tempfile.mkdtemp(prefix="clusterd-lab-"))
     built = Lab(directory, nodes, has_two_links=has_two_links)
     kept = False

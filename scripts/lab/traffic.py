@@ -1,4 +1,4 @@
-"""What the client saw: requests, outages."""
+"""Collect the HTTP probe's results and compute the outage that a client saw."""
 
 import subprocess
 import sys
@@ -55,7 +55,7 @@ class Traffic:
         self._reader.start()
 
     def stop(self) -> None:
-        """End the probe: by its own host, since nsenter's child outlives nsenter."""
+        """Kill the probe from inside its host; nsenter's child outlives nsenter."""
         self._client.run(["pkill", "-KILL", "-f", "probe.py"], check=False)
         self._process.wait()
         self._reader.join()

@@ -1,4 +1,4 @@
-"""Poll for a condition that nothing announces."""
+"""Poll for a condition, with a timeout and useful failure output."""
 
 import time
 from collections.abc import Callable, Iterable

@@ -1,1 +1,1 @@
-"""A lab of network namespaces: real daemons, real addresses, real faults."""
+"""Tests that run real daemons on the lab's namespace hosts."""

@@ -47,7 +47,7 @@ class MixedCluster(Cluster):
         super().__init__(lab)
         self.installations = {}
         for node in lab.nodes:
-            installation = Installation(lab.folder / f"{node.name}-venv")
+            installation = Installation(lab.directory / f"{node.name}-venv")
             installation.install(tree)
             self.installations[node.name] = installation
 

@@ -131,7 +131,7 @@ def expire(guard, hosts):
     for each in guard.grip.held:
         guard.addresses.put(each.address, valid=1)
     for ip in IPS:
-        hosts.gone_at(ip, patience=5)
+        hosts.gone_at(ip, timeout=5)
 
 
 def end_while_frozen(guard, hosts):

@@ -93,7 +93,7 @@ class Operator:
         except ApiError:
             return False
         holders = [cluster.holder(each, "service") for each in views]
-        return all(map(cluster.is_whole, views)) and all(
+        return all(map(cluster.is_converged, views)) and all(
             each is holders[0] for each in holders
         )
 
@@ -185,7 +185,7 @@ def _format_1_violations(node, directory):
 
 
 def _apply(cluster, node, comment):
-    file = cluster.lab.folder / "cluster.yaml"
+    file = cluster.lab.directory / "cluster.yaml"
     text = CONFIGURATION.format(vip=VIP, beacon=beacon.command(cluster.lab.client))
     file.write_text(f"# {comment}\n{text}")
     cluster.ctl(node, "config", "apply", str(file), "--yes", "--wait")
@@ -247,15 +247,15 @@ def test_rolling_upgrade_rollback_and_finalize(operator, tmp_path):
     with operator.undisturbed():
         for node in operator.coordinator_last():
             operator.install(node, release)
-    assert {each["version"] for each in cluster.ask("upgrade")["nodes"]} == {"0.1.0"}
+    assert {each["version"] for each in cluster.request("upgrade")["nodes"]} == {"0.1.0"}
     operator.move(second)
 
     with operator.undisturbed():
         for node in operator.coordinator_last():
             operator.install(node, ROOT)
         assert operator.upgrade_status(last) == (10, False, [])
-        assert cluster.ask("state")["format"] == 1
+        assert cluster.request("state")["format"] == 1
         assert clusterd.__version__ in operator.finalize(last).stdout
         assert operator.upgrade_status(last) == (0, True, [])
-        assert cluster.ask("state")["format"] == 2
+        assert cluster.request("state")["format"] == 2
     operator.fail_over()

@@ -76,7 +76,7 @@ def cluster(running):
 
 
 def journal_of(cluster):
-    return cluster.lab.folder / "journal"
+    return cluster.lab.directory / "journal"
 
 
 def journal(cluster, *kinds):
@@ -85,7 +85,7 @@ def journal(cluster, *kinds):
 
 
 def await_whole(cluster):
-    cluster.wait("all runs", lambda: cluster.is_whole(cluster.status()), TIMEOUT)
+    cluster.wait("all runs", lambda: cluster.is_converged(cluster.status()), TIMEOUT)
 
 
 def await_journal(cluster, kind, count):

@@ -1,1 +1,1 @@
-"""The demo: a cluster on this machine, its faults, and what a client sees of them."""
+"""The demo: inject faults into a lab cluster and measure each outage."""

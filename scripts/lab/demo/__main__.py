@@ -1,4 +1,4 @@
-"""`python -m scripts.lab.demo`: raise the cluster, play the faults, tell the figures."""
+"""Entry point of `scripts/demo`."""
 
 import contextlib
 import shlex
@@ -18,7 +18,7 @@ INTERRUPTED = 130
 
 
 def main() -> int:
-    """Run the demo; return the exit status: 0 only if every promise was kept."""
+    """Run the demo; return 0 only if every fault was handled safely."""
     words = sys.argv[1:]
     options = parse(words)
     if options.only_list:
@@ -30,10 +30,10 @@ def main() -> int:
     try:
         return _run(options, screen)
     except LabError as fault:
-        sys.stderr.write(f"the demo could not go on: {fault}\n")
+        sys.stderr.write(f"demo failed: {fault}\n")
         return 1
     except KeyboardInterrupt:
-        sys.stderr.write("interrupted; everything that was started has been ended\n")
+        sys.stderr.write("interrupted; the lab has been removed\n")
         return INTERRUPTED
 
 
@@ -42,7 +42,7 @@ def _run(options: Options, screen: Screen) -> int:
     trials: list[Trial] = []
     with contextlib.ExitStack() as stack:
         stack.enter_context(screen)
-        screen.doing("raising three nodes and a client")
+        screen.doing("starting three nodes and a client")
         built = stack.enter_context(
             example_testbed(screen, keep=options.keep, timing=options.timing)
         )
@@ -52,7 +52,7 @@ def _run(options: Options, screen: Screen) -> int:
             trials.append(trial)
             screen.add(row_of(trial))
             if not trial.recovered:
-                break  # What follows would be measured on a cluster that is not well.
+                break  # Later measurements would be invalid.
         late = built.traffic.worst_lateness
         screen.doing("")
         kept = _access_instructions(built) if options.keep else ""
@@ -64,21 +64,23 @@ def _run(options: Options, screen: Screen) -> int:
 
 def _conclude(screen: Screen, trials: list[Trial], late: float, kept: str) -> None:
     if trials:
-        screen.say(f"the client itself was late by at most {late * 1000:.0f} ms")
+        screen.say(f"worst scheduling delay of the client: {late * 1000:.0f} ms")
     if late > LATE:
-        screen.say("that is much: this machine is busy, and the figures suffer from it")
+        screen.say("warning: this machine is busy, so the figures are unreliable")
     if privileges.in_user_namespace():
-        screen.say("no root: no real-time priority, so the cluster chose slower timing")
+        screen.say(
+            "not root: without real-time priority the cluster uses slower timing"
+        )
     for trial in trials:
         if is_bad(trial):
             why = trial.error or f"two holders for {trial.two_holders_s:.3f} s"
-            screen.say(f"NOT KEPT: {trial.fault.title}: {why}")
+            screen.say(f"FAILED: {trial.fault.title}: {why}")
     if kept:
         screen.say(kept)
 
 
 def _access_instructions(built: Testbed) -> str:
-    """Return how to enter a node, and how to end it all."""
+    """Return the commands to enter each host and to destroy the lab."""
     hosts = [*built.lab.nodes, *([built.lab.client] if built.lab.client else [])]
     through = (
         ["--user", "--preserve-credentials"] if privileges.in_user_namespace() else []
@@ -90,7 +92,7 @@ def _access_instructions(built: Testbed) -> str:
         lines.append(f"  {host.name}: {shlex.join(entrance)}")
     binary = built.cluster.programs
     lines.append(f"  then, on a node: {binary}/clusterctl status")
-    lines.append(f"to end it: {built.lab.cleanup_command()}")
+    lines.append(f"to destroy it: {built.lab.cleanup_command()}")
     return "\n".join(lines)
 
 

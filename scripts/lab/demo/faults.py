@@ -1,4 +1,4 @@
-"""The faults: how each is prepared, done, and healed."""
+"""The demo's faults, each with its setup, injection and repair."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -15,10 +15,10 @@ API = "/srv/api/server.py"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fault:
-    """One thing that goes wrong, or that an operator asks for.
+    """One injected fault or planned operation.
 
-    `choose` returns the node it happens to, having brought about what it needs.
-    `moves`: the VIP has to leave that node. `mutes`: its daemon cannot be asked.
+    `choose` prepares the cluster and returns the target node. `moves`: the VIP must
+    leave that node. `mutes`: its daemon stops responding.
     """
 
     name: str
@@ -93,12 +93,12 @@ def _move(testbed: Testbed, node: Host) -> None:
 
 
 def _clean_up(testbed: Testbed, node: Host) -> None:
-    # What failed runs again; the failure stays in the status until it is forgotten.
+    # The resource has restarted, but its failure stays in the status until cleanup.
     testbed.cluster.ctl(node, "cleanup", "--yes", "--no-wait")
 
 
 def _nothing(_: Testbed, __: Host) -> None:
-    """Heal what heals itself."""
+    """Do nothing; this fault needs no repair."""
 
 
 FAULTS = (
@@ -143,7 +143,7 @@ FAULTS = (
     ),
     Fault(
         name="black-hole",
-        title="network of the VIP's node swallows all, carrier stays",
+        title="all packets of the VIP's node dropped, link stays up",
         choose=_vip_node,
         inject=lambda _, node: node.black_hole(),
         heal=lambda _, node: node.end_black_hole(),
@@ -172,6 +172,6 @@ FAULTS = (
         mutes=False,
     ),
 )
-"""In the order in which they are played."""
+"""In the order in which the demo runs them."""
 
 BY_NAME = {each.name: each for each in FAULTS}

@@ -1,4 +1,4 @@
-"""The arguments of the demo."""
+"""Command-line options of the demo."""
 
 import argparse
 from collections.abc import Sequence
@@ -10,7 +10,7 @@ from scripts.lab.demo.faults import BY_NAME, FAULTS, Fault
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Options:
-    """What was asked for."""
+    """The parsed options."""
 
     faults: tuple[Fault, ...]
     as_json: bool
@@ -20,24 +20,20 @@ class Options:
 
 
 def parse(words: Sequence[str]) -> Options:
-    """Read the arguments; end with status 64 and a hint if they are wrong."""
+    """Parse the arguments; an unknown fault name exits with status 64."""
     parser = argparse.ArgumentParser(
         prog="scripts/demo",
-        description="Three nodes, an address, HAProxy and an API on this machine; "
-        "then faults, and what a client sees of them.",
+        description="Run three nodes with a VIP, HAProxy and an API on this machine, "
+        "inject faults, and measure the outages that a client sees.",
     )
+    parser.add_argument("--json", action="store_true", help="print the results as JSON")
+    parser.add_argument("--keep", action="store_true", help="leave the cluster running")
     parser.add_argument(
-        "--json", action="store_true", help="one JSON document on stdout"
+        "--faults", metavar="A,B", help="faults to inject, in order, or `none`"
     )
+    parser.add_argument("--list", action="store_true", help="list the faults and exit")
     parser.add_argument(
-        "--keep", action="store_true", help="leave the cluster up; say how to enter it"
-    )
-    parser.add_argument(
-        "--faults", metavar="A,B", help="only these, in this order; none: `none`"
-    )
-    parser.add_argument("--list", action="store_true", help="name the faults and end")
-    parser.add_argument(
-        "--timing", choices=PROFILES, default="", help="of `clusterctl cluster init`"
+        "--timing", choices=PROFILES, default="", help="timing profile of the cluster"
     )
     found = parser.parse_args(words)
     try:
@@ -62,5 +58,5 @@ def _chosen(names: str | None) -> tuple[Fault, ...]:
     unknown = [name for name in wanted if name not in BY_NAME]
     if unknown:
         known = ", ".join(BY_NAME)
-        raise LookupError(f"no fault is named `{unknown[0]}`\nhint: {known}")
+        raise LookupError(f"unknown fault `{unknown[0]}`\nhint: {known}")
     return tuple(BY_NAME[name] for name in wanted)

@@ -1,4 +1,4 @@
-"""The results: rows for people, one JSON document for programs."""
+"""Format the demo's results as table rows or JSON."""
 
 import json
 from collections.abc import Sequence
@@ -8,7 +8,7 @@ from scripts.lab.progress import Row
 
 HEAD = ("fault", "outage", "failed requests", "two holders", "what the cluster did")
 LATE = 0.05
-"""Seconds by which the client may be late before the figures are in doubt."""
+"""Client scheduling delay, in seconds, above which the figures are unreliable."""
 
 
 def row_of(trial: Trial) -> Row:
@@ -30,14 +30,14 @@ def row_of(trial: Trial) -> Row:
 
 
 def is_bad(trial: Trial) -> bool:
-    """Tell whether the promise was broken: two holders, or no recovery."""
+    """Tell whether two nodes held the address or the cluster did not recover."""
     return trial.two_holders_s > 0 or not trial.recovered
 
 
 def document(
     nodes: int, trials: Sequence[Trial], setup_s: float, probe_late_s: float
 ) -> str:
-    """Return the JSON document. Seconds; instants count from the fault."""
+    """Return the results as JSON. Times are seconds since the fault."""
     faults = [
         {
             "name": trial.fault.name,

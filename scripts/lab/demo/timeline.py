@@ -1,4 +1,4 @@
-"""What the cluster did, in a few words, from its own history."""
+"""Select the key history events of a failover for the demo's report."""
 
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass
@@ -13,7 +13,7 @@ _DECISIVE = frozenset(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Event:
-    """One thing the cluster did, `after` seconds from the fault."""
+    """One history event, `after` seconds from the fault."""
 
     after: float
     text: str
@@ -22,10 +22,7 @@ class Event:
 def key_events(
     history: Iterable[HistoryDocument], since_wall: float, address: str
 ) -> tuple[Event, ...]:
-    """Return the decisive entries, oldest first: about nodes, failures, `address`.
-
-    The rest (other resources that moved along, probes) is in the history itself.
-    """
+    """Return the events about nodes, failures and `address`, oldest first."""
     followed = {address}
     steps = []
     for each in history:

@@ -1,4 +1,4 @@
-"""One fault, played and measured."""
+"""Inject one demo fault and measure the outage and the recovery."""
 
 import time
 from dataclasses import dataclass
@@ -11,16 +11,16 @@ from scripts.lab.testbed import RECOVERY_TIMEOUT, Testbed, boot_now, wall_now
 from scripts.lab.traffic import outage
 
 SLACK = 0.1
-"""Seconds the client may be late with telling how a request ended."""
+"""Seconds that the client may take to report a request's result."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Trial:
-    """What came of a fault. Seconds; `outage_s` is what the client saw.
+    """The result of one fault. Times are in seconds.
 
-    `recovered_s`: from the fault until clients were served where they should be
-    and the cluster said so. `healed_s`: from the healing until all was as before.
-    `trouble`: why it was not recovered, if it was not.
+    `outage_s` is the client's outage. `recovered_s` runs from the fault until requests
+    succeed and the status agrees; `healed_s` from the repair until convergence. `error`
+    says why recovery failed, if it did.
     """
 
     fault: Fault
@@ -36,12 +36,12 @@ class Trial:
 
     @property
     def recovered(self) -> bool:
-        """Tell whether everything came back in time."""
+        """Tell whether the cluster recovered in time."""
         return not self.error
 
 
 def run_trial(testbed: Testbed, fault: Fault) -> Trial:
-    """Let it happen, wait for the cluster, heal, wait again, and measure."""
+    """Inject the fault, wait for recovery, repair it, and wait again."""
     node = fault.choose(testbed)
     was_coordinator = testbed.coordinator() is node
     pids = _processes(node)
@@ -62,14 +62,12 @@ def run_trial(testbed: Testbed, fault: Fault) -> Trial:
         testbed.screen.doing(f"{fault.title}: healing {node.name}")
         fault.heal(testbed, node)
         healing = boot_now()
-        # It may still complain: a link that broke three times is named for a while.
-        testbed.cluster.wait(
-            "everything as before", testbed.is_converged, RECOVERY_TIMEOUT
-        )
+        # Health may not be OK yet: a flapping link is reported for a while.
+        testbed.cluster.wait("convergence", testbed.is_converged, RECOVERY_TIMEOUT)
         healed = boot_now()
     except LabError as failure:
         error = str(failure)
-    # A request of the last moment is known to have failed only at its time limit.
+    # The last request can fail as late as its timeout.
     time.sleep(REQUEST_LIMIT + SLACK)
     seen = outage(testbed.traffic.since(start))
     history = testbed.cluster.history(wall)
@@ -90,7 +88,7 @@ def run_trial(testbed: Testbed, fault: Fault) -> Trial:
 def _is_recovered(
     testbed: Testbed, fault: Fault, node: Host, before: frozenset[int]
 ) -> bool:
-    """Tell whether the cluster has done its part, the fault still being there."""
+    """Tell whether the cluster has recovered while the fault is still active."""
     if not testbed.traffic.is_served(testbed.injected_at):
         return False
     if not fault.moves:

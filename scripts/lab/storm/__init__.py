@@ -1,1 +1,1 @@
-"""Random faults that overlap, for as long as one likes."""
+"""The storm: inject random, overlapping faults into a lab cluster."""

@@ -1,4 +1,4 @@
-"""`python -m scripts.lab.storm`: play rounds of random faults, and judge each."""
+"""Inject rounds of random faults into a lab cluster and check each round."""
 
 import argparse
 import random
@@ -26,37 +26,40 @@ from scripts.lab.testbed import (
 )
 from scripts.lab.traffic import outage
 
-HEAD = ("round", "outage", "healed after", "what struck", "what broke")
+HEAD = ("round", "outage", "healed after", "faults", "violations")
 
 
 def main() -> int:
-    """Play; return 0 only if every promise was kept in every round."""
+    """Run the rounds; return 0 only if no invariant was violated."""
     parser = argparse.ArgumentParser(prog="scripts/storm", description=__doc__)
     parser.add_argument("--rounds", type=int, default=10)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument(
-        "--blows", metavar="A,B", help=f"only these: {', '.join(BY_NAME)}"
+        "--faults",
+        "--blows",
+        metavar="A,B",
+        help=f"faults to choose from: {', '.join(BY_NAME)}",
     )
     parser.add_argument(
         "--siege",
         type=float,
         metavar="SECONDS",
-        help="one round instead: all nodes are starved of CPU for so long",
+        help="instead, starve all nodes of CPU for this long",
     )
     parser.add_argument(
-        "--timing", choices=PROFILES, default="", help="of `clusterctl cluster init`"
+        "--timing", choices=PROFILES, default="", help="timing profile of the cluster"
     )
     parser.add_argument(
-        "--fencing", action="store_true", help="the cluster can switch its nodes off"
+        "--fencing", action="store_true", help="configure a fence device"
     )
     options = parser.parse_args()
-    names = options.blows.split(",") if options.blows else list(BY_NAME)
+    names = options.faults.split(",") if options.faults else list(BY_NAME)
     if unknown := set(names) - set(BY_NAME):
-        parser.error(f"no blow is named {', '.join(sorted(unknown))}")
+        parser.error(f"unknown fault: {', '.join(sorted(unknown))}")
     faults = [BY_NAME[each] for each in names]
     privileges.ensure("scripts.lab.storm", sys.argv[1:])
     rounds: list[Round] = []
-    rng = random.Random(options.seed)  # noqa: S311  # The weather, not a secret.
+    rng = random.Random(options.seed)  # noqa: S311
     screen = Screen(HEAD, on_stderr=False)
     with (
         screen,
@@ -82,8 +85,10 @@ def main() -> int:
         screen.say(f"{name:16} {count:4}  median {middle:6.2f} s  worst {worst:6.2f} s")
     screen.say(f"acknowledged writes: {checker.acknowledged}")
     if options.fencing:
-        screen.say(f"nodes switched off by the cluster: {len(switch.log)}")
-    screen.say("a promise was BROKEN" if rounds[-1].violations else "no promise broken")
+        screen.say(f"nodes fenced: {len(switch.log)}")
+    screen.say(
+        "FAILED: invariant violated" if rounds[-1].violations else "no violations"
+    )
     return 1 if rounds[-1].violations else 0
 
 
@@ -94,7 +99,7 @@ def run_round(
     number: int,
     injections: tuple[Injection, ...],
 ) -> Round:
-    """Strike and heal by the clock, wait until all is well, and judge."""
+    """Run one fault schedule, wait for convergence, and check the invariants."""
     wall, start = wall_now(), boot_now()
     testbed.injected_at = start
     violations = []
@@ -105,26 +110,26 @@ def run_round(
         _run_schedule(testbed, switch, injections, start)
         healed = boot_now()
         testbed.cluster.wait(
-            "everything runs everywhere",
+            "convergence",
             lambda: _is_back(testbed, switch),
             RECOVERY_TIMEOUT,
         )
         recovered = boot_now()
         testbed.cluster.ctl(testbed.lab.nodes[0], "cleanup", "--yes", "--no-wait")
         testbed.cluster.wait(
-            "the failures are forgotten",
+            "cleanup of the failures",
             lambda: testbed.is_converged() and not _failures(testbed),
             RECOVERY_TIMEOUT,
         )
     except LabError as failure:
         violations.append(str(failure))
-    time.sleep(REQUEST_LIMIT + SLACK)  # A failed request is known at its time limit.
+    time.sleep(REQUEST_LIMIT + SLACK)  # Wait for the last request's timeout.
     doubles = testbed.holders.overlap_seconds(start)
     if doubles:
         violations.append(f"two holders for {doubles:.3f} s")
-    if not violations:  # Else nobody may be there to be asked.
+    if not violations:  # Otherwise no node may be able to respond.
         violations += [
-            f"{name} was acknowledged and is gone" for name in checker.audit()
+            f"acknowledged write {name} was lost" for name in checker.audit()
         ]
     fenced = [node for _, _, node in switch.log[switched_before:]]
     innocent = wrongly_fenced(fenced, injections)
@@ -142,7 +147,7 @@ def run_round(
 
 
 def _is_back(testbed: Testbed, switch: PowerSwitch) -> bool:
-    """Switch on who was fenced, as an operator would; tell whether all runs."""
+    """Power on fenced nodes, and tell whether the cluster has converged."""
     for node in testbed.lab.nodes:
         with switch.lock:
             if not node.is_up:
@@ -161,14 +166,14 @@ def _run_schedule(
     injections: tuple[Injection, ...],
     start: float,
 ) -> None:
-    """Do what the weather says, when it says so."""
+    """Inject and heal each fault at its scheduled time."""
     begins = [(each.begin, each, each.fault.inject) for each in injections]
     ends = [(each.end, each, each.fault.heal) for each in injections]
     for at, injection, act in sorted([*begins, *ends], key=lambda each: each[0]):
         time.sleep(max(0.0, start + at - boot_now()))
         node = testbed.lab.node(injection.node)
         with switch.lock:
-            # Whatever else struck a node has ended with its power.
+            # A power cut has already ended any other fault of the node.
             if node.is_up or injection.fault.name == "power-cut":
                 act(testbed, node)
 

@@ -1,4 +1,4 @@
-"""What can strike a node, and how it ends."""
+"""The storm's faults, each with its injection and repair."""
 
 import signal
 from collections.abc import Callable
@@ -24,13 +24,13 @@ _HOG = "import os, time; t = time.monotonic() + 900\nwhile time.monotonic() < t:
 
 
 class Target(Protocol):
-    """Where blows strike: `scripts.lab.testbed.Testbed` is one."""
+    """The cluster that faults are injected into, such as a `Testbed`."""
 
     cluster: Cluster
     holders: AddressObserver
 
     def watch(self, node: Host) -> None:
-        """Observe a node that has just got power."""
+        """Observe a node that has just booted."""
 
 
 Act = Callable[[Target, Host], None]
@@ -38,7 +38,7 @@ Act = Callable[[Target, Host], None]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fault:
-    """One thing that goes wrong with a node. `silences`: others may call it lost."""
+    """One node fault. `silences`: the cluster may declare the node lost."""
 
     name: str
     inject: Act
@@ -47,13 +47,13 @@ class Fault:
 
 
 def _nothing(_: Target, __: Host) -> None:
-    """Heal what the cluster heals by itself."""
+    """Do nothing; the cluster repairs this fault itself."""
 
 
 def _signalled(number: signal.Signals, pattern: str) -> Act:
     def act(_: Target, node: Host) -> None:
         pids = node.pids(pattern)
-        if pids:  # Something else may have ended it a moment ago.
+        if pids:  # Another fault may have just killed it.
             node.run(["kill", f"-{number.name}", *map(str, pids)], check=False)
 
     return act
@@ -71,7 +71,7 @@ def _power_on(target: Target, node: Host) -> None:
 
 
 def _fill_disk(_: Target, node: Host) -> None:
-    """Let the daemon write not one byte more."""
+    """Make every further write of the daemon fail."""
     for pid in node.pids(DAEMON):
         node.run(["prlimit", "--fsize=0", f"--pid={pid}"], check=False)
 
@@ -81,7 +81,7 @@ def _start_daemon(target: Target, node: Host) -> None:
 
 
 def _restart_daemon(target: Target, node: Host) -> None:
-    _signalled(signal.SIGKILL, DAEMON)(target, node)  # Nothing may have been written.
+    _signalled(signal.SIGKILL, DAEMON)(target, node)  # It survives if it wrote nothing.
     target.cluster.start(node)
 
 

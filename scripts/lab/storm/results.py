@@ -1,4 +1,4 @@
-"""What came of a round, and whether every promise was kept."""
+"""Results of a storm round: false evictions, false fencing and outages."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -10,7 +10,7 @@ from scripts.lab.storm.schedule import Injection
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Round:
-    """One round. Seconds; `breaches` are sentences, none if all was kept."""
+    """The result of one round, with times in seconds."""
 
     number: int
     injections: tuple[Injection, ...]
@@ -22,10 +22,9 @@ class Round:
 def wrongly_lost(
     history: Sequence[HistoryDocument], injections: Sequence[Injection], nodes: int
 ) -> list[str]:
-    """Return the nodes that were declared lost although nothing silenced them.
+    """Return the nodes that were declared lost although they were reachable.
 
-    Without a majority that hears each other nobody has a lease, and everybody is
-    admitted anew: then nobody can be blamed.
+    If the faults broke quorum, all nodes lose their leases, so none is reported.
     """
     silenced = {each.node for each in injections if each.fault.silences}
     if 2 * (nodes - len(silenced)) <= nodes:
@@ -35,9 +34,9 @@ def wrongly_lost(
 
 
 def wrongly_fenced(fenced: Sequence[str], injections: Sequence[Injection]) -> list[str]:
-    """Return the nodes that were switched off although nothing silenced them.
+    """Return the nodes that were fenced although they were reachable.
 
-    Also where no majority was left: who lost its lease says so, and is spared.
+    This also applies without quorum: a node that reports its lost lease is not fenced.
     """
     return sorted(
         set(fenced) - {each.node for each in injections if each.fault.silences}
@@ -45,7 +44,7 @@ def wrongly_fenced(fenced: Sequence[str], injections: Sequence[Injection]) -> li
 
 
 def outages(rounds: Sequence[Round]) -> list[tuple[str, int, float, float]]:
-    """Return (blow, rounds, median, worst) where it struck alone; then over all."""
+    """Return (fault, rounds, median, worst) per single fault, then for all rounds."""
     alone: dict[str, list[float]] = {}
     for each in rounds:
         if len(each.injections) == 1:

@@ -1,4 +1,4 @@
-"""What strikes in a round, drawn from a seed."""
+"""Generate the fault schedule of a storm round from a seed."""
 
 import random
 from collections.abc import Sequence
@@ -8,13 +8,13 @@ from scripts.lab.storm.faults import Fault
 
 AT_ONCE = 3
 SPREAD = 2.0
-"""Seconds within which the blows of a round strike."""
+"""Seconds within which all faults of a round begin."""
 DURATION = (0.5, 8.0)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Injection:
-    """A blow to a node, from one instant to another: seconds since the round began."""
+    """One fault on one node, with its start and end in seconds into the round."""
 
     fault: Fault
     node: str
@@ -25,7 +25,7 @@ class Injection:
 def draw(
     rng: random.Random, faults: Sequence[Fault], nodes: Sequence[str]
 ) -> tuple[Injection, ...]:
-    """Return one to three strikes on different nodes, the first one at 0."""
+    """Return one to three faults on different nodes, the first at time 0."""
     count = rng.choice((1, 1, 2, 2, AT_ONCE))
     struck = rng.sample(list(nodes), min(count, len(nodes)))
     injections = []
@@ -45,5 +45,5 @@ def draw(
 def on_all_nodes(
     fault: Fault, nodes: Sequence[str], seconds: float
 ) -> tuple[Injection, ...]:
-    """Return the same blow to every node, for so long."""
+    """Return a schedule with the same fault on every node for `seconds`."""
     return tuple(Injection(fault=fault, node=e, begin=0.0, end=seconds) for e in nodes)

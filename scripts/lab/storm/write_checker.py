@@ -1,4 +1,4 @@
-"""A user who keeps book: what was acknowledged must still be there at the end."""
+"""Check that no acknowledged write is lost during a storm."""
 
 import itertools
 import threading
@@ -12,17 +12,17 @@ from scripts.lab.cluster import Cluster
 PREFIX = "write-"
 PERIOD = 0.2
 UNAUDITED_MAX = 300
-"""Writes after which it waits for an audit: each one makes the state larger."""
+"""Writes after which the writer waits for an audit, to bound the state's size."""
 
 
 class WriteChecker:
-    """Sets attributes of the cluster, through whatever node answers.
+    """Keeps setting cluster attributes through any node that responds.
 
-    Each has a name of its own: else the next write would hide that one was lost.
+    Each write has a unique name, so that a later one cannot hide a lost one.
     """
 
     def __init__(self, cluster: Cluster) -> None:
-        """Begin to write."""
+        """Start the writer thread."""
         self._cluster = cluster
         self.acknowledged = 0
         self._unaudited: list[str] = []
@@ -31,15 +31,15 @@ class WriteChecker:
         self._thread.start()
 
     def stop(self) -> None:
-        """End the writing."""
+        """Stop the writer thread."""
         self._ended.set()
         self._thread.join()
 
     def audit(self) -> list[str]:
-        """Return the writes since the last audit that are gone. Raises AnswerFault."""
+        """Return the acknowledged writes since the last audit that are missing."""
         names = list(self._unaudited)
         del self._unaudited[: len(names)]
-        # Who answers a write has applied all before it.
+        # A node that acknowledges a write has applied all earlier ones.
         self._set("audit", str(self.acknowledged))
         found = self._cluster.request("attributes", {"kind": "cluster"})
         listed = cast("dict[str, list[AttributeDocument]]", found)["attributes"]
@@ -61,6 +61,6 @@ class WriteChecker:
             try:
                 self._set(name, "done")
             except ApiError:
-                continue  # It may have been done or not.
+                continue  # The outcome is unknown.
             self._unaudited.append(name)
             self.acknowledged += 1

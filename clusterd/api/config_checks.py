@@ -15,13 +15,13 @@ from clusterd.fencing.traits import AgentTraits
 from clusterd.fencing.views import refusals
 from clusterd.fencing.wanted import fencing_of
 from clusterd.host.agent_addresses import configured_address
-from clusterd.host.netlink import canonical
 from clusterd.model.agent import AgentName
 from clusterd.model.configuration import Configuration
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
 from clusterd.model.resource import Bundle, Clone, Primitive
 from clusterd.net.addresses import hosts_of
+from clusterd.netlink.addresses import canonical
 
 _QUOTED = re.compile(r"`([^`]+)`")
 

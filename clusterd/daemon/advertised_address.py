@@ -3,9 +3,9 @@
 import ipaddress
 import socket
 
-from clusterd.host.netlink import Addresses
 from clusterd.net.addresses import PEER_PORT, complete_address, format_address
 from clusterd.net.errors import NetworkError
+from clusterd.netlink.addresses import AddressManager
 
 
 class AddressError(Exception):
@@ -41,7 +41,7 @@ def advertised_address(requested: str, peer_address: str | None) -> str:
 
 def _only_address() -> str:
     """Return this machine's address if it has but one that others could reach."""
-    addresses = Addresses()
+    addresses = AddressManager()
     try:
         found = [each.address.ip for each in addresses.all()]
     finally:

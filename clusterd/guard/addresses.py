@@ -17,8 +17,8 @@ from typing import Protocol
 
 from clusterd.guard.host_network import HostNetwork
 from clusterd.host.guard_protocol import Expect, Hold
-from clusterd.host.netlink import Address, Lifetime, Removal
 from clusterd.host.reserved_addresses import reserved_reason
+from clusterd.netlink.addresses import Address, ConfiguredAddress, Removal
 from clusterd.netlink.route import FOREVER
 
 MIN_REMAINING_LEASE = 0.050
@@ -41,7 +41,7 @@ class AddressRefusedError(Exception):
 
 
 class AddressTable(Protocol):
-    """The part of `clusterd.host.netlink.Addresses` that `Grip` uses."""
+    """The part of `clusterd.netlink.addresses.AddressManager` that `Grip` uses."""
 
     @property
     def port(self) -> int:
@@ -53,15 +53,15 @@ class AddressTable(Protocol):
     def delete(self, address: Address) -> bool:
         """Remove `address`; False when it was not there."""
 
-    def all(self) -> list[Lifetime]:
+    def all(self) -> list[ConfiguredAddress]:
         """Return every address of every interface."""
 
-    def locate(self, ip: str, nic: str) -> list[Lifetime]:
+    def locate(self, ip: str, nic: str) -> list[ConfiguredAddress]:
         """Return the copies of `ip` that a resource on `nic` ("": unknown) owns."""
 
 
 class Filter(Protocol):
-    """The part of `clusterd.host.nft.LeaseFilter` that `Grip` uses."""
+    """The part of `clusterd.netlink.nftables.LeaseFilter` that `Grip` uses."""
 
     def install(
         self, ips: Collection[str], seconds: float, pinned: Collection[str]

@@ -27,18 +27,18 @@ from clusterd.guard.routes import (
     RouteTable,
 )
 from clusterd.host.files import write_atomically
-from clusterd.host.netlink import (
+from clusterd.host.reserved_addresses import ReservedAddresses
+from clusterd.netlink.addresses import (
     LOOPBACK,
     RTMGRP_ADDRESSES,
     Address,
-    Addresses,
-    Lifetime,
+    AddressManager,
+    ConfiguredAddress,
     Removal,
     keep_secondaries,
     parse_address,
     subnet,
 )
-from clusterd.host.reserved_addresses import ReservedAddresses
 from clusterd.netlink.messages import Message, NetlinkSocket
 from clusterd.netlink.route import RTM_DELADDR
 
@@ -65,7 +65,7 @@ class HostNetwork:
     def __init__(self, guard_socket: Path) -> None:
         groups = RTMGRP_ADDRESSES | RTMGRP_ROUTES | _RTMGRP_LINK
         self._events = NetlinkSocket(socket.NETLINK_ROUTE, groups=groups)
-        self._addresses = Addresses()
+        self._addresses = AddressManager()
         self._routes = RouteTable()
         self._reserved = ReservedAddresses(guard_socket)
         self._path = guard_socket.with_name(f"{guard_socket.name}.network")
@@ -153,7 +153,7 @@ class HostNetwork:
         self._save()
 
     def before_removal(
-        self, ips: Collection[str], present: Collection[Lifetime] = ()
+        self, ips: Collection[str], present: Collection[ConfiguredAddress] = ()
     ) -> None:
         """Take `ips` out of IPv4 routes before the guard deletes them.
 
@@ -179,7 +179,9 @@ class HostNetwork:
                     self._addresses.restore(copy)
         self._save()
 
-    def _make_expiry_harmless(self, address: Address, present: Lifetime) -> None:
+    def _make_expiry_harmless(
+        self, address: Address, present: ConfiguredAddress
+    ) -> None:
         keep_secondaries(present)
         if address.family == socket.AF_INET6 and not address.noprefixroute:
             try:

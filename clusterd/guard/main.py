@@ -19,10 +19,10 @@ from clusterd.guard.state_file import StateFile
 from clusterd.guard.watchdog import WatchdogFeeder
 from clusterd.host.clock import boot_time
 from clusterd.host.guard_protocol import Enforcement
-from clusterd.host.netlink import Addresses
-from clusterd.host.nft import LeaseFilter
 from clusterd.host.realtime import enable_realtime
 from clusterd.host.watchdog import Watchdog
+from clusterd.netlink.addresses import AddressManager
+from clusterd.netlink.nftables import LeaseFilter
 
 EXIT_ALREADY_RUNNING = 3
 """Exit status when the socket is already served."""
@@ -67,7 +67,7 @@ def _build_server(
     enforcement = (
         Enforcement.KERNEL_LIFETIME if lease_filter is None else Enforcement.NFT
     )
-    grip = LeasedAddresses(Addresses(), lease_filter, boot_time, notices)
+    grip = LeasedAddresses(AddressManager(), lease_filter, boot_time, notices)
     diary = StateFile(path)
     memory = diary.load()
     feeding = WatchdogFeeder(open_dog, boot_time, memory.watchdog)

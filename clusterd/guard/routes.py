@@ -13,7 +13,7 @@ import socket
 import struct
 from collections.abc import Container, Iterable
 
-from clusterd.host.netlink import Address, packed, subnet
+from clusterd.netlink.addresses import Address, packed, subnet
 from clusterd.netlink.messages import (
     NLM_F_APPEND,
     NLM_F_CREATE,

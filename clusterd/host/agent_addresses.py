@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from contextlib import closing, suppress
 from dataclasses import dataclass
 
-from clusterd.host.netlink import Addresses, canonical, keep_secondaries
+from clusterd.netlink.addresses import AddressManager, canonical, keep_secondaries
 
 _THIRD_PARTY_PARAMETERS = {"IPaddr": "ip", "IPaddr2": "ip", "IPv6addr": "ipv6addr"}
 """The parameter that names the address, by agent. For any other agent, `ip` may be
@@ -76,7 +76,7 @@ def remove_address(record: str) -> bool:
     The guard sees the removal, and repairs the routes that depended on the address.
     """
     ip, _, nic = record.partition(" ")
-    with closing(Addresses()) as addresses:
+    with closing(AddressManager()) as addresses:
         found = addresses.locate(ip, nic)
         for each in found:
             with suppress(OSError):  # The address must go in any case.

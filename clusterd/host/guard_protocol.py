@@ -29,8 +29,8 @@ from dataclasses import dataclass, field
 from enum import Enum
 from typing import TypeAlias
 
-from clusterd.host.netlink import Address, canonical
 from clusterd.model.protection import StopStep
+from clusterd.netlink.addresses import Address, canonical
 
 MAX_DATAGRAM_BYTES = 60_000
 """Bytes of one datagram."""

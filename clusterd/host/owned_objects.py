@@ -14,11 +14,11 @@ from functools import cache
 from pathlib import Path
 
 from clusterd.host.agent_addresses import remove_address, third_party_address_record
-from clusterd.host.netlink import Addresses
 from clusterd.host.process import file_name
 from clusterd.host.process_tracking import TimerSlacks
 from clusterd.host.unit_files import is_systemd_running
 from clusterd.host.units import UnitLease, unit_of
+from clusterd.netlink.addresses import AddressManager
 
 _ADDRESS, _UNIT = "address ", "unit "
 _DETAILS = ".address"
@@ -106,7 +106,7 @@ def _write(file: Path, text: str) -> None:
 
 
 def _local_ips() -> set[str]:
-    with closing(Addresses()) as addresses:
+    with closing(AddressManager()) as addresses:
         return {each.address.ip for each in addresses.all()}
 
 

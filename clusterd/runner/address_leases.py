@@ -26,9 +26,9 @@ from clusterd.host.guard_protocol import (
     hold_object,
     parse_object,
 )
-from clusterd.host.netlink import Addresses, Lifetime
 from clusterd.host.reserved_addresses import ReservedAddresses, reserved_reason
 from clusterd.host.runner_protocol import Exited, Run
+from clusterd.netlink.addresses import AddressManager, ConfiguredAddress
 from clusterd.runner.loop import Loop
 
 _GUARD_TIMEOUT = 0.5
@@ -223,10 +223,10 @@ class AddressLeases:
         return f"the guard does not hold {claim.address.ip}: {reason}"
 
 
-def _locate(address: AgentAddress) -> Lifetime | None:
+def _locate(address: AgentAddress) -> ConfiguredAddress | None:
     """Return the copy of the address that the resource owns, if it is up."""
     try:
-        with closing(Addresses()) as addresses:
+        with closing(AddressManager()) as addresses:
             found = addresses.locate(address.ip, address.nic)
     except OSError:
         return None
@@ -240,7 +240,7 @@ def _locate(address: AgentAddress) -> Lifetime | None:
 def _is_remote(address: AgentAddress) -> bool:
     """Return whether it is certain that the resource's address is not on this node."""
     try:
-        with closing(Addresses()) as addresses:
+        with closing(AddressManager()) as addresses:
             return not any(
                 addresses.locate(address.ip, nic) for nic in (address.nic, "")
             )
@@ -253,7 +253,7 @@ def _request(verb: str, claim: _Claim) -> JsonObject:
     return {"verb": verb, "resource": claim.instance, "address": ip, "nic": nic}
 
 
-def _hold_request(claim: _Claim, found: Lifetime) -> JsonObject:
+def _hold_request(claim: _Claim, found: ConfiguredAddress) -> JsonObject:
     hold = Hold(resource=claim.instance, address=found.address, session=claim.session)
     return hold_object(hold)
 

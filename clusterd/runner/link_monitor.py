@@ -6,7 +6,7 @@ import socket
 import struct
 from collections.abc import Callable
 
-from clusterd.host.netlink import packed
+from clusterd.netlink.addresses import packed
 from clusterd.netlink.messages import NetlinkSocket, parse_attributes
 
 # linux/rtnetlink.h, linux/if_addr.h, linux/if_link.h

@@ -23,7 +23,7 @@ from clusterd.runner.output import Output
 from clusterd.runner.results import Results
 from clusterd.runner.secrets import SecretResolver, missing_secret_result
 from clusterd.runner.settings import Settings
-from clusterd.runner.warm import Program, Start, WarmStart
+from clusterd.runner.warm import CompiledAgent, Start, WarmStart
 from clusterd.runner.workers import Worker, WorkerPool
 
 _SPAWN_MARGIN = 0.1
@@ -232,7 +232,7 @@ class RunManager:
         return self._settings.cgroup / file_name(job.request.instance)
 
     def _spawn_worker(
-        self, start: Start, program: Program, environment: Mapping[str, str]
+        self, start: Start, program: CompiledAgent, environment: Mapping[str, str]
     ) -> Worker:
         """Start an agent in a process that is going to answer more than once."""
         assert start.body is not None, "programs are run in forks"

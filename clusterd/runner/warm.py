@@ -42,12 +42,12 @@ _UNIT = (sys.executable, "-m", UNIT_PROGRAM)
 _REUSABLE = b"is_reusable = True"
 """Text by which a script declares that its process may run further actions."""
 
-QUESTION_MAX = 128 << 10
+REQUEST_MAX = 128 << 10
 """Most bytes of arguments and environment that can be sent to a reused process."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Program:
+class CompiledAgent:
     """An agent script, compiled once in the runner instead of in each fork."""
 
     code: CodeType
@@ -67,7 +67,7 @@ class Start:
 
     argv: Sequence[str]
     body: Body | None = None
-    program: Program | None = None
+    program: CompiledAgent | None = None
 
 
 class WarmStart:
@@ -78,7 +78,7 @@ class WarmStart:
         self._imported = _preload(package) if package else {}
         if self._imported and is_systemd_running():
             self._imported |= _import_unit_program()
-        self._known: dict[tuple[str, int, int], Program | None] = {}
+        self._known: dict[tuple[str, int, int], CompiledAgent | None] = {}
         # Exempt existing objects from garbage collection, which would otherwise touch
         # their pages and make each fork copy them.
         gc.collect()
@@ -87,16 +87,16 @@ class WarmStart:
     def choose(self, argv: Sequence[str]) -> Start:
         """Return how to start `argv`. Never raises: exec reports an unusable file."""
         if tuple(argv[:3]) == _UNIT and self._is_fresh():
-            return Start(argv, partial(_become_unit_program, argv))
+            return Start(argv, partial(_run_unit_program, argv))
         program = self._program_of(Path(argv[0])) if self._package else None
         if program is None:
             return Start(argv)
         if not self._is_fresh():
             return Start((sys.executable, *argv))
-        body = partial(_become_agent, program.code, self._package, argv)
+        body = partial(_run_agent, program.code, self._package, argv)
         return Start(argv, body, program if program.is_reusable else None)
 
-    def _program_of(self, script: Path) -> Program | None:
+    def _program_of(self, script: Path) -> CompiledAgent | None:
         try:
             stat = script.stat()
             if not os.access(script, os.X_OK) or stat.st_size > _SCRIPT_MAX:
@@ -110,7 +110,7 @@ class WarmStart:
         except OSError:
             return None
 
-    def _compile(self, script: Path) -> Program | None:
+    def _compile(self, script: Path) -> CompiledAgent | None:
         text = script.read_bytes()
         if not is_python_script_using(self._package, text):
             return None
@@ -118,7 +118,7 @@ class WarmStart:
             code = compile(text, str(script), "exec", dont_inherit=True)
         except (SyntaxError, ValueError):
             return None  # A new interpreter will report the error.
-        return Program(code, _REUSABLE in text)
+        return CompiledAgent(code, _REUSABLE in text)
 
     def _is_fresh(self) -> bool:
         """Return whether the preloaded files are unchanged on disk."""
@@ -174,7 +174,7 @@ def _changed_at(file: str) -> int | None:
         return None
 
 
-def _become_agent(
+def _run_agent(
     code: CodeType,
     package: str,
     argv: Sequence[str],
@@ -187,10 +187,10 @@ def _become_agent(
     """
     status = 1
     try:
-        _look_fresh(argv, environment)
+        _reset_process_state(argv, environment)
         if channel is not None:
             kit = sys.modules[f"{package}.program"]
-            vars(kit)["again"] = partial(_next_question, channel)
+            vars(kit)["again"] = partial(_await_next_request, channel)
         status = _run(code, argv[0])
         for thread in threading.enumerate():
             if thread is not threading.current_thread() and not thread.daemon:
@@ -202,7 +202,7 @@ def _become_agent(
         os._exit(status)
 
 
-def _next_question(channel: socket.socket, status: int) -> None:
+def _await_next_request(channel: socket.socket, status: int) -> None:
     """Report `status`, then block until the next action's request arrives."""
     try:
         os.waitpid(-1, os.WNOHANG)
@@ -213,7 +213,7 @@ def _next_question(channel: socket.socket, status: int) -> None:
     nothing = os.open(os.devnull, os.O_WRONLY)
     _redirect(nothing, nothing)
     channel.send(b"%d" % status)
-    told, pipes, _, _ = socket.recv_fds(channel, QUESTION_MAX, 2)
+    told, pipes, _, _ = socket.recv_fds(channel, REQUEST_MAX, 2)
     if not told:
         os._exit(0)  # The runner closed the channel.
     _redirect(*pipes)
@@ -230,13 +230,13 @@ def _redirect(stdout: int, stderr: int) -> None:
         os.close(each)
 
 
-def _become_unit_program(
+def _run_unit_program(
     argv: Sequence[str], environment: Mapping[str, str], _: socket.socket | None
 ) -> NoReturn:
     """Act on a unit as `python -m clusterd.runner.unit` would; never return."""
     status = 1
     try:
-        _look_fresh(argv[2:], environment)
+        _reset_process_state(argv[2:], environment)
         status = unit.main(argv[3:])
         sys.stderr.flush()
     # Report it as the interpreter would.
@@ -246,7 +246,7 @@ def _become_unit_program(
         os._exit(status)
 
 
-def _look_fresh(argv: Sequence[str], environment: Mapping[str, str]) -> None:
+def _reset_process_state(argv: Sequence[str], environment: Mapping[str, str]) -> None:
     signal.signal(signal.SIGPIPE, signal.SIG_IGN)
     signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
     signal.signal(signal.SIGINT, signal.default_int_handler)

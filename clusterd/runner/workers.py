@@ -17,7 +17,7 @@ from functools import partial
 
 from clusterd.host.process import Child, reap
 from clusterd.runner.loop import Loop, Timer
-from clusterd.runner.warm import QUESTION_MAX, Program
+from clusterd.runner.warm import REQUEST_MAX, CompiledAgent
 
 SPAWN_DELAY = 0.01
 """Seconds without an answer after which another process is made for what waits: about
@@ -34,7 +34,7 @@ class Worker:
 
     child: Child
     channel: socket.socket
-    program: Program
+    program: CompiledAgent
     record: str
     idle_timer: Timer | None = None
     """Its end, while it is idle."""
@@ -49,7 +49,7 @@ class Worker:
     ) -> Child:
         """Put a question; return the process with new pipes. Raises OSError."""
         words = json.dumps([argv, dict(environment)]).encode()
-        if len(words) > QUESTION_MAX:
+        if len(words) > REQUEST_MAX:
             raise OSError("more than it can be told")
         stdout, their_stdout = os.pipe()
         stderr, their_stderr = os.pipe()
@@ -97,9 +97,9 @@ class WorkerPool:
         """`on_end` takes the record of one that ended while it was idle."""
         self._loop = loop
         self._on_end = on_end
-        self._queues: dict[Program, _ProgramQueue] = {}
+        self._queues: dict[CompiledAgent, _ProgramQueue] = {}
 
-    def acquire(self, program: Program, begin: Begin) -> None:
+    def acquire(self, program: CompiledAgent, begin: Begin) -> None:
         """Have a question put now, or soon.
 
         Many at once had better wait a moment than each pay for a process.

@@ -19,7 +19,7 @@ from clusterd.host.guard_protocol import (
     Lease,
     Release,
 )
-from clusterd.host.netlink import Address
+from clusterd.netlink.addresses import Address
 from clusterd.sim.addresses import KernelAddresses, SimulatedGrip
 from clusterd.sim.freezer import Freezer
 from clusterd.sim.host import Host

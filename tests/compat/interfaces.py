@@ -54,7 +54,7 @@ CONSTANTS = {
     "peer command success": "clusterd.daemon.peer_commands:DONE",
     "gRPC peer service": "clusterd.net.streams:SERVICE",
     "gRPC enrol service": "clusterd.net.join_server:JOIN_SERVICE",
-    "nftables table": "clusterd.host.nft:TABLE",
+    "nftables table": "clusterd.netlink.nftables:TABLE",
     "reload variable": "clusterd.daemon.reload:RELOAD_VARIABLE",
 }
 PROGRAMS = ("clusterd", "clusterd.guard", "clusterd.runner")

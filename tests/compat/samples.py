@@ -18,7 +18,6 @@ from clusterd.guard.state_file import GuardState, StateFile
 from clusterd.host import guard_protocol, runner_protocol
 from clusterd.host.agent_metadata import load_agent_metadata
 from clusterd.host.log_store import LogStore, Record, Save
-from clusterd.host.netlink import Address
 from clusterd.host.planner_frames import LoadRequest, PlanRequest, frame
 from clusterd.host.tool_directory import write_tool_directory
 from clusterd.host.transition_store import TransitionStore
@@ -29,6 +28,7 @@ from clusterd.model.resource import Release
 from clusterd.model.status import Hold, HoldKind, Move
 from clusterd.model.transition import Transition
 from clusterd.model.user import Role, User
+from clusterd.netlink.addresses import Address
 from clusterd.policy.plan import plan
 from clusterd.raft.entry import ConfState, Entry, HardState, Snapshot
 from clusterd.state import command as commands

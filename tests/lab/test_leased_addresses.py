@@ -15,13 +15,13 @@ import pytest
 
 from clusterd.guard.addresses import AddressRefusedError, LeasedAddresses
 from clusterd.guard.host_network import HostNetwork
-from clusterd.host import nft
 from clusterd.host.agent_addresses import remove_address
 from clusterd.host.guard_protocol import Expect, Hold
-from clusterd.host.netlink import Address, Addresses
-from clusterd.host.nft import LeaseFilter
 from clusterd.host.reserved_addresses import ReservedAddresses
 from clusterd.host.runner_protocol import Exited, Run
+from clusterd.netlink import nftables
+from clusterd.netlink.addresses import Address, AddressManager
+from clusterd.netlink.nftables import LeaseFilter
 from clusterd.runner.address_leases import AddressLeases
 from clusterd.runner.loop import Loop
 from tests.lab.guard_process import GuardProcess, report
@@ -64,7 +64,7 @@ class Guard:
 
     def _start(self):
         self.host = HostNetwork(self.socket)
-        self.addresses, self.filter = Addresses(), LeaseFilter()
+        self.addresses, self.filter = AddressManager(), LeaseFilter()
         self.grip = LeasedAddresses(self.addresses, self.filter, boottime, self.host)
 
     def close(self):
@@ -289,7 +289,7 @@ def test_saved_ruleset_loads_and_its_elements_expire(
     guard, hosts, tmp_path, monkeypatch
 ):
     """As at boot: no guard runs, and the addresses are the host's by now."""
-    monkeypatch.setattr(nft, "GUARDED_AFTER_LEASE", 0.1)
+    monkeypatch.setattr(nftables, "GUARDED_AFTER_LEASE", 0.1)
     saved = tmp_path / "saved"
     guard.filter.install(IPS, 0.5)
     sh(f"(echo flush ruleset; nft list ruleset) > {saved}; nft flush ruleset")

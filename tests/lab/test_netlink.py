@@ -9,9 +9,9 @@ from collections.abc import Iterator
 import pytest
 
 from clusterd.guard.host_network import HostNetwork
-from clusterd.host.netlink import Address, Addresses
-from clusterd.host.nft import LeaseFilter
+from clusterd.netlink.addresses import Address, AddressManager
 from clusterd.netlink.messages import NetlinkError
+from clusterd.netlink.nftables import LeaseFilter
 from clusterd.netlink.route import MARK
 from tests.lab.two_hosts import NIC, TwoHosts, inside
 
@@ -32,10 +32,10 @@ def hosts() -> Iterator[TwoHosts]:
 
 
 @pytest.fixture
-def addresses(hosts: TwoHosts) -> Iterator[Addresses]:
+def addresses(hosts: TwoHosts) -> Iterator[AddressManager]:
     """Return the addresses of that namespace."""
     del hosts
-    addresses = Addresses()
+    addresses = AddressManager()
     yield addresses
     addresses.close()
 
@@ -47,7 +47,7 @@ def _shown(what: str) -> str:
 
 @pytest.mark.parametrize("address", [VIP, VIP6])
 def test_an_address_carries_its_lifetime_and_our_mark(
-    addresses: Addresses, address: Address
+    addresses: AddressManager, address: Address
 ) -> None:
     """`all` reads back what `put` said, and a second `put` winds it up."""
     addresses.put(address, valid=5)
@@ -60,7 +60,7 @@ def test_an_address_carries_its_lifetime_and_our_mark(
     assert found[0].mark == MARK
 
 
-def test_deleting_twice_says_what_was_there(addresses: Addresses) -> None:
+def test_deleting_twice_says_what_was_there(addresses: AddressManager) -> None:
     """Also when the interface itself is unknown."""
     addresses.put(VIP, valid=50)
 
@@ -69,7 +69,7 @@ def test_deleting_twice_says_what_was_there(addresses: Addresses) -> None:
     assert not addresses.delete(Address(ip=VIP.ip, prefix=24, nic="none0"))
 
 
-def test_the_kernel_explains_what_it_refuses(addresses: Addresses) -> None:
+def test_the_kernel_explains_what_it_refuses(addresses: AddressManager) -> None:
     """Its own sentence is in the error."""
     with pytest.raises(NetlinkError, match="Invalid prefix length"):
         addresses.put(Address(ip=VIP.ip, prefix=77, nic=NIC), valid=5)

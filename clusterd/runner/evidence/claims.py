@@ -5,9 +5,9 @@ import re
 from collections.abc import Iterator
 from contextlib import suppress
 
-from clusterd.host.netlink import canonical
 from clusterd.host.runner_protocol import Run
 from clusterd.host.units import UnitFacts, UnitLease, unit_of
+from clusterd.netlink.addresses import canonical
 
 _PARAMETER, _META = "OCF_RESKEY_", "OCF_RESKEY_CRM_meta_"
 _SEPARATORS = re.compile(r"""[\s,;="']+""")

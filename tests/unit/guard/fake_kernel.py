@@ -11,7 +11,7 @@ from clusterd.host.guard_protocol import (
     Hold,
     Lease,
 )
-from clusterd.host.netlink import Address, Lifetime
+from clusterd.netlink.addresses import Address, ConfiguredAddress
 from clusterd.netlink.messages import NetlinkError
 
 VIP = Hold(resource="vip", address=Address(ip="192.0.2.9", prefix=24, nic="eth0"))
@@ -59,11 +59,13 @@ class FakeKernel:
         self.log.append(f"delete {address.ip}")
         return self.valid.pop(address, None) is not None
 
-    def all(self) -> list[Lifetime]:
+    def all(self) -> list[ConfiguredAddress]:
         """Return every address."""
-        return [Lifetime(address=a, valid=v, mark=0) for a, v in self.valid.items()]
+        return [
+            ConfiguredAddress(address=a, valid=v, mark=0) for a, v in self.valid.items()
+        ]
 
-    def locate(self, ip: str, nic: str) -> list[Lifetime]:
+    def locate(self, ip: str, nic: str) -> list[ConfiguredAddress]:
         """Return the address on `nic`, or on any interface but `lo`."""
         found = [each for each in self.all() if each.address.ip == ip]
         if nic:

@@ -4,7 +4,7 @@ import pytest
 
 from clusterd.guard.enforcer import LeaseEnforcer
 from clusterd.host.guard_protocol import End, Expect, Lease, Release, Request
-from clusterd.host.netlink import Removal
+from clusterd.netlink.addresses import Removal
 from tests.unit.guard.fake_kernel import VIP, FakeKernel, after, lease, make_enforcer
 
 IP = VIP.address.ip

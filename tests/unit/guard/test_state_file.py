@@ -5,7 +5,7 @@ from pathlib import Path
 
 from clusterd.guard.state_file import GuardState, StateFile
 from clusterd.host.guard_protocol import Hold, Lease
-from clusterd.host.netlink import Address
+from clusterd.netlink.addresses import Address
 
 VIP = Hold(
     resource="vip",

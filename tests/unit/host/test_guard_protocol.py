@@ -13,7 +13,7 @@ from clusterd.host.guard_protocol import (
     lease_datagram,
     parse_request,
 )
-from clusterd.host.netlink import Address
+from clusterd.netlink.addresses import Address
 
 
 def test_a_lease_survives_the_wire() -> None:

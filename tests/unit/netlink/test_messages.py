@@ -7,7 +7,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from clusterd.host.netlink import Address, canonical
+from clusterd.netlink.addresses import Address, canonical
 from clusterd.netlink.messages import attribute, frame, parse_attributes, unframe
 
 

@@ -23,7 +23,7 @@ import struct
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 
-from clusterd.host.netlink import packed
+from clusterd.netlink.addresses import packed
 from clusterd.netlink.messages import (
     NLM_F_ACK,
     NLM_F_APPEND,

@@ -71,7 +71,7 @@ class Address:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Lifetime:
+class ConfiguredAddress:
     """A configured address with its remaining seconds (None: permanent).
 
     `mark` is its IFA_PROTO. `secondary` marks an IPv4 address that is not the first of
@@ -120,7 +120,7 @@ def subnet(ip: str, prefix: int) -> bytes:
     return (int.from_bytes(raw, "big") >> shift << shift).to_bytes(len(raw), "big")
 
 
-class Addresses:
+class AddressManager:
     """Manages the IP addresses of this network namespace."""
 
     def __init__(self) -> None:
@@ -164,16 +164,16 @@ class Addresses:
             raise
         return True
 
-    def all(self) -> list[Lifetime]:
+    def all(self) -> list[ConfiguredAddress]:
         """Return every address of every interface; IPv4 primaries come first."""
         return self._dump(socket.AF_UNSPEC, b"")
 
-    def find(self, ip: str) -> list[Lifetime]:
+    def find(self, ip: str) -> list[ConfiguredAddress]:
         """Return this address on every interface that has it."""
         found = self._dump(family_of(ip), packed(ip))
         return [each for each in found if each.address.ip == ip]
 
-    def locate(self, ip: str, nic: str) -> list[Lifetime]:
+    def locate(self, ip: str, nic: str) -> list[ConfiguredAddress]:
         """Return the copies of `ip` that a resource with this `nic` parameter owns.
 
         Without `nic` that is every copy except one on `lo`, which belongs to the host
@@ -191,13 +191,13 @@ class Addresses:
         is_local = any(each.nic == LOOPBACK and each.covers(ip) for each in others)
         return found if is_local else []
 
-    def _dump(self, family: int, containing: bytes) -> list[Lifetime]:
+    def _dump(self, family: int, containing: bytes) -> list[ConfiguredAddress]:
         names: dict[int, str] = {}
         found = dump_addresses(self._netlink, family, containing=containing)
         return [each for raw in found if (each := _from_kernel(raw, names))]
 
 
-def keep_secondaries(present: Lifetime) -> None:
+def keep_secondaries(present: ConfiguredAddress) -> None:
     """Make the kernel promote the secondaries of an IPv4 address when it is removed.
 
     By default it removes them with their primary. Raises OSError.
@@ -243,14 +243,16 @@ def _to_kernel(
     )
 
 
-def _from_kernel(raw: InterfaceAddress, names: dict[int, str]) -> Lifetime | None:
+def _from_kernel(
+    raw: InterfaceAddress, names: dict[int, str]
+) -> ConfiguredAddress | None:
     """Convert a dumped address; `names` caches interface names by index."""
     index = raw.index
     try:
         nic = names.get(index) or names.setdefault(index, socket.if_indextoname(index))
     except OSError:
         return None  # The interface was removed after the dump.
-    return Lifetime(
+    return ConfiguredAddress(
         address=Address(
             ip=format_ip(raw.ip),
             prefix=raw.prefix,

@@ -65,7 +65,7 @@ class Record:
 
     __slots__ = (
         "call_id",
-        "change",
+        "changed_at",
         "entry",
         "expected",
         "id",

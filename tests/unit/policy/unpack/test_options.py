@@ -21,7 +21,7 @@ def test_an_invalid_value_is_the_default() -> None:
 
     assert w.options.symmetric
     assert w.notices == [
-        "option symmetric-cluster: `perhaps` is invalid, using the default"
+        "option symmetric-cluster: `perhaps` is invalid; using the default"
     ]
 
 

@@ -12,10 +12,11 @@ from clusterd.node.recovery import UNKNOWN_TERMS
 from clusterd.node.saves import Save, saved_by
 from clusterd.node.settings import NodeSettings
 from clusterd.raft.entry import ConfState, Entry, EntryKind, HardState, Snapshot
-from clusterd.raft.machine import ProposalDropped, RaftMachine, Restored
+from clusterd.raft.machine import RaftMachine, Restored
 from clusterd.raft.message import APPEND_THREAD, APPLY_THREAD, Message
 from clusterd.raft.ready import Ready
 from clusterd.raft.reconfiguration import InvalidChange
+from clusterd.raft.replica import ProposalDropped
 from clusterd.raft.voters import (
     Change,
     ChangeKind,

@@ -17,19 +17,12 @@ from clusterd.raft.outbox import Outbox
 from clusterd.raft.progress import ProgressState
 from clusterd.raft.ready import Ready
 from clusterd.raft.replica import ProposalDropped, RaftConfig, Replica, Role
-from clusterd.raft.restored import LostLog, Restored, restore_replica
+from clusterd.raft.restored import Restored, restore_replica
 from clusterd.raft.snapshot import ConfHistory, make_snapshot
 from clusterd.raft.status import Status, status_of
 from clusterd.raft.voters import ConfChange
 
-__all__ = [
-    "LostLog",
-    "ProposalDropped",
-    "RaftConfig",
-    "RaftMachine",
-    "Refusal",
-    "Restored",
-]
+__all__ = ["RaftConfig", "RaftMachine", "Restored"]
 
 Rule = Callable[[Replica, Message], None]
 

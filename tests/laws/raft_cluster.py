@@ -5,11 +5,11 @@ from enum import Enum
 
 from clusterd.raft.entry import ConfState, Entry, EntryKind, HardState, Snapshot
 from clusterd.raft.invariants import Invariants
-from clusterd.raft.machine import ProposalDropped, RaftConfig, RaftMachine, Restored
+from clusterd.raft.machine import RaftConfig, RaftMachine, Restored
 from clusterd.raft.message import Message, MessageKind
 from clusterd.raft.ready import Ready
 from clusterd.raft.reconfiguration import InvalidChange
-from clusterd.raft.replica import Role
+from clusterd.raft.replica import ProposalDropped, Role
 from clusterd.raft.voters import ConfChange
 
 PROMPT = {MessageKind.APP, MessageKind.HEARTBEAT, MessageKind.SNAP}

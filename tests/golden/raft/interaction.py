@@ -4,8 +4,9 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 
 from clusterd.raft.entry import ConfState, EntryKind
-from clusterd.raft.machine import ProposalDropped, RaftConfig, Refusal
+from clusterd.raft.machine import RaftConfig, Refusal
 from clusterd.raft.message import APPEND_THREAD, APPLY_THREAD, Message, MessageKind
+from clusterd.raft.replica import ProposalDropped
 from clusterd.raft.voters import Change, ChangeKind, ConfChange, Transition
 from tests.golden.raft import describe
 from tests.golden.raft.datadriven import Step

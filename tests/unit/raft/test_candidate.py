@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from clusterd.raft.entry import ConfState, Entry, EntryKind, HardState, Snapshot
-from clusterd.raft.machine import ProposalDropped, RaftMachine, Restored
+from clusterd.raft.machine import RaftMachine, Restored
 from clusterd.raft.message import Message, MessageKind
-from clusterd.raft.replica import Role
+from clusterd.raft.replica import ProposalDropped, Role
 from clusterd.raft.voters import Change, ChangeKind, ConfChange
 from tests.unit.raft.machines import CONFIG, answer, kinds, log_of, machine_of, obey
 

@@ -5,11 +5,11 @@ from dataclasses import replace
 import pytest
 
 from clusterd.raft.entry import Entry
-from clusterd.raft.machine import ProposalDropped, RaftMachine
+from clusterd.raft.machine import RaftMachine
 from clusterd.raft.message import Message, MessageKind
 from clusterd.raft.progress import ProgressState
 from clusterd.raft.read_only import ReadState
-from clusterd.raft.replica import Role
+from clusterd.raft.replica import ProposalDropped, Role
 from clusterd.raft.voters import Change, ChangeKind, ConfChange
 from tests.unit.raft.machines import (
     CONFIG,

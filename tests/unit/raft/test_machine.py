@@ -6,15 +6,11 @@ from dataclasses import replace
 import pytest
 
 from clusterd.raft.entry import ConfState, Entry, EntryKind, HardState, Snapshot
-from clusterd.raft.machine import (
-    ProposalDropped,
-    RaftConfig,
-    Refusal,
-)
+from clusterd.raft.machine import RaftConfig, Refusal
 from clusterd.raft.message import TRANSFER_CONTEXT, Message, MessageKind
 from clusterd.raft.ready import Ready, SoftState
 from clusterd.raft.reconfiguration import InvalidChange
-from clusterd.raft.replica import Role
+from clusterd.raft.replica import ProposalDropped, Role
 from clusterd.raft.voters import Change, ChangeKind, ConfChange
 from tests.unit.raft.machines import (
     CONFIG,

@@ -370,7 +370,7 @@ class Lifecycle:
             load_credentials(self._paths.keys),
             join_service_address(identity.address),
             on_join=join_handler.on_join,
-            tell=self._log,
+            log=self._log,
         )
         await self._enrol.start()
         context = remote_api_context(self._paths.keys)

@@ -154,18 +154,18 @@ class LeasedAddresses:
                 f" {known.address.nic} for `{known.resource}`"
             )
 
-    def expect(self, coming: Expect, until: float) -> None:
+    def expect(self, request: Expect, until: float) -> None:
         """Let an agent add or remove an address until `until`; raises Refused."""
-        ip = coming.ip
+        ip = request.ip
         self._check(ip, until)
-        self._expected[ip] = coming.resource
+        self._expected[ip] = request.resource
         try:
             self._admit(ip, until)
         except OSError as error:
             del self._expected[ip]
             raise AddressRefusedError(f"cannot guard {ip}: {error.strerror}") from None
         if self._host:
-            self._host.before_agent(ip, coming.nic)
+            self._host.before_agent(ip, request.nic)
 
     def release_expected(self) -> None:
         """Release what was expected: the agents that could add it are gone."""
@@ -378,14 +378,14 @@ class LeasedAddresses:
                 self._filter.renew((), 0.0, ())
             return
         timed = self._timed()
-        prompt = _MAX_REQUEST_TIME + _REQUEST_TIME_PER_ADDRESS * (
+        time_limit = _MAX_REQUEST_TIME + _REQUEST_TIME_PER_ADDRESS * (
             len(timed) + len(self._expected)
         )
         for _ in range(_ATTEMPTS):
             started = self._clock()
             if not self._filter.renew(timed, until - started, self._expected):
                 self._install(until)
-            if self._clock() - started < prompt:
+            if self._clock() - started < time_limit:
                 return
 
     def _extend(self, held: Hold, until: float) -> bool:

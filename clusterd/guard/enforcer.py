@@ -36,7 +36,7 @@ _OK: JsonObject = {"ok": True}
 class StateStore(Protocol):
     """What the switch needs of `clusterd.guard.state_file.StateFile`."""
 
-    def save(self, memory: GuardState) -> None:
+    def save(self, state: GuardState) -> None:
         """Remember what is held."""
 
     def save_deadline(self, until: float) -> None:
@@ -65,7 +65,7 @@ class AddressHolder(Protocol):
     def check(self, wanted: Hold, until: float) -> None:
         """Raise Refused when `wanted` may not be held now."""
 
-    def expect(self, coming: Expect, until: float) -> None:
+    def expect(self, request: Expect, until: float) -> None:
         """Let an agent add or remove an address. Raises Refused."""
 
     def release_expected(self) -> None:
@@ -110,15 +110,15 @@ class LeaseEnforcer:
     def __init__(
         self,
         *,
-        grip: AddressHolder,
-        diary: StateStore,
+        addresses: AddressHolder,
+        store: StateStore,
         enforcement: Enforcement,
         host: Host,
         clock: Callable[[], float],
         watchdog: float = 0.0,
     ) -> None:
-        self._addresses = grip
-        self._store = diary
+        self._addresses = addresses
+        self._store = store
         self._enforcement = enforcement
         self._host = host
         self._clock = clock
@@ -145,16 +145,16 @@ class LeaseEnforcer:
         self._statistics = Statistics()
         self.events: list[JsonObject] = []
 
-    def resume(self, memory: GuardState) -> None:
+    def resume(self, state: GuardState) -> None:
         """Take over from an earlier guard, with the deadline it had."""
-        self._lease = memory.lease
-        self._forfeited, self._released = memory.forfeited, memory.released
-        self._in_force = memory.lease.session > memory.forfeited
-        self._leased = memory.lease.exclusive if self._in_force else {}
-        self._needs_reset = memory.needs_reset
-        self._addresses.adopt(memory.held, memory.expected, self._until)
-        if memory.unreleased is not None and not self._in_force:
-            self._release_resources(memory.unreleased)
+        self._lease = state.lease
+        self._forfeited, self._released = state.forfeited, state.released
+        self._in_force = state.lease.session > state.forfeited
+        self._leased = state.lease.exclusive if self._in_force else {}
+        self._needs_reset = state.needs_reset
+        self._addresses.adopt(state.held, state.expected, self._until)
+        if state.unreleased is not None and not self._in_force:
+            self._release_resources(state.unreleased)
         self.tick()
 
     def deadline(self) -> float | None:
@@ -447,10 +447,10 @@ class LeaseEnforcer:
     def _save_deadline(self) -> None:
         self._store.save_deadline(self._lease.until)
 
-    def _try_save(self, note: Callable[[], None]) -> None:
+    def _try_save(self, save: Callable[[], None]) -> None:
         """Note what has already happened: a full disk must not stop us here."""
         try:
-            note()
+            save()
         except OSError as error:
             text = f"a new guard would not know what is held: {error.strerror}"
             self.events.append({"event": "trouble", "text": text})

@@ -45,12 +45,12 @@ def main(arguments: Sequence[str]) -> int:
         return EXIT_ALREADY_RUNNING
     stop = _stop_socket()
     lease_filter = None if options.without_nft else _open_filter()
-    open_dog = partial(_open_watchdog, options.watchdog, options.timeout)
+    open_device = partial(_open_watchdog, options.watchdog, options.timeout)
     server = _build_server(
-        path, options.cgroup, lease_filter, open_dog, options.patience
+        path, options.cgroup, lease_filter, open_device, options.patience
     )
-    for sentence in enable_realtime():
-        _log(sentence)
+    for message in enable_realtime():
+        _log(message)
     server.run(stop)
     return 0
 
@@ -59,36 +59,36 @@ def _build_server(
     path: Path,
     cgroups: Path | None,
     lease_filter: LeaseFilter | None,
-    open_dog: Callable[[], Watchdog | None],
-    patience: float,
+    open_device: Callable[[], Watchdog | None],
+    idle_timeout: float,
 ) -> Server:
     """Wire everything, and take over what an earlier guard held."""
-    notices = HostNetwork(path)  # First, so that no removal is missed.
+    network = HostNetwork(path)  # First, so that no removal is missed.
     enforcement = (
         Enforcement.KERNEL_LIFETIME if lease_filter is None else Enforcement.NFT
     )
-    grip = LeasedAddresses(AddressManager(), lease_filter, boot_time, notices)
-    diary = StateFile(path)
-    memory = diary.load()
-    feeding = WatchdogFeeder(open_dog, boot_time, memory.watchdog)
-    switch = LeaseEnforcer(
-        grip=grip,
-        diary=diary,
+    addresses = LeasedAddresses(AddressManager(), lease_filter, boot_time, network)
+    store = StateFile(path)
+    state = store.load()
+    feeder = WatchdogFeeder(open_device, boot_time, state.watchdog)
+    enforcer = LeaseEnforcer(
+        addresses=addresses,
+        store=store,
         enforcement=enforcement,
         host=LocalHost(path, cgroups),
         clock=boot_time,
-        watchdog=feeding.timeout,
+        watchdog=feeder.timeout,
     )
-    switch.resume(memory)
-    feeding.tick(is_overdue=switch.is_overdue)
-    switch.watchdog = feeding.timeout
+    enforcer.resume(state)
+    feeder.tick(is_overdue=enforcer.is_overdue)
+    enforcer.watchdog = feeder.timeout
     return Server(
         listener=listen(path),
-        switch=switch,
-        grip=grip,
-        notices=notices,
-        feeding=feeding,
-        patience=patience,
+        enforcer=enforcer,
+        addresses=addresses,
+        network=network,
+        feeder=feeder,
+        idle_timeout=idle_timeout,
     )
 
 
@@ -162,6 +162,6 @@ def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
     return parser.parse_args(arguments)
 
 
-def _log(sentence: str) -> None:
-    sys.stderr.write(f"clusterd-guard: {sentence}\n")
+def _log(message: str) -> None:
+    sys.stderr.write(f"clusterd-guard: {message}\n")
     sys.stderr.flush()

@@ -66,18 +66,18 @@ class Server:
         self,
         *,
         listener: socket.socket,
-        switch: LeaseEnforcer,
-        grip: LeasedAddresses,
-        notices: HostNetwork,
-        feeding: WatchdogFeeder,
-        patience: float = IDLE_TIMEOUT,
+        enforcer: LeaseEnforcer,
+        addresses: LeasedAddresses,
+        network: HostNetwork,
+        feeder: WatchdogFeeder,
+        idle_timeout: float = IDLE_TIMEOUT,
     ) -> None:
         self._listener = listener
-        self._enforcer = switch
-        self._addresses = grip
-        self._network = notices
-        self._feeder = feeding
-        self._idle_timeout = patience
+        self._enforcer = enforcer
+        self._addresses = addresses
+        self._network = network
+        self._feeder = feeder
+        self._idle_timeout = idle_timeout
         self._idle_exit_at: float | None = None
         """When it ends, if it stays without connections and holds nothing."""
         self._timer = BootTimer()
@@ -89,7 +89,7 @@ class Server:
         self._pending_events: list[JsonObject] = []
         self._is_shutting_down = False
         self._selector = selectors.DefaultSelector()
-        for each in (listener, self._timer, notices):
+        for each in (listener, self._timer, network):
             self._selector.register(each, selectors.EVENT_READ)
 
     def run(self, stop: socket.socket) -> None:
@@ -182,9 +182,9 @@ class Server:
         if isinstance(request, Attach):
             self._attach_daemon(peer)
             return
-        answer = self._enforcer.handle(request)
-        if answer is not None:
-            _send(peer, answer)
+        response = self._enforcer.handle(request)
+        if response is not None:
+            _send(peer, response)
         self._is_shutting_down = self._is_shutting_down or isinstance(request, End)
 
     def _renew(self, peer: socket.socket, lease: Lease | None) -> None:

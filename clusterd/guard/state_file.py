@@ -74,21 +74,21 @@ class StateFile:
         """Remember the end of the lease."""
         os.pwrite(self._until, _DEADLINE.pack(until), 0)
 
-    def save(self, memory: GuardState) -> None:
+    def save(self, state: GuardState) -> None:
         """Remember what is held; called before it is taken and after it is gone."""
         content = {
             "boot": self._boot,
-            "held": [hold_object(each) for each in memory.held],
-            "expected": dict(memory.expected),
-            "exclusive": dict(memory.lease.exclusive),
-            "session": memory.lease.session,
-            "forfeited": memory.forfeited,
-            "released": memory.released,
-            "stops": stops_object(memory.lease.stops),
-            "needs_reset": memory.needs_reset,
-            "watchdog": memory.watchdog,
+            "held": [hold_object(each) for each in state.held],
+            "expected": dict(state.expected),
+            "exclusive": dict(state.lease.exclusive),
+            "session": state.lease.session,
+            "forfeited": state.forfeited,
+            "released": state.released,
+            "stops": stops_object(state.lease.stops),
+            "needs_reset": state.needs_reset,
+            "watchdog": state.watchdog,
         }
-        if (left := memory.unreleased) is not None:
+        if (left := state.unreleased) is not None:
             content["unreleased"] = {
                 "ended": left.ended,
                 "exclusive": dict(left.exclusive),

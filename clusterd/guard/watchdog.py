@@ -33,11 +33,11 @@ class WatchdogFeeder:
 
     def __init__(
         self,
-        open_dog: Callable[[], WatchdogDevice | None],
+        open_device: Callable[[], WatchdogDevice | None],
         clock: Callable[[], float],
         timeout: float = 0.0,
     ) -> None:
-        self._open: Callable[[], WatchdogDevice | None] | None = open_dog
+        self._open: Callable[[], WatchdogDevice | None] | None = open_device
         self._device: WatchdogDevice | None = None
         self._clock = clock
         self._next_feed = clock()

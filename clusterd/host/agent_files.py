@@ -34,12 +34,12 @@ _SCRIPT_HEAD_BYTES = 64 << 10
 class AgentUnreadableError(Exception):
     """An agent does not say what it is: missing, not executable, hanging or failing."""
 
-    def __init__(self, name: AgentName, why: str) -> None:
-        super().__init__(f"agent `{name}`: {why}")
+    def __init__(self, name: AgentName, reason: str) -> None:
+        super().__init__(f"agent `{name}`: {reason}")
         self.name = name
 
 
-def find_agent(name: AgentName, folders: Sequence[Path]) -> Path | None:
+def find_agent(name: AgentName, directories: Sequence[Path]) -> Path | None:
     """Return the agent's file (executable or not); None if there is none.
 
     `folders` are for `ocf` agents; the file of a systemd unit is the unit's own.
@@ -52,44 +52,44 @@ def find_agent(name: AgentName, folders: Sequence[Path]) -> Path | None:
         # The unit where systemd runs and has one, else the init script.
         script = Path(lsb.DIRECTORY, name.type)
         return find_unit(name.type) or (script if script.exists() else None)
-    places = candidate_paths(name, folders)
-    return next((file for file in places if file.exists()), None)
+    candidates = candidate_paths(name, directories)
+    return next((file for file in candidates if file.exists()), None)
 
 
-def candidate_paths(name: AgentName, folders: Sequence[Path]) -> list[Path]:
+def candidate_paths(name: AgentName, directories: Sequence[Path]) -> list[Path]:
     """Return where the agent's file may be, the best place first."""
     match name.standard:
         case "ocf":
-            return [folder / name.provider / name.type for folder in folders]
+            return [directory / name.provider / name.type for directory in directories]
         case "lsb":
             return [Path(lsb.DIRECTORY, name.type)]
         case "fence":
             # One's own lie beside the other agents, as of a provider `fence`.
-            own = [folder / "fence" for folder in folders]
-            places = [*own, *map(Path, fence.DIRECTORIES)]
+            own = [directory / "fence" for directory in directories]
+            candidates = [*own, *map(Path, fence.DIRECTORIES)]
             is_named_so = name.type.startswith(fence.PREFIX)  # Not any program there.
-            return [folder / name.type for folder in places if is_named_so]
+            return [directory / name.type for directory in candidates if is_named_so]
         case _:
             return []
 
 
-def not_found_message(name: AgentName, folders: Sequence[Path]) -> str:
+def not_found_message(name: AgentName, directories: Sequence[Path]) -> str:
     """Say where an agent was looked for in vain: `not found in ...`."""
     if name.standard in ("systemd", "service"):
         if not is_systemd_running():
             return "not found: systemd does not run here"
         return "not found: systemd has no unit of this name"
     if name.standard == "ocf":
-        return f"not found in {', '.join(map(str, folders))}"
-    places = [str(each.parent) for each in candidate_paths(name, folders)]
-    return f"not found in {', '.join(places)}"
+        return f"not found in {', '.join(map(str, directories))}"
+    candidates = [str(each.parent) for each in candidate_paths(name, directories)]
+    return f"not found in {', '.join(candidates)}"
 
 
 def agent_argv(
-    name: AgentName, folders: Sequence[Path], action: str
+    name: AgentName, directories: Sequence[Path], action: str
 ) -> tuple[str, ...] | None:
     """Return what to execute for an action; None if the agent is not here."""
-    file = find_agent(name, folders)
+    file = find_agent(name, directories)
     if file is None:
         return None
     if name.standard == "ocf":
@@ -104,12 +104,12 @@ def agent_argv(
     return (str(file), lsb.argument(action))
 
 
-def list_agents(folders: Sequence[Path]) -> tuple[AgentName, ...]:
+def list_agents(directories: Sequence[Path]) -> tuple[AgentName, ...]:
     """Return every executable agent, sorted; names with a dot in front are hidden."""
     found = {
         AgentName("ocf", file.parent.name, file.name)
-        for folder in folders
-        for file in folder.glob("[!.]*/[!.]*")
+        for directory in directories
+        for file in directory.glob("[!.]*/[!.]*")
         if file.is_file()
         and os.access(file, os.X_OK)
         and file.parent.name != Standard.FENCE.value
@@ -138,30 +138,30 @@ def uses_sdk(file: Path) -> bool:
 
 
 def read_metadata(
-    name: AgentName, folders: Sequence[Path], limit: float = METADATA_TIMEOUT
+    name: AgentName, directories: Sequence[Path], timeout: float = METADATA_TIMEOUT
 ) -> str:
     """Run `meta-data` of an agent and return its XML; raises AgentUnreadable.
 
     Waits for at most `limit` seconds: from a program with a loop, call it in a
     thread.
     """
-    file = find_agent(name, folders)
+    file = find_agent(name, directories)
     if file is None:
-        raise AgentUnreadableError(name, not_found_message(name, folders))
+        raise AgentUnreadableError(name, not_found_message(name, directories))
     if not os.access(file, os.X_OK):
         raise AgentUnreadableError(name, f"{file} is not executable")
     is_fence = name.standard == "fence"
     command = (str(file),) if is_fence else command_line(file, "meta-data")
     try:
         return _run_metadata_action(
-            name, command, limit, fence.METADATA_REQUEST.encode() if is_fence else b""
+            name, command, timeout, fence.METADATA_REQUEST.encode() if is_fence else b""
         )
-    except OSError as fault:
-        raise AgentUnreadableError(name, f"{file}: {fault.strerror}") from fault
+    except OSError as error:
+        raise AgentUnreadableError(name, f"{file}: {error.strerror}") from error
 
 
 def _run_metadata_action(
-    name: AgentName, argv: Sequence[str], limit: float, stdin: bytes
+    name: AgentName, argv: Sequence[str], timeout: float, stdin: bytes
 ) -> str:
     environment = {
         "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
@@ -183,15 +183,15 @@ def _run_metadata_action(
         process_group=0,
     ) as agent:
         try:
-            xml, complaint = agent.communicate(stdin, timeout=limit)
+            xml, stderr = agent.communicate(stdin, timeout=timeout)
         except subprocess.TimeoutExpired:
             os.killpg(agent.pid, signal.SIGKILL)
-            why = f"`meta-data` took longer than {limit:g} s"
-            raise AgentUnreadableError(name, why) from None
+            reason = f"`meta-data` took longer than {timeout:g} s"
+            raise AgentUnreadableError(name, reason) from None
     if agent.returncode != 0:
-        lines = complaint.decode(errors="replace").strip().splitlines() or ["no reason"]
-        why = f"`meta-data` failed with {agent.returncode}: {lines[-1]}"
-        raise AgentUnreadableError(name, why)
+        lines = stderr.decode(errors="replace").strip().splitlines() or ["no reason"]
+        reason = f"`meta-data` failed with {agent.returncode}: {lines[-1]}"
+        raise AgentUnreadableError(name, reason)
     return xml.decode(errors="replace")
 
 

@@ -22,18 +22,18 @@ _TEXT_MAX = 1 << 20
 
 
 def load_agent_metadata(
-    name: AgentName, folders: Sequence[Path], limit: float = METADATA_TIMEOUT
+    name: AgentName, directories: Sequence[Path], timeout: float = METADATA_TIMEOUT
 ) -> AgentMetadata:
     """Return the metadata of an agent; `ocf` and `fence` agents are executed for it.
 
     Raises AgentUnreadable, or MetadataError where it makes no sense.
     """
     if name.standard in ("ocf", "fence"):
-        metadata = parse_metadata(read_metadata(name, folders, limit), name)
+        metadata = parse_metadata(read_metadata(name, directories, timeout), name)
         return fence.adapt_metadata(metadata) if name.standard == "fence" else metadata
-    file = find_agent(name, folders)
+    file = find_agent(name, directories)
     if file is None:
-        raise AgentUnreadableError(name, not_found_message(name, folders))
+        raise AgentUnreadableError(name, not_found_message(name, directories))
     return metadata_from_file(name, file)
 
 
@@ -42,8 +42,8 @@ def metadata_from_file(name: AgentName, file: Path) -> AgentMetadata:
     try:
         with file.open("rb") as stream:
             text = stream.read(_TEXT_MAX).decode(errors="replace")
-    except OSError as fault:
-        raise AgentUnreadableError(name, f"{file}: {fault.strerror}") from fault
+    except OSError as error:
+        raise AgentUnreadableError(name, f"{file}: {error.strerror}") from error
     if str(file.parent) == lsb.DIRECTORY:
         return lsb.metadata(name, text)
     lines = (each.partition("=") for each in text.splitlines())
@@ -57,16 +57,16 @@ def metadata_from_file(name: AgentName, file: Path) -> AgentMetadata:
     )
 
 
-def list_all_agents(folders: Sequence[Path]) -> tuple[AgentName, ...]:
+def list_all_agents(directories: Sequence[Path]) -> tuple[AgentName, ...]:
     """Return every agent of every standard on this machine, sorted."""
-    found = set(list_agents(folders))
+    found = set(list_agents(directories))
     found |= {
         AgentName("lsb", "", each) for each in _list_executables(Path(lsb.DIRECTORY))
     }
     found |= {
         AgentName("fence", "", each)
-        for folder in fence.DIRECTORIES
-        for each in _list_executables(Path(folder))
+        for directory in fence.DIRECTORIES
+        for each in _list_executables(Path(directory))
         if each.startswith("fence_")
     }
     found |= {AgentName("systemd", "", each) for each in list_units()}
@@ -79,11 +79,11 @@ def list_all_agents(folders: Sequence[Path]) -> tuple[AgentName, ...]:
     return tuple(sorted(found))
 
 
-def _list_executables(folder: Path) -> list[str]:
-    if not folder.is_dir():
+def _list_executables(directory: Path) -> list[str]:
+    if not directory.is_dir():
         return []
     return [
         file.name
-        for file in folder.iterdir()
+        for file in directory.iterdir()
         if not file.name.startswith(".") and file.is_file() and os.access(file, os.X_OK)
     ]

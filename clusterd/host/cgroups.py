@@ -21,55 +21,55 @@ def create_resources_cgroup(parent: Path | None) -> Path:
     chosen = parent or own_cgroup(cgroup_mount_point())
     if not (chosen / "cgroup.procs").exists():
         raise OSError(f"{chosen} is no cgroup (v2)")
-    folder = chosen / RESOURCES
-    folder.mkdir(exist_ok=True)
-    return folder
+    cgroup = chosen / RESOURCES
+    cgroup.mkdir(exist_ok=True)
+    return cgroup
 
 
-def enter_cgroup(folder: Path, pid: int = 0) -> None:
+def enter_cgroup(cgroup: Path, pid: int = 0) -> None:
     """Move a process, and so all its future children, into `folder`; 0: the caller."""
-    folder.mkdir(exist_ok=True)
-    (folder / "cgroup.procs").write_text(str(pid), encoding="ascii")
+    cgroup.mkdir(exist_ok=True)
+    (cgroup / "cgroup.procs").write_text(str(pid), encoding="ascii")
 
 
 @contextlib.contextmanager
-def temporarily_in_cgroup(folder: Path) -> Iterator[None]:
+def temporarily_in_cgroup(cgroup: Path) -> Iterator[None]:
     """Be in `folder` for a moment, so that a child that begins now is born there."""
-    home = own_cgroup(folder)
-    enter_cgroup(folder)
+    home = own_cgroup(cgroup)
+    enter_cgroup(cgroup)
     try:
         yield
     finally:
         enter_cgroup(home)
 
 
-def cgroup_members(folder: Path) -> list[int]:
+def cgroup_members(cgroup: Path) -> list[int]:
     """Return the processes in a cgroup and below it; none if it does not exist."""
     members: list[int] = []
-    for directory, _, _ in os.walk(folder):
+    for directory, _, _ in os.walk(cgroup):
         with contextlib.suppress(OSError):  # It has just been removed.
             members += map(int, Path(directory, "cgroup.procs").read_bytes().split())
     return [pid for pid in members if pid]  # 0: in another PID namespace.
 
 
-def kill_cgroup(folder: Path) -> None:
+def kill_cgroup(cgroup: Path) -> None:
     """Send SIGKILL to every process in a cgroup and below it, if it exists."""
     try:
-        descriptor = os.open(folder / "cgroup.kill", os.O_WRONLY)
+        descriptor = os.open(cgroup / "cgroup.kill", os.O_WRONLY)
         try:
             os.write(descriptor, b"1")
         finally:
             os.close(descriptor)
     except OSError:  # `cgroup.kill` needs Linux 5.14.
-        for pid in cgroup_members(folder):
+        for pid in cgroup_members(cgroup):
             with contextlib.suppress(OSError):
                 os.kill(pid, signal.SIGKILL)
 
 
-def is_populated(folder: Path) -> bool:
+def is_populated(cgroup: Path) -> bool:
     """Return whether a cgroup exists and has a live process in or below it."""
     try:
-        return b"populated 1" in (folder / "cgroup.events").read_bytes()
+        return b"populated 1" in (cgroup / "cgroup.events").read_bytes()
     except OSError:
         return False
 
@@ -87,7 +87,7 @@ def own_cgroup(other: Path) -> Path:
 def cgroup_mount_point() -> Path:
     """Return where this machine has its cgroups (v2). Raises OSError."""
     for line in Path("/proc/self/mounts").read_text(encoding="utf-8").splitlines():
-        _, folder, kind, *_ = line.split()
+        _, cgroup, kind, *_ = line.split()
         if kind == "cgroup2":
-            return Path(folder)
+            return Path(cgroup)
     raise OSError("this machine has no cgroups (v2)")

@@ -71,7 +71,7 @@ class GuardClient:
         on_released: Callable[[float, int, float], None],
         on_stalled: Callable[[], None],
         on_note: Callable[[Note], None],
-        patience: float,
+        stall_timeout: float,
         arguments: Sequence[str] = (),
     ) -> None:
         self._path = socket_path.absolute()
@@ -79,7 +79,7 @@ class GuardClient:
         self._on_released = on_released
         self._on_stalled = on_stalled
         self._on_note = on_note
-        self._stall_timeout = patience
+        self._stall_timeout = stall_timeout
         self._unanswered_since: float | None = None
         self._is_stalled = False
         self._arguments = tuple(arguments)
@@ -269,21 +269,21 @@ class GuardClient:
             except (GuardProtocolError, ValueError) as error:
                 self._log(Level.ERROR, "guard-misunderstood", str(error))
 
-    def _handle_event(self, heard: JsonObject) -> None:
+    def _handle_event(self, event: JsonObject) -> None:
         self._unanswered_since = None
         self._is_stalled = False
-        match heard:
+        match event:
             case {"event": "heard"}:
                 pass
             case {"event": "released", "at": float() as at, "session": int() as over}:
-                asked = heard.get("asked")
-                self.unreleased = _names(heard.get("left"))
+                asked = event.get("asked")
+                self.unreleased = _names(event.get("left"))
                 self._on_released(at, over, asked if isinstance(asked, float) else 0.0)
             case {"event": "attached", "enforcement": name, "forfeited": int() as over}:
                 has_filter = name == Enforcement.NFT.value
-                dog = heard.get("watchdog")
-                seconds = dog if isinstance(dog, float) else 0.0
-                protocol = heard.get("protocol")
+                watchdog = event.get("watchdog")
+                seconds = watchdog if isinstance(watchdog, float) else 0.0
+                protocol = event.get("protocol")
                 self._protocol = protocol if isinstance(protocol, int) else 1
                 self._flush()
                 self._on_attached(
@@ -299,7 +299,7 @@ class GuardClient:
             case {"event": "superseded"}:
                 self._log(Level.ERROR, "guard-taken", "another daemon leads the guard")
             case _:
-                self._log(Level.WARNING, "guard-answer", f"not understood: {heard}")
+                self._log(Level.WARNING, "guard-answer", f"not understood: {event}")
 
     def _on_connection_lost(self) -> None:
         """Drop the connection and look for the guard again."""

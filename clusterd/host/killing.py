@@ -24,7 +24,7 @@ _MAX_LISTINGS = 4
 
 
 def kill_pass(
-    instances: Iterable[str], cgroups: Path | None, belongings: OwnedObjects
+    instances: Iterable[str], cgroups: Path | None, owned_objects: OwnedObjects
 ) -> tuple[str, ...]:
     """Kill everything these instances have; return those that still had something.
 
@@ -39,15 +39,17 @@ def kill_pass(
     groups = {name: cgroups / file_name(name) for name in names} if cgroups else {}
     for group in groups.values():
         kill_cgroup(group)
-    remaining = belongings.remove_all(names)
-    remaining |= _kill_processes(names, belongings)
+    remaining = owned_objects.remove_all(names)
+    remaining |= _kill_processes(names, owned_objects)
     remaining |= {name for name, group in groups.items() if is_populated(group)}
     return tuple(name for name in names if name in remaining)
 
 
-def _kill_processes(instances: Collection[str], belongings: OwnedObjects) -> set[str]:
+def _kill_processes(
+    instances: Collection[str], owned_objects: OwnedObjects
+) -> set[str]:
     """Kill by marker and timer slack; return the instances that had a process."""
-    owners = ProcessOwners(instances, belongings.timer_slacks)
+    owners = ProcessOwners(instances, owned_objects.timer_slacks)
     found: set[str] = set()
     seen = {os.getpid()}
     # A process that forks and exits during the scan leaves a child that the listing

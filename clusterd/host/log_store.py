@@ -182,13 +182,13 @@ class LogStore:
             snapshot = self._read_snapshot()
             entries = tuple(self._read_entries())
             begin = max(self._head.compacted, self._head.snapshot)
-            cut = self._truncate_unreadable_tail(begin + len(entries))
+            truncated = self._truncate_unreadable_tail(begin + len(entries))
             return StoredLog(
                 hard_state=self._head.hard_state,
                 snapshot=snapshot,
                 entries=entries,
                 identity=self._read_identity(),
-                truncated=cut,
+                truncated=truncated,
             )
 
     def save(self, save: Save) -> None:
@@ -255,10 +255,10 @@ class LogStore:
 
     def _check_structure(self) -> None:
         """Let SQLite look for damage between the records."""
-        said = self._database.execute("PRAGMA quick_check(1)").fetchone()
-        if said != ("ok",):
+        output = self._database.execute("PRAGMA quick_check(1)").fetchone()
+        if output != ("ok",):
             raise CorruptedLogError(
-                self._path, "database", str(said[0] if said else said)
+                self._path, "database", str(output[0] if output else output)
             )
 
     def _read_head(self) -> _Head:
@@ -287,8 +287,8 @@ class LogStore:
             return None
         record = _verify_row(table, row)
         if record is None or record.index != index:
-            place = table if table in {"head", "identity"} else f"{table} {index}"
-            raise CorruptedLogError(self._path, place, "the checksum does not match")
+            location = table if table in {"head", "identity"} else f"{table} {index}"
+            raise CorruptedLogError(self._path, location, "the checksum does not match")
         return record.data
 
     def _read_entries(self) -> Iterator[Record]:
@@ -317,7 +317,7 @@ class LogStore:
         """Drop what the head promises beyond `last` and cannot be read."""
         if last >= self._head.last:
             return None
-        cut = TruncatedTail(first=last + 1, last=self._head.last)
+        truncated = TruncatedTail(first=last + 1, last=self._head.last)
         head = _Head(
             hard_state=self._head.hard_state,
             snapshot=self._head.snapshot,
@@ -328,7 +328,7 @@ class LogStore:
             self._database.execute("DELETE FROM entries WHERE id > ?", (last,))
             self._put("head", 1, head.pack())
         self._head = head
-        return cut
+        return truncated
 
     # The file itself.
 

@@ -46,9 +46,9 @@ class LogWriter:
         )
         self._thread.start()
 
-    def save(self, ticket: int, save: Save) -> None:
+    def save(self, correlation_id: int, save: Save) -> None:
         """Queue a save; never waits. After a failure it is refused silently."""
-        self._jobs.put((ticket, save))
+        self._jobs.put((correlation_id, save))
 
     async def close(self) -> None:
         """Write what is queued, then close the store."""
@@ -83,8 +83,8 @@ class LogWriter:
         jobs = [each for each in batch if each is not None]
         if jobs:
             self._store.save_all([save for _, save in jobs])
-            tickets = tuple(ticket for ticket, _ in jobs)
-            self._call_in_loop(partial(self._on_saved, tickets))
+            correlation_ids = tuple(correlation_id for correlation_id, _ in jobs)
+            self._call_in_loop(partial(self._on_saved, correlation_ids))
         return len(jobs) == len(batch)
 
     def _call_in_loop(self, call: Callable[[], None]) -> None:

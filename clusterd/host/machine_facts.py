@@ -36,20 +36,20 @@ _PROGRAMS = (
 def machine_facts() -> dict[str, str]:
     """Return what each program that is here printed, by the name of a file."""
     started = {
-        _file_name(words): _start(words)
-        for words in map(str.split, _PROGRAMS)
-        if shutil.which(words[0]) is not None
+        _file_name(argv): _start(argv)
+        for argv in map(str.split, _PROGRAMS)
+        if shutil.which(argv[0]) is not None
     }
     return {name: mask_secrets(_collect_output(each)) for name, each in started.items()}
 
 
-def _file_name(words: list[str]) -> str:
-    return "-".join(each.strip("-") for each in words[:2]) + ".txt"
+def _file_name(argv: list[str]) -> str:
+    return "-".join(each.strip("-") for each in argv[:2]) + ".txt"
 
 
-def _start(words: list[str]) -> subprocess.Popen[str]:
+def _start(argv: list[str]) -> subprocess.Popen[str]:
     return subprocess.Popen(  # noqa: S603  # Fixed words.
-        words,
+        argv,
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,
@@ -60,12 +60,12 @@ def _start(words: list[str]) -> subprocess.Popen[str]:
 
 def _collect_output(program: subprocess.Popen[str]) -> str:
     try:
-        said, _ = program.communicate(timeout=COMMAND_TIMEOUT)
+        output, _ = program.communicate(timeout=COMMAND_TIMEOUT)
     except subprocess.TimeoutExpired:
         program.kill()
-        said, _ = program.communicate()
-        said += f"\n(stopped after {COMMAND_TIMEOUT:g} s)\n"
-    return said[-MAX_OUTPUT_CHARACTERS:]
+        output, _ = program.communicate()
+        output += f"\n(stopped after {COMMAND_TIMEOUT:g} s)\n"
+    return output[-MAX_OUTPUT_CHARACTERS:]
 
 
 def main() -> None:

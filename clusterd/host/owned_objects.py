@@ -27,9 +27,9 @@ _DETAILS = ".address"
 class OwnedObjects:
     """One record per instance, in a directory that a reboot empties."""
 
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
-        self.timer_slacks = TimerSlacks(folder.with_name("slacks"))
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
+        self.timer_slacks = TimerSlacks(directory.with_name("slacks"))
         """The timer slack that identifies each instance's processes."""
 
     @classmethod
@@ -41,7 +41,7 @@ class OwnedObjects:
         self, instance: str, argv: Sequence[str], environment: Mapping[str, str]
     ) -> None:
         """Record what this agent call may bring up. Raises OSError."""
-        file = self._folder / file_name(instance)
+        file = self._directory / file_name(instance)
         if unit := unit_of(argv, environment):
             _write(file, f"{_UNIT}{unit}")
         elif address := third_party_address_record(environment):
@@ -82,10 +82,10 @@ class OwnedObjects:
         return remaining
 
     def _read_record(self, instance: str) -> str:
-        return _read(self._folder / file_name(instance))
+        return _read(self._directory / file_name(instance))
 
     def _remove_address(self, instance: str, ip: str) -> bool:
-        details = _read(self._folder / f"{file_name(instance)}{_DETAILS}")
+        details = _read(self._directory / f"{file_name(instance)}{_DETAILS}")
         # An older runner changes the record without updating the details.
         return remove_address(details if details.startswith(f"{ip} ") else ip)
 

@@ -24,7 +24,7 @@ class PingUnavailableError(Exception):
     """It cannot be said: nobody answers echo requests there, or we may not ask."""
 
 
-async def find_dropped_packet_size(host: str, patience: float) -> int | None:
+async def find_dropped_packet_size(host: str, timeout: float) -> int | None:
     """Return the size in bytes of full packets that do not reach `host`.
 
     None: they do. `patience` in seconds, for each of two requests. Raises NoEcho.
@@ -33,10 +33,10 @@ async def find_dropped_packet_size(host: str, patience: float) -> int | None:
         address = ipaddress.ip_address(await _resolve(host))
         with _socket(address.version, str(address)) as connection:
             full = _mtu(connection, address.version)
-            if not await _echo(connection, address.version, 0, patience):
+            if not await _echo(connection, address.version, 0, timeout):
                 raise PingUnavailableError(f"{host} answers no echo request")
             carried = full - _HEADERS[address.version]
-            if await _echo(connection, address.version, carried, patience):
+            if await _echo(connection, address.version, carried, timeout):
                 return None
             return full
     except OSError as error:
@@ -74,19 +74,19 @@ def _mtu(connection: socket.socket, version: int) -> int:
 
 
 async def _echo(
-    connection: socket.socket, version: int, size: int, patience: float
+    connection: socket.socket, version: int, size: int, timeout: float
 ) -> bool:
     """Send one request with `size` bytes; tell whether its answer came."""
     mark = os.urandom(4)  # Identifier and sequence: others may ask as well.
     loop = asyncio.get_running_loop()
     try:
-        async with asyncio.timeout(patience):
+        async with asyncio.timeout(timeout):
             await loop.sock_sendall(connection, _request(version, mark, size))
             while True:
-                answer = await loop.sock_recv(connection, 65_536)
+                reply = await loop.sock_recv(connection, 65_536)
                 if version == 4:  # A raw IPv4 socket shows the IP header, too.
-                    answer = answer[(answer[0] & 15) * 4 :]
-                if answer[:1] == bytes([_REPLIES[version]]) and answer[4:8] == mark:
+                    reply = reply[(reply[0] & 15) * 4 :]
+                if reply[:1] == bytes([_REPLIES[version]]) and reply[4:8] == mark:
                     return True
     except (TimeoutError, OSError):  # OSError: too long for the own interface.
         return False

@@ -102,10 +102,10 @@ def fork(
     pipes: list[tuple[int, int]] = []
     try:
         pipes += (os.pipe() for _ in range(3))
-        stdout, stderr, fault = pipes
+        stdout, stderr, error_pipe = pipes
         pid = os.fork()
         if pid == 0:
-            _run_child((stdout[1], stderr[1], fault[1]), prepare, keep, body)
+            _run_child((stdout[1], stderr[1], error_pipe[1]), prepare, keep, body)
         pidfd = _open_pidfd(pid)
     except OSError:
         for end in (end for pipe in pipes for end in pipe):
@@ -116,7 +116,7 @@ def fork(
         os.set_blocking(read_end, False)
     with contextlib.suppress(OSError):  # The child does the same: whoever is first.
         os.setpgid(pid, pid)
-    return Child(pid, pidfd, stdout[0], stderr[0], fault[0])
+    return Child(pid, pidfd, stdout[0], stderr[0], error_pipe[0])
 
 
 def reap(child: Child) -> ExitStatus:
@@ -133,10 +133,12 @@ def read_startup_error(child: Child) -> OSError | None:
     if child.error_pipe is None:
         return None
     try:
-        told = os.read(child.error_pipe, _MAX_ERROR_BYTES).decode(errors="replace")
+        text_from_child = os.read(child.error_pipe, _MAX_ERROR_BYTES).decode(
+            errors="replace"
+        )
     except BlockingIOError:  # A descendant still holds the other end: it did run.
         return None
-    number, _, text = told.partition(" ")
+    number, _, text = text_from_child.partition(" ")
     return OSError(int(number), text) if number.isdigit() else None
 
 
@@ -190,7 +192,7 @@ def _run_child(
     keep: int,
     body: Callable[[], NoReturn],
 ) -> NoReturn:
-    stdout, stderr, fault = pipes
+    stdout, stderr, error_pipe = pipes
     try:
         _set_up_child(stdout, stderr)
         prepare()
@@ -198,9 +200,9 @@ def _run_child(
         os.closerange(3, keep)
         os.closerange(max(3, keep + 1), highest + 1)
         body()
-    except OSError as problem:
-        told = f"{problem.errno} {problem.strerror}".encode()[:_MAX_ERROR_BYTES]
-        os.write(fault, told)
+    except OSError as error:
+        text_from_child = f"{error.errno} {error.strerror}".encode()[:_MAX_ERROR_BYTES]
+        os.write(error_pipe, text_from_child)
     finally:  # This copy of the caller must never go on as if it were the caller.
         os._exit(127)
 

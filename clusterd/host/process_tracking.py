@@ -32,11 +32,11 @@ class TimerSlacks:
     a whole or not at all for the others who read the folder, and it never changes.
     """
 
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
+    def __init__(self, directory: Path) -> None:
+        self._directory = directory
         self._slacks: dict[str, int] = {}
         """What was read so far, by instance."""
-        self._spawner = folder.with_suffix(".spawner")
+        self._spawner = directory.with_suffix(".spawner")
         self._is_registered = False
 
     def get(self, instance: str) -> int | None:
@@ -49,13 +49,13 @@ class TimerSlacks:
     def instances_by_slack(self) -> dict[int, str]:
         """Return the instance of every slack."""
         with contextlib.suppress(FileNotFoundError):
-            for name in os.listdir(self._folder):  # noqa: PTH208  # At each start.
+            for name in os.listdir(self._directory):  # noqa: PTH208  # At each start.
                 if unquote(name) not in self._slacks:
                     self._read(name)
         return {slack: instance for instance, slack in self._slacks.items()}
 
     def _read(self, name: str) -> None:
-        self._slacks[unquote(name)] = int((self._folder / name).readlink().name)
+        self._slacks[unquote(name)] = int((self._directory / name).readlink().name)
 
     @contextlib.contextmanager
     def inherited_by_children(self, instance: str) -> Iterator[None]:
@@ -95,26 +95,26 @@ class TimerSlacks:
 
     def _allocate(self, instance: str) -> int:
         """Note a slack that no other instance has, nor, most likely, another node."""
-        self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         taken = self.instances_by_slack()
-        first = crc32(str(self._folder).encode())
+        first = crc32(str(self._directory).encode())
         slack = _DEFAULT_SLACK + 1 + first % (_MAX_SLACK - _DEFAULT_SLACK - 1)
         while slack in taken:
             slack = slack + 1 if slack < _MAX_SLACK else _DEFAULT_SLACK + 1
-        (self._folder / file_name(instance)).symlink_to(f"{slack}")
+        (self._directory / file_name(instance)).symlink_to(f"{slack}")
         return slack
 
 
 class ProcessOwners:
     """Attribute processes to some instances, by timer slack or environment marker."""
 
-    def __init__(self, instances: Collection[str], descent: TimerSlacks) -> None:
+    def __init__(self, instances: Collection[str], timer_slacks: TimerSlacks) -> None:
         self._instances = frozenset(instances)
-        self._descent = descent
+        self._timer_slacks = timer_slacks
         self._slacks = {
             slack: name
             for name in instances
-            if (slack := descent.get(name)) is not None
+            if (slack := timer_slacks.get(name)) is not None
         }
 
     def instance_of(self, pid: int) -> str:
@@ -125,7 +125,7 @@ class ProcessOwners:
         if (marked := _marker_in(environment)) in self._instances:
             return marked
         owner = self._slacks.get(slack_of(pid) or 0, "") if self._slacks else ""
-        return "" if owner and self._descent.is_spawner(pid) else owner
+        return "" if owner and self._timer_slacks.is_spawner(pid) else owner
 
 
 def _identity(pid: int) -> bytes:

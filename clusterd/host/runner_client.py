@@ -78,11 +78,11 @@ class RunnerSettings:
             "--tools": self.tools,
             "--secrets": self.secrets,
         }
-        words = [sys.executable, "-m", "clusterd.runner"]
+        argv = [sys.executable, "-m", "clusterd.runner"]
         for name, value in given.items():
             if value is not None:
-                words += [name, str(value)]
-        return [*words, "--lone"] if self.standalone else words
+                argv += [name, str(value)]
+        return [*argv, "--lone"] if self.standalone else argv
 
 
 class RunnerClient:
@@ -156,19 +156,21 @@ class RunnerClient:
                 assert_never(effect)
 
     def _run(self, effect: RunAgent) -> None:
-        folders = self._settings.agent_directories
+        directories = self._settings.agent_directories
         try:
             name = AgentName.parse(effect.agent)
-        except ValueError as fault:
-            self._fail(effect.run, str(fault))
+        except ValueError as error:
+            self._fail(effect.run, str(error))
             return
-        words = agent_argv(name, folders, effect.action)
-        if words is None:
-            self._fail(effect.run, f"agent `{name}` {not_found_message(name, folders)}")
+        argv = agent_argv(name, directories, effect.action)
+        if argv is None:
+            self._fail(
+                effect.run, f"agent `{name}` {not_found_message(name, directories)}"
+            )
             return
-        order = lines.Run(
+        request = lines.Run(
             run=effect.run,
-            argv=words,
+            argv=argv,
             instance=effect.instance,
             environment=dict(effect.environment),
             timeout=effect.timeout,
@@ -179,17 +181,17 @@ class RunnerClient:
             stdin=effect.stdin,
             inspect=effect.inspect,
         )
-        self._send(order)
+        self._send(request)
 
-    def _fail(self, run: str, why: str) -> None:
-        exited = AgentExited(run=run, errno=ENOENT, error=why, wall=wall_time())
+    def _fail(self, run: str, reason: str) -> None:
+        exited = AgentExited(run=run, errno=ENOENT, error=reason, wall=wall_time())
         # Not from inside `perform`: the caller is in the middle of its effects.
         asyncio.get_running_loop().call_soon(self._on_input, exited)
 
-    def _send(self, order: lines.Request) -> None:
+    def _send(self, request: lines.Request) -> None:
         if self._writer is None:
             return
-        self._writer.write(lines.encode(order))
+        self._writer.write(lines.encode(request))
         if self._writer.transport.get_write_buffer_size() > UNSENT_MAX:
             self._log("runner-deaf", Level.ERROR, "the runner does not read")
             self._writer.transport.abort()
@@ -225,8 +227,8 @@ class RunnerClient:
                 return
             try:
                 self._handle_message(lines.decode(line))
-            except lines.RunnerProtocolError as fault:
-                self._log("runner-garbled", Level.ERROR, str(fault))
+            except lines.RunnerProtocolError as error:
+                self._log("runner-garbled", Level.ERROR, str(error))
                 return
 
     def _handle_message(self, message: lines.Message) -> None:
@@ -265,8 +267,8 @@ class RunnerClient:
         self._spawn_not_before = now + _SPAWN_INTERVAL
         try:
             self._pid = _start_runner(self._settings)
-        except OSError as fault:
-            text = f"cannot start the runner: {fault}"
+        except OSError as error:
+            text = f"cannot start the runner: {error}"
             self._log("runner-unstarted", Level.ERROR, text)
             return
         self._log("runner-started", Level.INFO, f"pid {self._pid}")
@@ -313,7 +315,7 @@ def _start_runner(settings: RunnerSettings) -> int:
 
     posix_spawn, because the daemon never forks (D4).
     """
-    words = settings.command()
+    argv = settings.command()
     actions: list[tuple[int, int, str, int, int] | tuple[int, int, int]] = [
         (os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDWR, 0),
         (os.POSIX_SPAWN_DUP2, 0, 1),
@@ -322,8 +324,8 @@ def _start_runner(settings: RunnerSettings) -> int:
         flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND
         actions.append((os.POSIX_SPAWN_OPEN, 2, str(settings.stderr), flags, 0o640))
     return os.posix_spawn(
-        words[0],
-        words,
+        argv[0],
+        argv,
         os.environ,
         file_actions=actions,
         setsid=True,

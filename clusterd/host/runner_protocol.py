@@ -184,31 +184,31 @@ class RunnerProtocolError(ValueError):
 def encode(message: Message) -> bytes:
     """Return the message as one line, newline included."""
     # Not `asdict`: it copies every value, which costs more than all the rest.
-    words = {each.name: getattr(message, each.name) for each in fields(message)}
-    words["is"] = type(message).__name__.lower()
-    return json.dumps(words, separators=(",", ":")).encode() + b"\n"
+    values = {each.name: getattr(message, each.name) for each in fields(message)}
+    values["is"] = type(message).__name__.lower()
+    return json.dumps(values, separators=(",", ":")).encode() + b"\n"
 
 
 def decode(line: bytes) -> Message:
     """Read one line; raises Garbled with a sentence that says what is wrong."""
     try:
-        words = json.loads(line)
-    except ValueError as fault:
-        raise RunnerProtocolError(f"not JSON: {fault}") from fault
-    if not isinstance(words, dict) or str(words.get("is")) not in _TYPES:
+        values = json.loads(line)
+    except ValueError as error:
+        raise RunnerProtocolError(f"not JSON: {error}") from error
+    if not isinstance(values, dict) or str(values.get("is")) not in _TYPES:
         raise RunnerProtocolError(f"no message I know: {line[:80]!r}")
-    kind = _TYPES[words["is"]]
+    kind = _TYPES[values["is"]]
     given: dict[str, Any] = {}
     for each in fields(kind):
-        if each.name not in words:
+        if each.name not in values:
             continue
-        value = words[each.name]
+        value = values[each.name]
         given[each.name] = tuple(value) if isinstance(value, list) else value
         if not _VALIDATORS[each.type](given[each.name]):
             raise RunnerProtocolError(
-                f"`{each.name}` of `{words['is']}` cannot be {value!r:.80}"
+                f"`{each.name}` of `{values['is']}` cannot be {value!r:.80}"
             )
     try:
         return kind(**given)
-    except TypeError as fault:
-        raise RunnerProtocolError(f"`{words['is']}` is incomplete: {fault}") from fault
+    except TypeError as error:
+        raise RunnerProtocolError(f"`{values['is']}` is incomplete: {error}") from error

@@ -55,9 +55,9 @@ def run_standalone(
     `settings.socket` is not used: this runner is nobody else's. `extra` wins over
     the environment of the executor.
     """
-    with tempfile.TemporaryDirectory(prefix="clusterd-run-") as folder:
+    with tempfile.TemporaryDirectory(prefix="clusterd-run-") as directory:
         # Not our stderr: the runner may stay a moment longer than we do.
-        place = Path(folder)
+        place = Path(directory)
         own = replace(
             settings,
             socket=place / "runner.sock",

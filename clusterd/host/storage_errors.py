@@ -60,9 +60,9 @@ class CorruptedLogError(StorageError):
         " the cluster and let it join again"
     )
 
-    def __init__(self, path: Path, place: str, cause: str) -> None:
-        self.location = place
-        super().__init__(path, f"{place}: {cause}")
+    def __init__(self, path: Path, location: str, cause: str) -> None:
+        self.location = location
+        super().__init__(path, f"{location}: {cause}")
 
 
 class StorageBusyError(StorageError):

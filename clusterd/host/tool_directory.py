@@ -12,25 +12,25 @@ from clusterd.agents.cluster_commands import CLUSTER_COMMANDS
 _PROGRAM = "clusterd-tool"
 
 
-def write_tool_directory(folder: Path, door: Path) -> None:
+def write_tool_directory(directory: Path, socket_path: Path) -> None:
     """Make `folder` offer the tools; what agents are calling now is not disturbed.
 
     Raises OSError.
     """
-    folder.mkdir(mode=0o755, parents=True, exist_ok=True)
-    program = folder / _PROGRAM
-    draft = folder / f".{_PROGRAM}"
-    draft.write_text(_wrapper_script(door), encoding="utf-8")
+    directory.mkdir(mode=0o755, parents=True, exist_ok=True)
+    program = directory / _PROGRAM
+    draft = directory / f".{_PROGRAM}"
+    draft.write_text(_wrapper_script(socket_path), encoding="utf-8")
     draft.chmod(0o755)
     draft.replace(program)
     for name in CLUSTER_COMMANDS:
-        link = folder / name
+        link = directory / name
         if not link.is_symlink():
             link.unlink(missing_ok=True)  # Restored by something that copies links.
             link.symlink_to(_PROGRAM)
 
 
-def _wrapper_script(door: Path) -> str:
+def _wrapper_script(socket_path: Path) -> str:
     """Return the program; -I and -S spare it 10 ms of looking around."""
     package = str(Path(__file__).resolve().parents[2])
     return (
@@ -38,5 +38,5 @@ def _wrapper_script(door: Path) -> str:
         "import sys\n"
         f"sys.path.insert(0, {package!r})\n"
         "from clusterd.tools.program import main\n"
-        f"sys.exit(main({str(door)!r}))\n"
+        f"sys.exit(main({str(socket_path)!r}))\n"
     )

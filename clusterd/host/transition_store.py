@@ -64,10 +64,10 @@ class SavedInputError(Exception):
 class UnknownTransitionError(SavedInputError):
     """None is saved under that name; `near` are names it may have meant."""
 
-    def __init__(self, name: str, near: tuple[str, ...]) -> None:
+    def __init__(self, name: str, suggestions: tuple[str, ...]) -> None:
         super().__init__(f'no input of a transition "{name}" is saved here')
         self.name = name
-        self.suggestions = near
+        self.suggestions = suggestions
 
 
 class CorruptInputError(SavedInputError):
@@ -88,13 +88,13 @@ class TransitionStore:
 
     def __init__(
         self,
-        folder: Path = TRANSITIONS_DIRECTORY,
+        directory: Path = TRANSITIONS_DIRECTORY,
         *,
         count_max: int = COUNT_MAX,
         bytes_max: int = BYTES_MAX,
     ) -> None:
         """Use `folder`; it is made when something is saved."""
-        self._folder = folder
+        self._directory = directory
         self._count_max = count_max
         self._bytes_max = bytes_max
 
@@ -125,7 +125,7 @@ class TransitionStore:
             size=len(payload),
             checksum=hashlib.sha256(payload).hexdigest(),
         )
-        self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         # A sync would hold up those of the log; what a power cut tears is noticed.
         whole = encode(header, SavedHeader) + b"\n" + payload
         write_atomically(path, whole, durable=False)
@@ -143,8 +143,8 @@ class TransitionStore:
                     yield _parse_header(path, file.readline(_HEADER_MAX))
             except FileNotFoundError:
                 continue  # Trimmed just now.
-            except SavedInputError as fault:
-                yield fault
+            except SavedInputError as error:
+                yield error
 
     def load(self, name: str) -> SavedInput:
         """Return a saved input. Raises SavedInputFault, OSError."""
@@ -161,11 +161,11 @@ class TransitionStore:
 
     def _path(self, name: str) -> Path | None:
         found = _NAME.fullmatch(name)
-        return self._folder / f"{name}.input" if found is not None else None
+        return self._directory / f"{name}.input" if found is not None else None
 
     def _files(self) -> list[Path]:
         """Return the files, that of the newest transition first."""
-        found = [each for each in self._folder.glob("*.input") if _sort_key(each)]
+        found = [each for each in self._directory.glob("*.input") if _sort_key(each)]
         return sorted(found, key=_sort_key, reverse=True)
 
     def _suggest_names(self, name: str) -> tuple[str, ...]:
@@ -173,18 +173,18 @@ class TransitionStore:
         return tuple(get_close_matches(name, names, n=3)) or names[:3]
 
     def _trim(self) -> None:
-        for torn in self._folder.glob(".*.input.*"):
+        for torn in self._directory.glob(".*.input.*"):
             torn.unlink(missing_ok=True)  # Of a writer that died in the middle.
-        room = self._bytes_max
+        budget = self._bytes_max
         removed = False
         for number, path in enumerate(self._files()):
-            room -= path.stat().st_size
+            budget -= path.stat().st_size
             # The newest one stays, however large it is.
-            if number and (number >= self._count_max or room < 0):
+            if number and (number >= self._count_max or budget < 0):
                 path.unlink(missing_ok=True)
                 removed = True
         if removed:
-            sync_directory(self._folder)
+            sync_directory(self._directory)
 
 
 def transition_digest(transition: Transition) -> str:
@@ -227,8 +227,8 @@ def _parse_state(path: Path, header: SavedHeader, payload: bytes) -> ClusterStat
         raise CorruptInputError(path, "its checksum is wrong")
     try:
         return decode(ClusterState, zlib.decompress(payload))
-    except WireError as fault:
+    except WireError as error:
         raise IncompatibleInputError(
             f"{path}: written by version {header.program}, and this is {__version__}:"
-            f" {fault}"
+            f" {error}"
         ) from None

@@ -128,10 +128,10 @@ def save_boot_blocks(directory: Path, files: Mapping[Path, str]) -> None:
 
 def _enabling_links() -> Iterator[tuple[str, str]]:
     """Yield who wants a unit, and that unit, for each link that is not the vendor's."""
-    for folder in UNIT_DIRECTORIES:
-        if folder.is_relative_to("/etc") or folder.is_relative_to("/run"):
+    for directory in UNIT_DIRECTORIES:
+        if directory.is_relative_to("/etc") or directory.is_relative_to("/run"):
             for kind in ("wants", "requires", "upholds"):
-                for link in folder.glob(f"*.{kind}/*"):
+                for link in directory.glob(f"*.{kind}/*"):
                     yield link.parent.stem, link.name
 
 
@@ -143,9 +143,9 @@ def _activated_by(trigger: str) -> Iterable[str]:
         return ()
     drop_ins = {
         each.name: each
-        for folder in reversed(UNIT_DIRECTORIES)
+        for directory in reversed(UNIT_DIRECTORIES)
         for name in filter(None, (template(trigger), trigger))
-        for each in folder.glob(f"{name}.d/*.conf")
+        for each in directory.glob(f"{name}.d/*.conf")
     }
     named = [f"{stem}.service"]
     for each in (file, *(drop_ins[name] for name in sorted(drop_ins))):

@@ -42,7 +42,7 @@ def find_unit(name: str, running: Path = RUNTIME_UNIT_DIRECTORY) -> Path | None:
     if unit is None or not running.is_dir():
         return None
     names = [each for each in (unit, template(unit)) if each is not None]
-    places = (folder / each for each in names for folder in UNIT_DIRECTORIES)
+    places = (directory / each for each in names for directory in UNIT_DIRECTORIES)
     return next((file for file in places if file.exists()), None)
 
 
@@ -85,9 +85,9 @@ def list_units(running: Path = RUNTIME_UNIT_DIRECTORY) -> tuple[str, ...]:
         return ()
     found = {
         file.name.removesuffix(".service")
-        for folder in UNIT_DIRECTORIES
-        if folder.is_dir()
-        for file in folder.iterdir()
+        for directory in UNIT_DIRECTORIES
+        if directory.is_dir()
+        for file in directory.iterdir()
         if file.name.endswith(SUFFIXES[:2]) and not file.is_dir()
     }
     return tuple(sorted(found))

@@ -255,8 +255,8 @@ def _encode(facts: UnitFacts) -> str:
 
 
 def _pids(group: Path) -> Iterator[int]:
-    for folder, _, _ in os.walk(group):  # Unlike `rglob`, it skips what vanishes.
-        file = Path(folder, "cgroup.procs")
+    for directory, _, _ in os.walk(group):  # Unlike `rglob`, it skips what vanishes.
+        file = Path(directory, "cgroup.procs")
         with suppress(OSError):
             # A process of another PID namespace is listed as 0.
             yield from filter(None, map(int, file.read_text(encoding="ascii").split()))

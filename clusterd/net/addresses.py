@@ -33,13 +33,13 @@ def format_address(host: str, port: int) -> str:
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
-def complete_address(asked: str) -> str:
+def complete_address(text: str) -> str:
     """Return what a person wrote with its ports filled in. Raises NetFault.
 
     Each of the comma-separated addresses may be HOST or HOST:PORT, IPv6 in brackets
     or not.
     """
-    found = [_complete(each.strip()) for each in asked.split(",")]
+    found = [_complete(each.strip()) for each in text.split(",")]
     twice = next((each for each in found if found.count(each) > 1), None)
     if twice is not None:
         raise NetworkError(
@@ -48,16 +48,16 @@ def complete_address(asked: str) -> str:
     return ",".join(found)
 
 
-def _complete(asked: str) -> str:
+def _complete(text: str) -> str:
     try:
-        return format_address(str(ipaddress.ip_address(asked.strip("[]"))), PEER_PORT)
+        return format_address(str(ipaddress.ip_address(text.strip("[]"))), PEER_PORT)
     except ValueError:
         pass  # Not a bare address: a name, or something with a port.
-    host, colon, port = asked.rpartition(":")
-    if asked and not colon:
-        return f"{asked}:{PEER_PORT}"
+    host, colon, port = text.rpartition(":")
+    if text and not colon:
+        return f"{text}:{PEER_PORT}"
     if not host or not port.isdecimal() or not 0 < int(port) < 65535:
-        raise NetworkError(f'"{asked}" is not HOST or HOST:PORT (port below 65535)', "")
+        raise NetworkError(f'"{text}" is not HOST or HOST:PORT (port below 65535)', "")
     return f"{host}:{port}"
 
 

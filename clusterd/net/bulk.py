@@ -32,19 +32,19 @@ class BulkSender:
     """Sends large messages to one peer, one at a time."""
 
     def __init__(
-        self, local: LocalNode, target: LinkTarget, tally: TrafficCounters
+        self, local: LocalNode, target: LinkTarget, counters: TrafficCounters
     ) -> None:
         self._local = local
         self._peer = target.peer
         self._address = target.address
         self._quality = target.quality
-        self._tally = tally
+        self._counters = counters
         self._sending: asyncio.Task[None] | None = None
 
     def send(self, message: Message) -> None:
         """Send it, unless one is on its way: then it is lost, and Raft repeats."""
         if self._sending is not None and not self._sending.done():
-            self._tally.dropped += 1
+            self._counters.dropped += 1
             return
         self._sending = asyncio.create_task(self._send(message))
 
@@ -59,12 +59,12 @@ class BulkSender:
             async with asyncio.timeout(TRANSFER_TIMEOUT):
                 await self._transfer(message)
         except grpc.aio.AioRpcError as error:
-            self._tally.dropped += 1
+            self._counters.dropped += 1
             self._quality.last_error = describe_rpc_error(
                 error, self._address, self._local
             )
         except (TimeoutError, asyncio.InvalidStateError):
-            self._tally.dropped += 1
+            self._counters.dropped += 1
             self._quality.last_error = f"{self._address}: a large message got stuck"
 
     async def _transfer(self, message: Message) -> None:
@@ -78,4 +78,4 @@ class BulkSender:
                 size += len(piece)
             await call.done_writing()
             await call
-            self._tally.count_sent(size)
+            self._counters.count_sent(size)

@@ -25,22 +25,22 @@ def check_credentials(
 ) -> None:
     """Raise CertificateFault unless `node` can live with these credentials now."""
     certificate = load_certificate(credentials.certificate)
-    authority = _issuer(certificate, load_certificates(credentials.trusted_cas))
+    ca = _issuer(certificate, load_certificates(credentials.trusted_cas))
     found = common_name(credentials.certificate)
     if found != node:
         raise CertificateError(
             f"the certificate belongs to `{found}`, this node is `{node}`",
             "give each node its own data folder and certificate",
         )
-    check_issuer(certificate, authority, f"the certificate of `{node}`")
-    check_dates(authority, "the cluster's authority", now_wall)
+    check_issuer(certificate, ca, f"the certificate of `{node}`")
+    check_dates(ca, "the cluster's authority", now_wall)
     check_dates(certificate, f"the certificate of `{node}`", now_wall)
     _check_key(credentials)
 
 
 def needs_renewal(
     credentials: Credentials,
-    authority: CertificateAuthority,
+    ca: CertificateAuthority,
     now_wall: float,
     before: timedelta,
 ) -> bool:
@@ -50,33 +50,31 @@ def needs_renewal(
     One of another cluster is no case for that: it lies here by mistake.
     """
     now = datetime.datetime.fromtimestamp(now_wall, datetime.UTC)
-    shown, signer = map(
-        load_certificate, (credentials.certificate, authority.certificate)
-    )
-    is_good = shown.not_valid_before_utc <= now < shown.not_valid_after_utc - before
+    leaf, signer = map(load_certificate, (credentials.certificate, ca.certificate))
+    is_good = leaf.not_valid_before_utc <= now < leaf.not_valid_after_utc - before
     can_sign = signer.not_valid_before_utc <= now < signer.not_valid_after_utc
-    believed = load_certificates(credentials.trusted_cas)
-    is_ours = any(_has_issued(each, shown) for each in believed)
+    trusted = load_certificates(credentials.trusted_cas)
+    is_ours = any(_has_issued(each, leaf) for each in trusted)
     return can_sign and is_ours and not is_good
 
 
 @functools.lru_cache(maxsize=1024)
-def is_trusted(certificate: bytes, believed: bytes) -> bool:
+def is_trusted(certificate: bytes, trusted: bytes) -> bool:
     """Tell whether one of these authorities issued a certificate (both PEM)."""
-    shown = load_certificate(certificate)
-    return any(_has_issued(each, shown) for each in load_certificates(believed))
+    leaf = load_certificate(certificate)
+    return any(_has_issued(each, leaf) for each in load_certificates(trusted))
 
 
-def add_trusted_ca(credentials: Credentials, authority: bytes) -> Credentials:
+def add_trusted_ca(credentials: Credentials, ca: bytes) -> Credentials:
     """Return credentials that believe this authority, too."""
-    if authority in credentials.trusted_cas:
+    if ca in credentials.trusted_cas:
         return credentials
-    return replace(credentials, trusted_cas=credentials.trusted_cas + authority)
+    return replace(credentials, trusted_cas=credentials.trusted_cas + ca)
 
 
-def trust_only_ca(credentials: Credentials, authority: bytes) -> Credentials:
+def trust_only_ca(credentials: Credentials, ca: bytes) -> Credentials:
     """Return credentials that believe no other authority any more."""
-    return replace(credentials, trusted_cas=authority)
+    return replace(credentials, trusted_cas=ca)
 
 
 def with_issuer(credentials: Credentials) -> Credentials:
@@ -88,43 +86,43 @@ def with_issuer(credentials: Credentials) -> Credentials:
 
 
 def _issuer(
-    certificate: x509.Certificate, believed: list[x509.Certificate]
+    certificate: x509.Certificate, trusted: list[x509.Certificate]
 ) -> x509.Certificate:
     """Return which of these authorities issued it; if none did, the first."""
-    return next((e for e in believed if _has_issued(e, certificate)), believed[0])
+    return next((e for e in trusted if _has_issued(e, certificate)), trusted[0])
 
 
-def _has_issued(authority: x509.Certificate, certificate: x509.Certificate) -> bool:
+def _has_issued(ca: x509.Certificate, certificate: x509.Certificate) -> bool:
     try:
-        certificate.verify_directly_issued_by(authority)
+        certificate.verify_directly_issued_by(ca)
     except (InvalidSignature, ValueError, TypeError):
         return False
     return True
 
 
 def check_issuer(
-    certificate: x509.Certificate, authority: x509.Certificate, whose: str
+    certificate: x509.Certificate, ca: x509.Certificate, subject: str
 ) -> None:
     """Raise CertificateFault unless `authority` signed `certificate`."""
-    if not _has_issued(authority, certificate):
+    if not _has_issued(ca, certificate):
         raise CertificateError(
-            f"{whose} was not issued by this cluster's authority",
+            f"{subject} was not issued by this cluster's authority",
             "join again with a new token",
         )
 
 
-def check_dates(certificate: x509.Certificate, whose: str, now_wall: float) -> None:
+def check_dates(certificate: x509.Certificate, subject: str, now_wall: float) -> None:
     """Raise CertificateFault if it has expired, or our clock is before its time."""
     now = datetime.datetime.fromtimestamp(now_wall, datetime.UTC)
     if now > certificate.not_valid_after_utc:
         raise CertificateError(
-            f"{whose} expired on {certificate.not_valid_after_utc:%Y-%m-%d %H:%M} UTC; "
+            f"{subject} expired on {certificate.not_valid_after_utc:%Y-%m-%d %H:%M} UTC; "
             f"this machine's clock says {now:%Y-%m-%d %H:%M} UTC",
             "join again with a new token, or set the clock if it is wrong",
         )
     if now < certificate.not_valid_before_utc:
         raise CertificateError(
-            f"{whose} is valid from {certificate.not_valid_before_utc:%Y-%m-%d %H:%M} "
+            f"{subject} is valid from {certificate.not_valid_before_utc:%Y-%m-%d %H:%M} "
             f"UTC; this machine's clock says {now:%Y-%m-%d %H:%M} UTC",
             "set the clock of this machine",
         )

@@ -15,61 +15,63 @@ _PRIVATE = 0o600
 _PUBLIC = 0o644
 
 
-def save_credentials(folder: Path, credentials: Credentials) -> None:
+def save_credentials(directory: Path, credentials: Credentials) -> None:
     """Write what a node shows and believes; durable on return."""
-    _create_directory(folder)
-    _write(folder / "ca.crt", credentials.trusted_cas, _PUBLIC)
-    _write(folder / "node.key", credentials.key, _PRIVATE)
-    _write(folder / "node.crt", credentials.certificate, _PUBLIC)
+    _create_directory(directory)
+    _write(directory / "ca.crt", credentials.trusted_cas, _PUBLIC)
+    _write(directory / "node.key", credentials.key, _PRIVATE)
+    _write(directory / "node.crt", credentials.certificate, _PUBLIC)
 
 
-def save_ca(folder: Path, authority: CertificateAuthority) -> None:
+def save_ca(directory: Path, ca: CertificateAuthority) -> None:
     """Write the authority with its key; durable on return."""
-    _create_directory(folder)
-    _write(folder / "ca.key", authority.key, _PRIVATE)
-    _write(folder / "ca.crt", authority.certificate, _PUBLIC)
+    _create_directory(directory)
+    _write(directory / "ca.key", ca.key, _PRIVATE)
+    _write(directory / "ca.crt", ca.certificate, _PUBLIC)
 
 
-def save_ca_key(folder: Path, authority: CertificateAuthority) -> None:
+def save_ca_key(directory: Path, ca: CertificateAuthority) -> None:
     """Let another authority sign; who is believed, `save_credentials` writes."""
-    _write(folder / "ca.key", authority.key, _PRIVATE)
+    _write(directory / "ca.key", ca.key, _PRIVATE)
 
 
-def load_credentials(folder: Path) -> Credentials:
+def load_credentials(directory: Path) -> Credentials:
     """Read what `save_credentials` wrote. Raises CertificateFault."""
     return Credentials(
-        certificate=_read(folder / "node.crt"),
-        key=_read_private(folder / "node.key"),
-        trusted_cas=_read(folder / "ca.crt"),
+        certificate=_read(directory / "node.crt"),
+        key=_read_private(directory / "node.key"),
+        trusted_cas=_read(directory / "ca.crt"),
     )
 
 
-def load_ca(folder: Path) -> CertificateAuthority:
+def load_ca(directory: Path) -> CertificateAuthority:
     """Read what `save_authority` wrote. Raises CertificateFault."""
-    return find_ca_for_key(_read(folder / "ca.crt"), _read_private(folder / "ca.key"))
+    return find_ca_for_key(
+        _read(directory / "ca.crt"), _read_private(directory / "ca.key")
+    )
 
 
-def remote_api_context(folder: Path) -> ssl.SSLContext:
+def remote_api_context(directory: Path) -> ssl.SSLContext:
     """Return how to answer users: as this node, and only with a certificate."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.verify_mode = ssl.CERT_REQUIRED
-    reload_context(context, folder)
+    reload_context(context, directory)
     return context
 
 
-def reload_context(context: ssl.SSLContext, folder: Path) -> None:
+def reload_context(context: ssl.SSLContext, directory: Path) -> None:
     """Show and believe what is in the files by now.
 
     Authorities that are gone from there stay believed: the log knows each user's
     certificate, and only those may ask.
     """
-    context.load_cert_chain(folder / "node.crt", folder / "node.key")
-    context.load_verify_locations(folder / "ca.crt")
+    context.load_cert_chain(directory / "node.crt", directory / "node.key")
+    context.load_verify_locations(directory / "ca.crt")
 
 
-def _create_directory(folder: Path) -> None:
-    folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+def _create_directory(directory: Path) -> None:
+    directory.mkdir(mode=0o700, parents=True, exist_ok=True)
 
 
 def _write(path: Path, content: bytes, mode: int) -> None:
@@ -86,8 +88,8 @@ def _write(path: Path, content: bytes, mode: int) -> None:
     _sync_directory(path.parent)
 
 
-def _sync_directory(folder: Path) -> None:
-    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+def _sync_directory(directory: Path) -> None:
+    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(descriptor)
     finally:

@@ -35,12 +35,12 @@ def open_channel(
 
     Whoever answers at `address` must show a certificate for `peer`.
     """
-    shown = grpc.ssl_channel_credentials(
+    current = grpc.ssl_channel_credentials(
         root_certificates=credentials.trusted_cas,
         private_key=credentials.key,
         certificate_chain=credentials.certificate,
     )
-    return grpc.aio.secure_channel(address, shown, options=_options(peer))
+    return grpc.aio.secure_channel(address, current, options=_options(peer))
 
 
 def _options(peer: NodeName) -> list[tuple[str, str | int]]:
@@ -67,23 +67,23 @@ def server_credentials(
 
     `wants_certificate`: whoever connects must show one of an authority it believes.
     """
-    shown = newest()
+    current = newest()
 
     def changed() -> grpc.ServerCertificateConfiguration | None:
-        nonlocal shown
-        before, shown = shown, newest()
-        return None if shown is before else _server_side(shown)
+        nonlocal current
+        before, current = current, newest()
+        return None if current is before else _server_side(current)
 
     return grpc.dynamic_ssl_server_credentials(
-        _server_side(shown),
+        _server_side(current),
         changed,  # type: ignore[arg-type]  # None means "as before": gRPC's own words.
         require_client_authentication=wants_certificate,
     )
 
 
-def _server_side(shown: Credentials) -> grpc.ServerCertificateConfiguration:
+def _server_side(current: Credentials) -> grpc.ServerCertificateConfiguration:
     return grpc.ssl_server_certificate_configuration(
-        [(shown.key, shown.certificate)], root_certificates=shown.trusted_cas
+        [(current.key, current.certificate)], root_certificates=current.trusted_cas
     )
 
 

@@ -66,18 +66,18 @@ class Dialer:
         self,
         local: LocalNode,
         target: LinkTarget,
-        purpose: StreamKind,
-        tally: TrafficCounters,
+        kind: StreamKind,
+        counters: TrafficCounters,
         on_frame: Callable[[NodeName, Frame], None],
     ) -> None:
         self._local = local
         self._peer = target.peer
         self._address = target.address
         self._quality = target.quality
-        self._purpose = purpose
-        self._tally = tally
+        self._kind = kind
+        self._counters = counters
         self._on_frame = on_frame
-        self._queue = create_queue(purpose)
+        self._queue = create_queue(kind)
         self._redial_now = asyncio.Event()
         self._reset = asyncio.Event()
         self._on_lost: Callable[[], None] = _nothing
@@ -89,7 +89,7 @@ class Dialer:
 
     def send(self, item: Outgoing, weight: int) -> None:
         """Send it soon, or lose it; never wait."""
-        self._tally.dropped += self._queue.put(item, weight)
+        self._counters.dropped += self._queue.put(item, weight)
         self._sent_at = asyncio.get_running_loop().time()
         if isinstance(item, Renew) and self.connected:
             self._quality.record_renewal(item.sequence, self._sent_at)
@@ -135,8 +135,8 @@ class Dialer:
             raise self._lost(str(error) or f"{self._address}: no answer") from None
 
     def _lost(self, cause: str, *, is_refusal: bool = False) -> StreamLostError:
-        self._tally.dropped += self._queue.clear()
-        if self._purpose is StreamKind.LINK:
+        self._counters.dropped += self._queue.clear()
+        if self._kind is StreamKind.LINK:
             self._quality.last_error = cause
             self._log_failure(cause, is_refusal=is_refusal)
         return StreamLostError(cause)
@@ -144,7 +144,7 @@ class Dialer:
     async def _run_stream(self) -> None:
         channel = open_channel(self._address, self._peer, self._local.credentials)
         async with channel:
-            start = channel.stream_stream(self._purpose.method, None, None)
+            start = channel.stream_stream(self._kind.method, None, None)
             call: Call = start(None, metadata=self._local.metadata)
             async with asyncio.timeout(CONNECT_DEADLINE):
                 await first_of(self._handshake(call), self._abort_on_peer_contact())
@@ -152,7 +152,7 @@ class Dialer:
             try:
                 await first_of(
                     self._read(call),
-                    drain(self._queue, call, self._tally),
+                    drain(self._queue, call, self._counters),
                     self._await_silence(),
                     self._ping(),
                     self._await_reset(),
@@ -181,9 +181,9 @@ class Dialer:
     async def _handshake(self, call: Call) -> None:
         hello = Hello(node=self._local.node, instance=self._local.instance)
         await call.write(frame_to_bytes(hello))
-        answer = frame_from_bytes(await _read_bytes(call))
-        if not isinstance(answer, Welcome):
-            raise StreamLostError(f"{self._address}: no welcome, but {answer}")
+        response = frame_from_bytes(await _read_bytes(call))
+        if not isinstance(response, Welcome):
+            raise StreamLostError(f"{self._address}: no welcome, but {response}")
 
     async def _read(self, call: Call) -> None:
         clock = asyncio.get_running_loop()
@@ -194,16 +194,16 @@ class Dialer:
 
     async def _await_silence(self) -> None:
         self.received_at = asyncio.get_running_loop().time()
-        silence = silence_timeout_for(self._purpose, self._local)
+        silence = silence_timeout_for(self._kind, self._local)
         await await_silence(lambda: self.received_at, silence)
         raise StreamLostError(f"{self._address}: silent for {silence:.1f} s")
 
     def _handle_frame(self, data: bytes) -> None:
         frame = frame_from_bytes(data)
-        self._tally.count_received(len(data))
+        self._counters.count_received(len(data))
         match frame:
             case Pong(stamp):
-                if self._purpose is StreamKind.LINK:
+                if self._kind is StreamKind.LINK:
                     self._quality.rtt = self.received_at - stamp
             case _:
                 if isinstance(frame, RenewAck):
@@ -215,7 +215,7 @@ class Dialer:
         # then only the round trip is asked for. On a quiet stream pings tell a
         # quiet cluster from a dead wire, at both ends.
         clock = asyncio.get_running_loop()
-        step = silence_timeout_for(self._purpose, self._local) / _PINGS_PER_SILENCE
+        step = silence_timeout_for(self._kind, self._local) / _PINGS_PER_SILENCE
         asked_at = -_RTT_INTERVAL
         while True:
             now = clock.time()
@@ -229,9 +229,9 @@ class Dialer:
         self.connected = is_up
         if is_up:
             self.up.set()
-        if self._purpose is StreamKind.LINK:
+        if self._kind is StreamKind.LINK:
             self._quality.set_connected(asyncio.get_running_loop().time(), is_up=is_up)
-        if is_up and self._purpose is StreamKind.LINK:
+        if is_up and self._kind is StreamKind.LINK:
             self._logged_cause = ""
             text = f"connected to `{self._peer}` at {self._address}"
             self._log("peer-connected", Level.INFO, text)

@@ -58,9 +58,9 @@ def describe_rpc_error(
         return f"it refused: {details}"
     if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
         return f"{address}: no answer in time"
-    for fragment, sentence in _CAUSES:
+    for fragment, message in _CAUSES:
         if fragment in details:
-            return f"{address}: {sentence}"
+            return f"{address}: {message}"
     connecting = "failed to connect" in details
     if connecting and any(each in details for each in _CLOSED_FRAGMENTS):
         return f"{address}: {_explain_closed_handshake(local)}"
@@ -70,8 +70,8 @@ def describe_rpc_error(
 def _explain_closed_handshake(local: LocalNode) -> str:
     try:
         check_credentials(local.credentials, local.node, local.wall())
-    except CertificateError as fault:
-        return f"it rejects our certificate: {fault.text}"
+    except CertificateError as error:
+        return f"it rejects our certificate: {error.text}"
     return (
         "it hung up during the handshake: it rejects our certificate (another "
         "cluster, or its clock is wrong), or it is not a member at all"

@@ -11,7 +11,7 @@ from clusterd.net.streams import StreamKind, StreamQueue
 class InboundStream:
     """One stream somebody dialled to us."""
 
-    purpose: StreamKind
+    kind: StreamKind
     address: str
     queue: StreamQueue
     """What goes back on it."""
@@ -46,66 +46,68 @@ class InboundStreams:
 
     def duplicate_reason(self, node: NodeName, instance: str, now: float) -> str:
         """Return why this instance must stay outside; empty if it may come in."""
-        guest = self._daemons.get(node)
-        if guest is None or guest.instance == instance or not guest.streams:
+        daemon = self._daemons.get(node)
+        if daemon is None or daemon.instance == instance or not daemon.streams:
             return ""
-        age = now - guest.received_at
+        age = now - daemon.received_at
         if age > self._silence_timeout:
             return ""
         return (
-            f"another daemon called `{node}` is connected from {guest.address} and "
+            f"another daemon called `{node}` is connected from {daemon.address} and "
             f"was heard {age:.1f} s ago; two machines must not share a name and its "
             "certificate: stop one of them, and join it under a name of its own"
         )
 
     def add(
-        self, node: NodeName, instance: str, visit: InboundStream, now: float
+        self, node: NodeName, instance: str, stream: InboundStream, now: float
     ) -> None:
         """File a stream of a daemon that may come in, and put out an earlier one."""
-        guest = self._daemons.get(node)
-        if guest is None or guest.instance != instance:
-            for outlived in guest.streams if guest is not None else ():
+        daemon = self._daemons.get(node)
+        if daemon is None or daemon.instance != instance:
+            for outlived in daemon.streams if daemon is not None else ():
                 outlived.close()
-            guest = _RemoteDaemon(instance, visit.address, now)
-            self._daemons[node] = guest
-        guest.received_at = now
-        guest.streams.append(visit)
+            daemon = _RemoteDaemon(instance, stream.address, now)
+            self._daemons[node] = daemon
+        daemon.received_at = now
+        daemon.streams.append(stream)
 
-    def remove(self, node: NodeName, visit: InboundStream) -> None:
+    def remove(self, node: NodeName, stream: InboundStream) -> None:
         """Forget a stream that ended."""
-        guest = self._daemons.get(node)
-        if guest is not None and visit in guest.streams:
-            guest.streams.remove(visit)
+        daemon = self._daemons.get(node)
+        if daemon is not None and stream in daemon.streams:
+            daemon.streams.remove(stream)
 
     def streams(self) -> Iterator[InboundStream]:
         """Yield all streams that were dialled to us."""
-        for guest in self._daemons.values():
-            yield from guest.streams
+        for daemon in self._daemons.values():
+            yield from daemon.streams
 
-    def record_activity(self, node: NodeName, visit: InboundStream, now: float) -> bool:
+    def record_activity(
+        self, node: NodeName, stream: InboundStream, now: float
+    ) -> bool:
         """Note that something came on this stream just now; False: do not listen.
 
         What was still under way when the daemon ended may be read after the next one
         has come in: it would be taken for the present state of the node.
         """
-        guest = self._daemons.get(node)
-        if guest is None or visit not in guest.streams:
+        daemon = self._daemons.get(node)
+        if daemon is None or stream not in daemon.streams:
             return False
-        guest.received_at = now
+        daemon.received_at = now
         return True
 
     def pop_ack_queue(self, node: NodeName, number: int) -> StreamQueue | None:
         """Return the way back of the renewal of that number; each way once."""
-        guest = self._daemons.get(node)
-        for visit in guest.streams if guest is not None else ():
-            if visit.pending_renewal == number:
-                visit.pending_renewal = None
-                return visit.queue
+        daemon = self._daemons.get(node)
+        for stream in daemon.streams if daemon is not None else ():
+            if stream.pending_renewal == number:
+                stream.pending_renewal = None
+                return stream.queue
         return None
 
-    def reply_queue(self, node: NodeName, purpose: StreamKind) -> StreamQueue | None:
+    def reply_queue(self, node: NodeName, kind: StreamKind) -> StreamQueue | None:
         """Return where to put what shall go back on a stream of this node."""
-        guest = self._daemons.get(node)
-        visits = guest.streams if guest is not None else []
+        daemon = self._daemons.get(node)
+        streams = daemon.streams if daemon is not None else []
         # The newest: an older one may be dead already without our knowing.
-        return next((v.queue for v in reversed(visits) if v.purpose is purpose), None)
+        return next((v.queue for v in reversed(streams) if v.kind is kind), None)

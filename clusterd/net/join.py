@@ -171,9 +171,9 @@ async def _fetch_verified_chain(
     found = fingerprint(chain[-1])
     if found != token.fingerprint:
         raise FingerprintMismatchError(address, token.fingerprint, found)
-    member, authority = load_certificate(chain[0]), load_certificate(chain[-1])
-    check_issuer(member, authority, f"the certificate shown at {address}")
-    check_dates(authority, "the cluster's authority", now_wall)
+    member, ca = load_certificate(chain[0]), load_certificate(chain[-1])
+    check_issuer(member, ca, f"the certificate shown at {address}")
+    check_dates(ca, "the cluster's authority", now_wall)
     check_dates(member, f"the certificate of `{common_name(chain[0])}`", now_wall)
     return chain
 
@@ -187,19 +187,21 @@ async def _send_join_request(
         ("grpc.enable_http_proxy", 0),
         ("grpc.max_receive_message_length", MESSAGE_MAX),
     ]
-    believed = grpc.ssl_channel_credentials(root_certificates=chain[-1])
-    async with grpc.aio.secure_channel(address, believed, options=options) as channel:
+    channel_credentials = grpc.ssl_channel_credentials(root_certificates=chain[-1])
+    async with grpc.aio.secure_channel(
+        address, channel_credentials, options=options
+    ) as channel:
         call = channel.unary_unary(f"/{JOIN_SERVICE}/Join", None, None)
         try:
             data = await call(request_to_bytes(request), timeout=JOIN_DEADLINE)
-            answer = response_from_bytes(data)
+            response = response_from_bytes(data)
         except grpc.aio.AioRpcError as error:
             raise _to_join_error(address, error) from None
         except WireError as fault:
             raise JoinError(f"{address}: {fault}", "do the versions fit?") from None
-    if isinstance(answer, JoinRefused):
-        raise JoinRefusedError(answer.reason, answer.hint)
-    return answer
+    if isinstance(response, JoinRefused):
+        raise JoinRefusedError(response.reason, response.hint)
+    return response
 
 
 def _to_join_error(address: str, error: grpc.aio.AioRpcError) -> JoinError:

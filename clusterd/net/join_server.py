@@ -43,12 +43,12 @@ class JoinServer:
         bind: str,
         *,
         on_join: Callable[[JoinRequest], Awaitable[JoinResponse]],
-        tell: Callable[[Note], None],
+        log: Callable[[Note], None],
     ) -> None:
         self.set_credentials(credentials)
         self._bind = bind
         self._on_join = on_join
-        self._log = tell
+        self._log = log
         self._server: grpc.aio.Server | None = None
         self.port = 0
         """The port in use, once started; of interest when `bind` says 0."""
@@ -108,20 +108,20 @@ class JoinServer:
             await context.abort(grpc.StatusCode.INVALID_ARGUMENT, "no request received")
         try:
             request = request_from_bytes(data)
-        except WireError as fault:
-            await context.abort(grpc.StatusCode.INVALID_ARGUMENT, str(fault))
-        answer = await self.handle(request)
-        if isinstance(answer, JoinRefused):
-            self._log_refusal(request, answer, context.peer())
+        except WireError as error:
+            await context.abort(grpc.StatusCode.INVALID_ARGUMENT, str(error))
+        response = await self.handle(request)
+        if isinstance(response, JoinRefused):
+            self._log_refusal(request, response, context.peer())
             await asyncio.sleep(_REFUSAL_DELAY)
-        return response_to_bytes(answer)
+        return response_to_bytes(response)
 
     def _log_refusal(
-        self, request: JoinRequest, answer: JoinRefused, address: str
+        self, request: JoinRequest, response: JoinRefused, address: str
     ) -> None:
         node = request.node[:_NAME_LOGGED]
-        fields = {"node": node, "address": address, "reason": answer.reason}
-        text = f"`{node}` ({address}) may not join: {answer.reason}"
+        fields = {"node": node, "address": address, "reason": response.reason}
+        text = f"`{node}` ({address}) may not join: {response.reason}"
         note = Note(name="join-refused", level=Level.WARNING, text=text, fields=fields)
         self._log(note)
 

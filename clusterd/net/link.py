@@ -35,19 +35,19 @@ class Link:
         local: LocalNode,
         name: NodeName,
         address: str,
-        tally: TrafficCounters,
+        counters: TrafficCounters,
         on_frame: Callable[[NodeName, Frame], None],
     ) -> None:
         self.address = address
         self._local = local
         self._name = name
-        self._tally = tally
+        self._counters = counters
         self.quality = LinkQuality()
         where = LinkTarget(name, address, self.quality)
-        self._heartbeats = Dialer(local, where, StreamKind.LINK, tally, on_frame)
-        self._raft = Dialer(local, where, StreamKind.RAFT, tally, on_frame)
+        self._heartbeats = Dialer(local, where, StreamKind.LINK, counters, on_frame)
+        self._raft = Dialer(local, where, StreamKind.RAFT, counters, on_frame)
         self._heartbeats.set_on_lost(self._reset_other_connections)
-        self._bulk = BulkSender(local, where, tally)
+        self._bulk = BulkSender(local, where, counters)
         self._request_channel: grpc.aio.Channel | None = None
         self._closing: set[asyncio.Task[None]] = set()
         self._tasks = [
@@ -99,7 +99,7 @@ class Link:
 
         Raises AioRpcError, WireFault, or PeerUnreachable if we hung up ourselves.
         """
-        question = request_to_bytes(body)
+        request = request_to_bytes(body)
         channel = self._request_channel
         if channel is None:
             channel = open_channel(self.address, self._name, self._local.credentials)
@@ -107,15 +107,15 @@ class Link:
         call = channel.unary_unary(f"/{SERVICE}/Ask", None, None)
         metadata = self._local.metadata
         try:
-            answer: bytes = await call(question, timeout=timeout, metadata=metadata)
+            response: bytes = await call(request, timeout=timeout, metadata=metadata)
         except asyncio.CancelledError:
             # gRPC says so too when the channel was closed under the call.
             if _is_being_cancelled():
                 raise
             raise PeerUnreachableError(self._name, "the connection was lost") from None
-        self._tally.count_sent(len(question))
-        self._tally.count_received(len(answer))
-        return response_from_bytes(answer)
+        self._counters.count_sent(len(request))
+        self._counters.count_received(len(response))
+        return response_from_bytes(response)
 
     def _reset_other_connections(self) -> None:
         # What is dead for heartbeats is dead for the rest: the other connections

@@ -29,14 +29,14 @@ class Peer:
         local: LocalNode,
         name: NodeName,
         address: str,
-        tally: TrafficCounters,
+        counters: TrafficCounters,
         on_frame: Callable[[NodeName, Frame], None],
     ) -> None:
         """`address`: `host:port`, or several with commas, the most wanted first."""
         self.address = address
         self._failover_timeout = _FAILOVER_HEARTBEATS * local.heartbeat
         self.links: Sequence[Link] = tuple(
-            Link(local, name, each, tally, on_frame) for each in links_of(address)
+            Link(local, name, each, counters, on_frame) for each in links_of(address)
         )
         self._active = self.links[0]
 

@@ -57,8 +57,8 @@ class PeerNetwork:
         on_removed: Callable[[NodeName], None],
         on_raft: Callable[[NodeName, tuple[Message, ...]], None],
         on_link: Callable[[NodeName, LinkMessage], None],
-        on_ask: Callable[[NodeName, bytes], Awaitable[bytes]],
-        tell: Callable[[Note], None],
+        on_request: Callable[[NodeName, bytes], Awaitable[bytes]],
+        log: Callable[[Note], None],
         wall: Callable[[], float],
         heartbeat: float = 0.25,
         instance: str | None = None,
@@ -69,7 +69,7 @@ class PeerNetwork:
             credentials=credentials,
             heartbeat=heartbeat,
             wall=wall,
-            log=tell,
+            log=log,
             raft_id=raft_id,
             on_removed=on_removed,
         )
@@ -86,7 +86,7 @@ class PeerNetwork:
             on_large=lambda sender, message: self._handle_frame(
                 sender, RaftBatch((message,))
             ),
-            on_request=on_ask,
+            on_request=on_request,
             on_connect=self._skip_backoff,
             counters=self._counters_of,
         )
@@ -125,8 +125,8 @@ class PeerNetwork:
             if address not in self._servers:
                 try:
                     await self._listen(address)
-                except NetworkError as fault:
-                    note = Note(name="no-link", level=Level.ERROR, text=str(fault))
+                except NetworkError as error:
+                    note = Note(name="no-link", level=Level.ERROR, text=str(error))
                     self._local.log(note)
         for address in self._servers.keys() - set(wanted):
             await self._servers.pop(address).stop(_GRACE)
@@ -137,9 +137,9 @@ class PeerNetwork:
         Whoever came in by an authority that is believed no more is put out.
         """
         self._local.credentials = credentials
-        for visit in list(self._inbound.streams()):
-            if not is_trusted(visit.certificate, credentials.trusted_cas):
-                visit.close()
+        for stream in list(self._inbound.streams()):
+            if not is_trusted(stream.certificate, credentials.trusted_cas):
+                stream.close()
 
     async def reconnect_all(self) -> None:
         """Dial everybody again, with the certificates of now; then drop the old."""
@@ -160,8 +160,8 @@ class PeerNetwork:
     async def stop(self) -> None:
         """Hang up everywhere. Afterwards this object is of no more use."""
         self.set_peers({})
-        for visit in list(self._inbound.streams()):
-            visit.close()  # By themselves streams outlast any grace.
+        for stream in list(self._inbound.streams()):
+            stream.close()  # By themselves streams outlast any grace.
         await asyncio.gather(*(each.stop(_GRACE) for each in self._servers.values()))
         await asyncio.gather(*self._background_tasks, return_exceptions=True)
 
@@ -183,9 +183,9 @@ class PeerNetwork:
                 self._run_in_background(peer.stop())
         for name, address in wanted.items():
             if name not in self._peers:
-                tally = self._counters_of(name)
+                counters = self._counters_of(name)
                 self._peers[name] = Peer(
-                    self._local, name, address, tally, self._handle_frame
+                    self._local, name, address, counters, self._handle_frame
                 )
 
     def send_raft(self, to: NodeName, message: Message) -> None:
@@ -198,24 +198,24 @@ class PeerNetwork:
         if peer is not None:
             peer.send_raft(message)
             return
-        box = self._inbound.reply_queue(to, StreamKind.RAFT)
-        lost = 1 if box is None else box.put(message, estimate_size(message))
+        queue = self._inbound.reply_queue(to, StreamKind.RAFT)
+        lost = 1 if queue is None else queue.put(message, estimate_size(message))
         self._counters_of(to).dropped += lost
 
     def send_link(self, to: NodeName, message: LinkMessage) -> None:
         """Send a renewal or an answer, or lose it."""
         peer = self._peers.get(to)
-        box = None
+        queue = None
         if isinstance(message, RenewAck):
             # An answer takes the way of the question: that stream works, or the
             # question would not be here.
-            box = self._inbound.pop_ack_queue(to, message.sequence)
-        if box is None and (peer is None or not peer.is_linked):
+            queue = self._inbound.pop_ack_queue(to, message.sequence)
+        if queue is None and (peer is None or not peer.is_linked):
             # While our own attempts to reach a peer are in their back-off, the
             # stream it dialled carries everything.
-            box = self._inbound.reply_queue(to, StreamKind.LINK)
-        if box is not None:
-            self._counters_of(to).dropped += box.put(message)
+            queue = self._inbound.reply_queue(to, StreamKind.LINK)
+        if queue is not None:
+            self._counters_of(to).dropped += queue.put(message)
             return
         if peer is None:
             self._counters_of(to).dropped += 1
@@ -238,9 +238,9 @@ class PeerNetwork:
     def statistics(self) -> Mapping[NodeName, PeerStatistics]:
         """Return the counters of every peer there was since the start."""
         found = {}
-        for name, tally in self._peer_counters.items():
+        for name, counters in self._peer_counters.items():
             peer = self._peers.get(name)
-            found[name] = tally.snapshot()
+            found[name] = counters.snapshot()
             if peer is not None:
                 quality = peer.active_link.quality
                 found[name] = replace(
@@ -257,15 +257,15 @@ class PeerNetwork:
         return [
             LinkStatistics(
                 peer=name,
-                address=way.address,
-                is_connected=way.is_linked,
-                is_flapping=way.quality.is_flapping(now),
-                rtt=way.quality.rtt,
-                loss=way.quality.loss(now),
-                last_error=way.quality.last_error,
+                address=link.address,
+                is_connected=link.is_linked,
+                is_flapping=link.quality.is_flapping(now),
+                rtt=link.quality.rtt,
+                loss=link.quality.loss(now),
+                last_error=link.quality.last_error,
             )
             for name, peer in sorted(self._peers.items())
-            for way in peer.links
+            for link in peer.links
         ]
 
     def _handle_frame(self, sender: NodeName, frame: Frame) -> None:

@@ -79,25 +79,25 @@ class PeerServer:
     def __init__(
         self,
         local: LocalNode,
-        guests: InboundStreams,
+        inbound: InboundStreams,
         authorizer: Authorizer,
-        doors: PeerHandlers,
+        handlers: PeerHandlers,
     ) -> None:
         self._local = local
-        self._inbound = guests
+        self._inbound = inbound
         self._authorizer = authorizer
-        self._doors = doors
+        self._handlers = handlers
         self._logged_at: dict[str, float] = {}
         self._server = grpc.aio.server(options=server_options())
         self._server.add_generic_rpc_handlers((self._rpc_handlers(),))
 
     def listen(self, bind: str) -> int:
         """Take the port; return it. Raises NetFault if it cannot be had."""
-        shown = server_credentials(
+        current = server_credentials(
             lambda: self._local.credentials, wants_certificate=True
         )
         try:
-            return self._server.add_secure_port(bind, shown)
+            return self._server.add_secure_port(bind, current)
         except RuntimeError as error:
             raise NetworkError(
                 f"cannot listen on {bind}: {error}",
@@ -128,37 +128,37 @@ class PeerServer:
     async def _raft(self, _: object, context: ServerContext) -> None:
         await self._serve(context, StreamKind.RAFT)
 
-    async def _serve(self, context: ServerContext, purpose: StreamKind) -> None:
+    async def _serve(self, context: ServerContext, kind: StreamKind) -> None:
         try:
-            await self._run_stream(context, purpose)
-        except WireError as fault:
-            await self._refuse(context, str(fault), grpc.StatusCode.INVALID_ARGUMENT)
+            await self._run_stream(context, kind)
+        except WireError as error:
+            await self._refuse(context, str(error), grpc.StatusCode.INVALID_ARGUMENT)
         except TimeoutError:
             await context.abort(grpc.StatusCode.ABORTED, "nothing heard for too long")
 
-    async def _run_stream(self, context: ServerContext, purpose: StreamKind) -> None:
+    async def _run_stream(self, context: ServerContext, kind: StreamKind) -> None:
         caller = await self._handshake(context)
         node = caller.node
         now, ended = self._now(), asyncio.Event()
-        visit = InboundStream(
-            purpose,
+        stream = InboundStream(
+            kind,
             context.peer(),
-            create_queue(purpose),
+            create_queue(kind),
             now,
             certificate=_client_certificate(context),
             close=ended.set,
         )
-        self._inbound.add(node, caller.instance, visit, now)
+        self._inbound.add(node, caller.instance, stream, now)
         try:
-            self._doors.on_connect(node)
+            self._handlers.on_connect(node)
             await first_of(
-                self._read(context, caller, visit),
-                drain(visit.queue, context, self._doors.counters(node)),
-                self._await_silence(visit),
+                self._read(context, caller, stream),
+                drain(stream.queue, context, self._handlers.counters(node)),
+                self._await_silence(stream),
                 _until(ended),
             )
         finally:
-            self._inbound.remove(node, visit)
+            self._inbound.remove(node, stream)
 
     async def _handshake(self, context: ServerContext) -> Caller:
         async with asyncio.timeout(CONNECT_DEADLINE):
@@ -177,44 +177,46 @@ class PeerServer:
         return caller
 
     async def _read(
-        self, context: ServerContext, caller: Caller, visit: InboundStream
+        self, context: ServerContext, caller: Caller, stream: InboundStream
     ) -> None:
         node = caller.node
-        tally = self._doors.counters(node)
+        counters = self._handlers.counters(node)
         while isinstance(data := await context.read(), bytes):
-            visit.received_at = self._now()
-            if not self._inbound.record_activity(node, visit, visit.received_at):
+            stream.received_at = self._now()
+            if not self._inbound.record_activity(node, stream, stream.received_at):
                 return
             frame = frame_from_bytes(data)
-            tally.count_received(len(data), messages_in(frame))
+            counters.count_received(len(data), messages_in(frame))
             await self._check_sender(context, frame, node)
             self._authorizer.learn(caller, frame)
             if refusal := self._authorizer.stream_refusal(caller):
                 await self._refuse(context, refusal)  # Removed since it connected.
-            self._handle_frame(node, visit, frame)
+            self._handle_frame(node, stream, frame)
 
-    async def _await_silence(self, visit: InboundStream) -> None:
-        silence = silence_timeout_for(visit.purpose, self._local)
-        await await_silence(lambda: visit.received_at, silence)
+    async def _await_silence(self, stream: InboundStream) -> None:
+        silence = silence_timeout_for(stream.kind, self._local)
+        await await_silence(lambda: stream.received_at, silence)
         raise TimeoutError
 
-    def _handle_frame(self, node: NodeName, visit: InboundStream, frame: Frame) -> None:
+    def _handle_frame(
+        self, node: NodeName, stream: InboundStream, frame: Frame
+    ) -> None:
         match frame:
             case Ping(stamp):
-                visit.queue.put(Pong(stamp))
+                stream.queue.put(Pong(stamp))
             case _:
                 if isinstance(frame, Renew):
-                    visit.pending_renewal = frame.sequence
-                self._doors.on_frame(node, frame)
+                    stream.pending_renewal = frame.sequence
+                self._handlers.on_frame(node, frame)
 
     async def _bulk(self, _: AsyncIterator[bytes], context: ServerContext) -> bytes:
         node = (await self._authorize(context, is_replication=True)).node
         try:
             message, size = await receive_bulk_message(context)
-        except WireError as fault:
-            await self._refuse(context, str(fault), grpc.StatusCode.INVALID_ARGUMENT)
-        self._doors.counters(node).count_received(size)
-        self._doors.on_large(node, message)
+        except WireError as error:
+            await self._refuse(context, str(error), grpc.StatusCode.INVALID_ARGUMENT)
+        self._handlers.counters(node).count_received(size)
+        self._handlers.on_large(node, message)
         return RECEIPT
 
     async def _ask(self, _: AsyncIterator[bytes], context: ServerContext) -> bytes:
@@ -224,13 +226,13 @@ class PeerServer:
             await self._refuse(context, "no request", grpc.StatusCode.INVALID_ARGUMENT)
         try:
             body = request_from_bytes(data)
-        except WireError as fault:
-            await self._refuse(context, str(fault), grpc.StatusCode.INVALID_ARGUMENT)
-        tally = self._doors.counters(node)
-        tally.count_received(len(data))
-        answer = response_to_bytes(await self._doors.on_request(node, body))
-        tally.count_sent(len(answer))
-        return answer
+        except WireError as error:
+            await self._refuse(context, str(error), grpc.StatusCode.INVALID_ARGUMENT)
+        counters = self._handlers.counters(node)
+        counters.count_received(len(data))
+        response = response_to_bytes(await self._handlers.on_request(node, body))
+        counters.count_sent(len(response))
+        return response
 
     async def _authorize(
         self,

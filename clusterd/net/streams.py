@@ -38,13 +38,13 @@ class StreamKind(Enum):
         return f"/{SERVICE}/{self.value}"
 
 
-def silence_timeout_for(purpose: StreamKind, local: LocalNode) -> float:
+def silence_timeout_for(kind: StreamKind, local: LocalNode) -> float:
     """Return for how many seconds nothing may come on a stream.
 
     A consensus stream falls with the heartbeat stream to the same peer, and asks
     for itself only now and then: pings cost as much as heartbeats.
     """
-    match purpose:
+    match kind:
         case StreamKind.LINK:
             return local.silence_timeout
         case StreamKind.RAFT:
@@ -77,9 +77,9 @@ class ServerContext(Stream, Protocol):
         """Return the metadata the caller sent."""
 
 
-def create_queue(purpose: StreamKind) -> StreamQueue:
+def create_queue(kind: StreamKind) -> StreamQueue:
     """Return the right kind of mailbox for a stream."""
-    match purpose:
+    match kind:
         case StreamKind.LINK:
             return SendQueue(
                 items=_LINK_ITEMS, weight=_BATCH_BYTES, overflow=Overflow.OLDEST
@@ -90,13 +90,13 @@ def create_queue(purpose: StreamKind) -> StreamQueue:
             )
 
 
-async def drain(box: StreamQueue, stream: Stream, tally: TrafficCounters) -> None:
+async def drain(queue: StreamQueue, stream: Stream, counters: TrafficCounters) -> None:
     """Send what comes into the box, for ever."""
     while True:
-        for frame in frames_of(await box.take(_BATCH_BYTES)):
+        for frame in frames_of(await queue.take(_BATCH_BYTES)):
             data = frame_to_bytes(frame)
             await stream.write(data)
-            tally.count_sent(len(data), messages_in(frame))
+            counters.count_sent(len(data), messages_in(frame))
 
 
 def frames_of(items: Iterable[Outgoing]) -> list[Frame]:
@@ -122,7 +122,7 @@ def messages_in(frame: Frame) -> int:
             return 1
 
 
-async def await_silence(heard_at: Callable[[], float], silence: float) -> None:
+async def await_silence(received_at: Callable[[], float], silence: float) -> None:
     """Return when nothing came for `silence` seconds, or a tick more.
 
     `heard_at` tells when something last came, on the clock of the loop. After a
@@ -135,7 +135,7 @@ async def await_silence(heard_at: Callable[[], float], silence: float) -> None:
         due = clock.time() + step
         await asyncio.sleep(step)
         now = clock.time()
-        if now - due < step and now - heard_at() > silence:
+        if now - due < step and now - received_at() > silence:
             return
 
 

@@ -73,7 +73,7 @@ def signing_request(key: bytes, node: NodeName) -> bytes:
 
 
 def issue_certificate(
-    authority: CertificateAuthority,
+    ca: CertificateAuthority,
     request: bytes,
     node: NodeName,
     addresses: Sequence[str],
@@ -95,14 +95,12 @@ def issue_certificate(
         raise CertificateError("the signing request's key is not an EC key")
     names = x509.SubjectAlternativeName(_alternative_names(node, addresses))
     usages = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
-    builder = _leaf(
-        authority, _x509_name(node), public, now_wall, NODE_CERTIFICATE_LIFETIME
-    )
-    return _sign(authority, builder.add_extension(names, critical=False), usages)
+    builder = _leaf(ca, _x509_name(node), public, now_wall, NODE_CERTIFICATE_LIFETIME)
+    return _sign(ca, builder.add_extension(names, critical=False), usages)
 
 
 def issue_node_credentials(
-    authority: CertificateAuthority,
+    ca: CertificateAuthority,
     node: NodeName,
     addresses: Sequence[str],
     now_wall: float,
@@ -110,26 +108,27 @@ def issue_node_credentials(
     """Make a key and its certificate at once: for the founder of a cluster."""
     key = create_key()
     request = signing_request(key, node)
-    certificate = issue_certificate(authority, request, node, addresses, now_wall)
-    return Credentials(
-        certificate=certificate, key=key, trusted_cas=authority.certificate
-    )
+    certificate = issue_certificate(ca, request, node, addresses, now_wall)
+    return Credentials(certificate=certificate, key=key, trusted_cas=ca.certificate)
 
 
 def issue_user_credentials(
-    authority: CertificateAuthority, user: str, life: float, now_wall: float
+    ca: CertificateAuthority, user: str, lifetime: float, now_wall: float
 ) -> Credentials:
     """Make a key and a certificate with which a person may ask for `life` seconds.
 
     It is good for clients only, and never taken for a node's.
     """
     key = ec.generate_private_key(ec.SECP256R1())
-    subject, lasting = _x509_name(USER_PREFIX + user), datetime.timedelta(seconds=life)
-    builder = _leaf(authority, subject, key.public_key(), now_wall, lasting)
+    subject, lasting = (
+        _x509_name(USER_PREFIX + user),
+        datetime.timedelta(seconds=lifetime),
+    )
+    builder = _leaf(ca, subject, key.public_key(), now_wall, lasting)
     return Credentials(
-        certificate=_sign(authority, builder, [ExtendedKeyUsageOID.CLIENT_AUTH]),
+        certificate=_sign(ca, builder, [ExtendedKeyUsageOID.CLIENT_AUTH]),
         key=_key_pem(key),
-        trusted_cas=authority.certificate,
+        trusted_cas=ca.certificate,
     )
 
 
@@ -163,10 +162,10 @@ def load_certificates(pem: bytes) -> list[x509.Certificate]:
         raise CertificateError(f"unreadable certificate: {error}") from None
 
 
-def find_ca_for_key(believed: bytes, key: bytes) -> CertificateAuthority:
+def find_ca_for_key(trusted: bytes, key: bytes) -> CertificateAuthority:
     """Return the authority with this key, which is one of those that are believed."""
     public = _load_key(key).public_key()
-    for each in load_certificates(believed):
+    for each in load_certificates(trusted):
         if each.public_key() == public:
             return CertificateAuthority(certificate=_pem(each), key=key)
     raise CertificateError(
@@ -177,28 +176,28 @@ def find_ca_for_key(believed: bytes, key: bytes) -> CertificateAuthority:
 
 def renew_credentials(
     credentials: Credentials,
-    authority: CertificateAuthority,
+    ca: CertificateAuthority,
     addresses: Sequence[str],
     now_wall: float,
 ) -> Credentials:
     """Return these credentials with a new certificate for the same node and key."""
     node = common_name(credentials.certificate)
     request = signing_request(credentials.key, node)
-    certificate = issue_certificate(authority, request, node, addresses, now_wall)
+    certificate = issue_certificate(ca, request, node, addresses, now_wall)
     return replace(credentials, certificate=certificate)
 
 
 def _leaf(
-    authority: CertificateAuthority,
+    ca: CertificateAuthority,
     subject: x509.Name,
     key: ec.EllipticCurvePublicKey,
     now_wall: float,
-    life: datetime.timedelta,
+    lifetime: datetime.timedelta,
 ) -> x509.CertificateBuilder:
     """Begin a certificate that cannot sign others."""
-    issuer = load_certificate(authority.certificate)
+    issuer = load_certificate(ca.certificate)
     return (
-        _builder(subject, issuer.subject, key, now_wall, life)
+        _builder(subject, issuer.subject, key, now_wall, lifetime)
         .add_extension(_issuer_key(issuer), critical=False)
         .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
         .add_extension(_usage(is_authority=False), critical=True)
@@ -206,12 +205,12 @@ def _leaf(
 
 
 def _sign(
-    authority: CertificateAuthority,
+    ca: CertificateAuthority,
     builder: x509.CertificateBuilder,
     usages: list[x509.ObjectIdentifier],
 ) -> bytes:
     builder = builder.add_extension(x509.ExtendedKeyUsage(usages), critical=False)
-    return _pem(builder.sign(_load_key(authority.key), hashes.SHA256()))
+    return _pem(builder.sign(_load_key(ca.key), hashes.SHA256()))
 
 
 def _builder(
@@ -219,7 +218,7 @@ def _builder(
     issuer: x509.Name,
     key: ec.EllipticCurvePublicKey,
     now_wall: float,
-    life: datetime.timedelta,
+    lifetime: datetime.timedelta,
 ) -> x509.CertificateBuilder:
     now = datetime.datetime.fromtimestamp(int(now_wall), datetime.UTC)
     return (
@@ -229,7 +228,7 @@ def _builder(
         .public_key(key)
         .serial_number(x509.random_serial_number())
         .not_valid_before(now - BACKDATE)
-        .not_valid_after(now + life)
+        .not_valid_after(now + lifetime)
         .add_extension(x509.SubjectKeyIdentifier.from_public_key(key), critical=False)
     )
 

@@ -42,11 +42,11 @@ class ActiveRun:
     """What is known of a run until its result is."""
 
     def __init__(
-        self, loop: Loop, job: Job, started: StartedProcess, limit: Timer
+        self, loop: Loop, job: Job, started: StartedProcess, timeout_timer: Timer
     ) -> None:
         self._loop = loop
         self._secrets = job.secrets
-        self._timeout_timer = limit
+        self._timeout_timer = timeout_timer
         self._began = time.monotonic()
         self.request = job.request
         self.child = started.child
@@ -60,16 +60,16 @@ class ActiveRun:
 
     def collect_exit(self) -> Exited:
         """Take in the end of the process."""
-        ending = reap(self.child)
-        fault = read_startup_error(self.child)
+        exit_status = reap(self.child)
+        error = read_startup_error(self.child)
         os.close(self.child.pidfd)
-        return self._result(ending, fault)
+        return self._result(exit_status, error)
 
     def collect_response(self, status: int) -> Exited:
         """Take in the answer of a process that goes on."""
         return self._result(ExitStatus(status, None), None)
 
-    def _result(self, ending: ExitStatus, fault: OSError | None) -> Exited:
+    def _result(self, exit_status: ExitStatus, error: OSError | None) -> Exited:
         self._timeout_timer.cancel()
         if self.child.error_pipe is not None:
             os.close(self.child.error_pipe)
@@ -77,11 +77,11 @@ class ActiveRun:
         self.stderr.finish()
         result = Exited(
             run=self.request.run,
-            status=None if fault or self.timed_out else ending.status,
-            signal=ending.signal,
+            status=None if error or self.timed_out else exit_status.status,
+            signal=exit_status.signal,
             timed_out=self.timed_out,
             too_late=self.too_late,
-            errno=fault.errno if fault else None,
+            errno=error.errno if error else None,
             stdout=self.stdout.text(),
             stderr=self.stderr.text(),
             lost_bytes=self.stdout.lost_bytes + self.stderr.lost_bytes,

@@ -67,45 +67,45 @@ class AddressLeases:
         """An idle connection that ends when the guard does."""
         self._is_offer_scheduled = False
 
-    def reject_reserved(self, order: Run) -> Exited | None:
+    def reject_reserved(self, request: Run) -> Exited | None:
         """Return a result in place of a call that would manage a cluster address."""
-        address = address_from_environment(order.environment)
-        status = _RESERVED_STATUS.get(order.argv[-1])
+        address = address_from_environment(request.environment)
+        status = _RESERVED_STATUS.get(request.argv[-1])
         if address is None or status is None or self._guard is None:
             return None
         if address.ip not in ReservedAddresses(self._guard):
             return None
-        result = Exited(run=order.run, wall=wall_time())
+        result = Exited(run=request.run, wall=wall_time())
         return _with_reason(result, status, reserved_reason(address.ip))
 
-    def before_call(self, order: Run) -> Exited | None:
+    def before_call(self, request: Run) -> Exited | None:
         """Announce a `start` or `stop`; return a result if the agent must not run."""
-        claim, action = self._claim(order), order.argv[-1]
+        claim, action = self._claim(request), request.argv[-1]
         if claim is None or action not in {"start", "stop"}:
             return None
-        self._held.pop(order.instance, None)
-        self._to_offer.pop(order.instance, None)
+        self._held.pop(request.instance, None)
+        self._to_offer.pop(request.instance, None)
         if not claim.address.is_third_party:
             return None
-        self._announced.add(order.run)
+        self._announced.add(request.run)
         session = {} if claim.session is None else {"session": claim.session}
         reason = self._call_guard(claim, {**_request("expect", claim), **session})
         if not reason or action == "stop":
             return None
-        return _with_reason(Exited(run=order.run, wall=wall_time()), _ERROR, reason)
+        return _with_reason(Exited(run=request.run, wall=wall_time()), _ERROR, reason)
 
-    def after_call(self, order: Run, result: Exited) -> Exited:
+    def after_call(self, request: Run, result: Exited) -> Exited:
         """Tell the guard the outcome of a call; return the result to report.
 
         A start fails if the guard refuses its address. After a failed start or any
         stop, the address is gone.
         """
-        claim, action = self._claim(order), order.argv[-1]
+        claim, action = self._claim(request), request.argv[-1]
         if claim is None:
             return result
         has_started = action == "start" and result.status == _SUCCESS
-        if order.run in self._announced:
-            self._announced.remove(order.run)
+        if request.run in self._announced:
+            self._announced.remove(request.run)
             if has_started:
                 if not (reason := self._hold(claim)):
                     return result
@@ -116,7 +116,7 @@ class AddressLeases:
         elif has_started:
             self._remember(claim)
         elif action == "monitor" and result.status not in {None, _NOT_RUNNING}:
-            is_pinging = order.environment["OCF_RESOURCE_TYPE"] == "IPv6addr"
+            is_pinging = request.environment["OCF_RESOURCE_TYPE"] == "IPv6addr"
             if is_pinging and result.status == _SUCCESS and _is_remote(claim.address):
                 # Its monitor succeeds wherever the address answers a ping. That would
                 # count as active on several nodes, and restart the real holder.
@@ -131,15 +131,17 @@ class AddressLeases:
             self._watch.close()
             self._watch = None
 
-    def _claim(self, order: Run) -> _Claim | None:
-        address = address_from_environment(order.environment) if order.leased else None
+    def _claim(self, request: Run) -> _Claim | None:
+        address = (
+            address_from_environment(request.environment) if request.leased else None
+        )
         if address is None or self._guard is None:
             return None
-        if order.environment.get("CLUSTERD_TEARDOWN"):
+        if request.environment.get("CLUSTERD_TEARDOWN"):
             return None  # The guard removed the address when the lease ended.
-        session = order.environment.get("CLUSTERD_SESSION", "")
+        session = request.environment.get("CLUSTERD_SESSION", "")
         number = int(session) if session.isdecimal() else None
-        return _Claim(order.instance, address, number)
+        return _Claim(request.instance, address, number)
 
     def _hold(self, claim: _Claim, *, is_monitor: bool = False) -> str:
         """Have the guard hold an address that is up; return why not, or ""."""

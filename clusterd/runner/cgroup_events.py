@@ -53,9 +53,9 @@ class CgroupEvents:
 
     def read(self) -> None:
         """Take in what happened; never waits."""
-        told = {file for file, _ in self._epoll.poll(0)}
+        changed = {file for file, _ in self._epoll.poll(0)}
         for instance, file in list(self._files.items()):
-            if file in told and _is_empty(file):
+            if file in changed and _is_empty(file):
                 self.forget(instance)
                 self._on_empty(instance)
 

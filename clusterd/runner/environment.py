@@ -18,19 +18,19 @@ _BASE_ENVIRONMENT = {
 HA_LOGFACILITY: then agents log to stderr, where we read. Source: OCF.md, 1 and 2."""
 
 
-def build_environment(order: Run, settings: Settings) -> Mapping[str, str]:
+def build_environment(request: Run, settings: Settings) -> Mapping[str, str]:
     """Return the whole environment of a run.
 
     What the order says wins over the surroundings, never over CLUSTERD_*: by
     CLUSTERD_RESOURCE the guard finds the processes of a resource.
     """
-    ours = {"CLUSTERD_RESOURCE": order.instance}
-    if order.watch:
-        ours["CLUSTERD_WATCH"] = str(settings.watch / file_name(order.instance))
-    if order.leased and settings.guard is not None:
+    ours = {"CLUSTERD_RESOURCE": request.instance}
+    if request.watch:
+        ours["CLUSTERD_WATCH"] = str(settings.watch / file_name(request.instance))
+    if request.leased and settings.guard is not None:
         ours["CLUSTERD_GUARD"] = str(settings.guard)
     scratch = {"HA_RSCTMP": str(settings.scratch)}
-    whole = {**_BASE_ENVIRONMENT, **scratch, **order.environment, **ours}
+    whole = {**_BASE_ENVIRONMENT, **scratch, **request.environment, **ours}
     if settings.tools is not None:
         # Agents name the helper commands either way.
         whole["PATH"] = f"{settings.tools}:{whole['PATH']}"

@@ -51,8 +51,8 @@ class LinkMonitor:
         try:
             for message in self._events.received():
                 self._apply(message.kind, message.body)
-        except OSError as fault:
-            if fault.errno != errno.ENOBUFS:
+        except OSError as error:
+            if error.errno != errno.ENOBUFS:
                 raise
             self._resynchronize()  # The kernel had to drop some news.
 
@@ -72,49 +72,49 @@ class LinkMonitor:
 
     def _apply(self, kind: int, body: bytes) -> None:
         if kind == _RTM_NEWADDR:
-            ip, place = _address(body)
-            self._interfaces[ip] = place
+            ip, index = _address(body)
+            self._interfaces[ip] = index
         elif kind == _RTM_DELADDR:
-            ip, place = _address(body)
-            if self._interfaces.get(ip) == place:
+            ip, index = _address(body)
+            if self._interfaces.get(ip) == index:
                 del self._interfaces[ip]
-                self._report_loss(ip, place)
+                self._report_loss(ip, index)
         elif kind == _RTM_NEWLINK:
             self._apply_link(body)
         elif kind == _RTM_DELLINK:
             self._set_carrier(_IFINFOMSG.unpack_from(body)[3], has_carrier=False)
 
     def _apply_link(self, body: bytes) -> None:
-        _, _, _, place, flags, _ = _IFINFOMSG.unpack_from(body)
+        _, _, _, index, flags, _ = _IFINFOMSG.unpack_from(body)
         name = parse_attributes(body[_IFINFOMSG.size :]).get(_IFLA_IFNAME, b"")
         if name:
-            self._names[place] = name.rstrip(b"\0").decode(errors="replace")
-        self._set_carrier(place, has_carrier=bool(flags & _IFF_LOWER_UP))
+            self._names[index] = name.rstrip(b"\0").decode(errors="replace")
+        self._set_carrier(index, has_carrier=bool(flags & _IFF_LOWER_UP))
 
-    def _set_carrier(self, place: int, *, has_carrier: bool) -> None:
-        had_carrier = self._carriers.get(place, False)
-        self._carriers[place] = has_carrier
+    def _set_carrier(self, index: int, *, has_carrier: bool) -> None:
+        had_carrier = self._carriers.get(index, False)
+        self._carriers[index] = has_carrier
         if not had_carrier or has_carrier:
             return
-        what = f"link {self._name(place)} went down"
+        what = f"link {self._name(index)} went down"
         for ip in sorted(self._watched):
-            if self._interfaces.get(ip) == place:
+            if self._interfaces.get(ip) == index:
                 self._on_loss(ip, what)
 
-    def _report_loss(self, ip: bytes, place: int) -> None:
+    def _report_loss(self, ip: bytes, index: int) -> None:
         if ip in self._watched:
             family = socket.AF_INET if len(ip) == 4 else socket.AF_INET6
             text = socket.inet_ntop(family, ip)
-            self._on_loss(ip, f"address {text} vanished from {self._name(place)}")
+            self._on_loss(ip, f"address {text} vanished from {self._name(index)}")
 
-    def _name(self, place: int) -> str:
-        return self._names.get(place, f"interface {place}")
+    def _name(self, index: int) -> str:
+        return self._names.get(index, f"interface {index}")
 
 
 def _address(body: bytes) -> tuple[bytes, int]:
-    _, _, _, _, place = _IFADDRMSG.unpack_from(body)
+    _, _, _, _, index = _IFADDRMSG.unpack_from(body)
     found = parse_attributes(body[_IFADDRMSG.size :])
-    return found.get(_IFA_LOCAL) or found.get(_IFA_ADDRESS, b""), place
+    return found.get(_IFA_LOCAL) or found.get(_IFA_ADDRESS, b""), index
 
 
 def parse_ip(text: str) -> bytes | None:

@@ -20,34 +20,36 @@ MARK = "CLUSTERD_RUN"
 """The variable that carries the mark."""
 
 
-def create_mark(folder: Path) -> str:
+def create_mark(directory: Path) -> str:
     """Record an agent that is about to be executed; return its mark."""
     name = f"run-{secrets.token_hex(8)}"
-    (folder / name).touch()
+    (directory / name).touch()
     return name
 
 
-def pid_recorder(folder: Path) -> Callable[[], None]:
+def pid_recorder(directory: Path) -> Callable[[], None]:
     """Return what the new process has to do first; to be called before the fork."""
     runner = os.getpid()
 
     def record() -> None:
         pid = os.getpid()
-        (folder / str(pid)).write_text(str(process_start_time(pid)), encoding="ascii")
+        (directory / str(pid)).write_text(
+            str(process_start_time(pid)), encoding="ascii"
+        )
         if os.getppid() != runner:  # It died just now, perhaps after the search below.
             os._exit(127)
 
     return record
 
 
-def remove_record(folder: Path, name: str) -> None:
+def remove_record(directory: Path, name: str) -> None:
     """Remove a record: its mark, or the pid of a process that is gone."""
-    (folder / name).unlink(missing_ok=True)
+    (directory / name).unlink(missing_ok=True)
 
 
-def kill_orphans(folder: Path) -> list[int]:
+def kill_orphans(directory: Path) -> list[int]:
     """Kill the group of every recorded agent that still runs; return their pids."""
-    records = list(folder.iterdir())
+    records = list(directory.iterdir())
     marks = {each.name for each in records if not each.name.isdigit()}
     ended = list(_find_marked(marks)) if marks else []
     for file in records:
@@ -70,10 +72,10 @@ def _find_marked(marks: set[str]) -> Iterator[int]:
     independent has its own session, any other child is in the agent's group.
     """
     wanted = {f"{MARK}={each}".encode() for each in marks}
-    for folder in Path("/proc").glob("[1-9]*"):
-        pid = int(folder.name)
+    for directory in Path("/proc").glob("[1-9]*"):
+        pid = int(directory.name)
         with contextlib.suppress(OSError):
-            variables = (folder / "environ").read_bytes().split(b"\0")
+            variables = (directory / "environ").read_bytes().split(b"\0")
             leads = os.getpgid(pid) == pid and os.getsid(pid) != pid
             if leads and not wanted.isdisjoint(variables):
                 yield pid

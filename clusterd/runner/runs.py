@@ -40,14 +40,14 @@ class RunManager:
         loop: Loop,
         settings: Settings,
         warm: WarmStart,
-        tell: Callable[[Response], None],
+        send: Callable[[Response], None],
         on_end: Callable[[Run, Exited], None],
         before_report: Callable[[Run, Exited], None] = lambda _order, _result: None,
     ) -> None:
         self._loop = loop
         self._settings = settings
         self._warm = warm
-        self._send = tell
+        self._send = send
         self._on_end = on_end
         self._before_report = before_report
         self._active: dict[str, ActiveRun] = {}
@@ -88,27 +88,29 @@ class RunManager:
     def _is_in_progress(self, run: str) -> bool:
         return run in self._active or run in self._waiting or run in self._inspected
 
-    def start(self, order: Run) -> None:
+    def start(self, request: Run) -> None:
         """Run an agent; one that is known already is only reported (again)."""
-        if self._is_in_progress(order.run):
+        if self._is_in_progress(request.run):
             return
-        known = self.results.get(order.run)
+        known = self.results.get(request.run)
         if known is not None:
             self._send(known)
             return
         secrets = SecretResolver(self._settings.secrets)
         try:
-            told = secrets.resolve(order)
-        except SecretUnavailableError as fault:
-            self._finish(order, missing_secret_result(order, fault, wall_time()))
+            resolved = secrets.resolve(request)
+        except SecretUnavailableError as error:
+            self._finish(request, missing_secret_result(request, error, wall_time()))
             return
         # Whoever reads something there is executed: a fork has no stdin.
-        start = Start(order.argv) if order.stdin else self._warm.choose(order.argv)
-        job = Job(order, told, start, secrets)
+        start = (
+            Start(request.argv) if request.stdin else self._warm.choose(request.argv)
+        )
+        job = Job(request, resolved, start, secrets)
         if start.program is None:
             self._begin(job, None)
         else:
-            self._waiting.add(order.run)
+            self._waiting.add(request.run)
             self._workers.acquire(start.program, partial(self._assign, job))
 
     def _assign(self, job: Job, worker: Worker | None) -> None:
@@ -121,46 +123,48 @@ class RunManager:
             self.kill(run)
 
     def _begin(self, job: Job, worker: Worker | None) -> None:
-        order = job.request
+        request = job.request
         if (
-            order.not_after is not None
-            and boot_time() + _SPAWN_MARGIN >= order.not_after
+            request.not_after is not None
+            and boot_time() + _SPAWN_MARGIN >= request.not_after
         ):
             # A runner that was frozen must not bring up now what may by now run
             # on another node.
-            late = Exited(run=order.run, too_late=True, wall=wall_time())
-            self._skip(order, worker, late)
+            late = Exited(run=request.run, too_late=True, wall=wall_time())
+            self._skip(request, worker, late)
             return
-        if refused := self._address_leases.reject_reserved(order):
-            self._skip(order, worker, refused)
+        if refused := self._address_leases.reject_reserved(request):
+            self._skip(request, worker, refused)
             return
-        if order.forced:
-            kill_pass([order.instance], self._settings.cgroup, self._owned_objects)
+        if request.forced:
+            kill_pass([request.instance], self._settings.cgroup, self._owned_objects)
         try:
             self._owned_objects.record_call(
-                order.instance, order.argv, order.environment
+                request.instance, request.argv, request.environment
             )
-            if refused := self._address_leases.before_call(order):
-                self._skip(order, worker, refused)
+            if refused := self._address_leases.before_call(request):
+                self._skip(request, worker, refused)
                 return
-            self._inspector.begin(order)
+            self._inspector.begin(request)
             started = self._spawn(job, worker)
-        except OSError as fault:
-            self._finish(order, _spawn_failure(order, fault))
+        except OSError as error:
+            self._finish(request, _spawn_failure(request, error))
             return
-        timer = self._loop.after(order.timeout, partial(self._on_timeout, order.run))
+        timer = self._loop.after(
+            request.timeout, partial(self._on_timeout, request.run)
+        )
         active = ActiveRun(self._loop, job, started, timer)
-        self._active[order.run] = active
-        if order.not_after is not None and boot_time() >= order.not_after:
+        self._active[request.run] = active
+        if request.not_after is not None and boot_time() >= request.not_after:
             active.too_late = True  # Frozen just between the look and the start.
             kill_group(active.child)
-        self._loop.on_readable(active.child.pidfd, partial(self._on_exit, order.run))
+        self._loop.on_readable(active.child.pidfd, partial(self._on_exit, request.run))
         if active.worker is not None:
-            answered = partial(self._on_worker_response, order.run)
+            answered = partial(self._on_worker_response, request.run)
             self._loop.on_readable(active.worker.channel.fileno(), answered)
 
-    def _skip(self, order: Run, worker: Worker | None, result: Exited) -> None:
-        self._finish(order, result)
+    def _skip(self, request: Run, worker: Worker | None, result: Exited) -> None:
+        self._finish(request, result)
         if worker is not None:
             self._workers.release(worker)
 
@@ -213,15 +217,15 @@ class RunManager:
                 raise
             return StartedProcess(child, mark, cgroup)
 
-    def _timer_slack_context(self, order: Run) -> AbstractContextManager[None]:
+    def _timer_slack_context(self, request: Run) -> AbstractContextManager[None]:
         """Return the context in which a new process gets its resource's timer slack.
 
         The teardown's agents get none. The guard spares them by their environment,
         and would kill a child that clears it, such as `runuser -l`.
         """
-        if order.environment.get("CLUSTERD_TEARDOWN") == "1":
+        if request.environment.get("CLUSTERD_TEARDOWN") == "1":
             return nullcontext()
-        return self._owned_objects.timer_slacks.inherited_by_children(order.instance)
+        return self._owned_objects.timer_slacks.inherited_by_children(request.instance)
 
     def _cgroup_of(self, job: Job) -> Path | None:
         """Return where the processes of a run belong; None: where the runner is."""
@@ -295,18 +299,18 @@ class RunManager:
             self._close_worker_channel(active)
             self._workers.discard(active.worker)
 
-    def _finish(self, order: Run, result: Exited, group: int = 0) -> None:
+    def _finish(self, request: Run, result: Exited, group: int = 0) -> None:
         """Report the end of a run; `group` is its agent's process group, if any."""
-        result = self._address_leases.after_call(order, result)
-        self._inspected.add(order.run)
-        self._inspector.finish(order, result, group, partial(self._report, order))
+        result = self._address_leases.after_call(request, result)
+        self._inspected.add(request.run)
+        self._inspector.finish(request, result, group, partial(self._report, request))
 
-    def _report(self, order: Run, result: Exited) -> None:
-        self._inspected.remove(order.run)
-        self._before_report(order, result)
+    def _report(self, request: Run, result: Exited) -> None:
+        self._inspected.remove(request.run)
+        self._before_report(request, result)
         self.results.add(result)
         self._send(result)
-        self._on_end(order, result)
+        self._on_end(request, result)
 
 
 def _remove(cgroup: Path) -> None:
@@ -314,11 +318,11 @@ def _remove(cgroup: Path) -> None:
         cgroup.rmdir()
 
 
-def _spawn_failure(order: Run, fault: OSError) -> Exited:
-    why = "" if fault.filename else f"no process could be made: {fault.strerror}"
+def _spawn_failure(request: Run, error: OSError) -> Exited:
+    reason = "" if error.filename else f"no process could be made: {error.strerror}"
     return Exited(
-        run=order.run,
-        error=why,
-        errno=fault.errno,
+        run=request.run,
+        error=reason,
+        errno=error.errno,
         wall=wall_time(),
     )

@@ -21,21 +21,21 @@ _RUN_WITHOUT_SECRET = frozenset({"stop", "monitor", "demote", "notify"})
 class SecretResolver:
     """The secrets one run was given."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, directory: Path) -> None:
         """Begin with none."""
-        self._folder = folder
+        self._directory = directory
         self._known: set[str] = set()
 
-    def resolve(self, order: Run) -> Run:
+    def resolve(self, request: Run) -> Run:
         """Return the order with the values its agent needs. Raises NoSecret."""
-        if PREFIX not in order.stdin and not any(
-            value.startswith(PREFIX) for value in order.environment.values()
+        if PREFIX not in request.stdin and not any(
+            value.startswith(PREFIX) for value in request.environment.values()
         ):
-            return order
-        is_lenient = not order.stdin and order.argv[-1] in _RUN_WITHOUT_SECRET
-        environment = dict(self._values(order.environment, is_lenient=is_lenient))
-        lines = (self._line(each) for each in order.stdin.splitlines(keepends=True))
-        return replace(order, environment=environment, stdin="".join(lines))
+            return request
+        is_lenient = not request.stdin and request.argv[-1] in _RUN_WITHOUT_SECRET
+        environment = dict(self._values(request.environment, is_lenient=is_lenient))
+        lines = (self._line(each) for each in request.stdin.splitlines(keepends=True))
+        return replace(request, environment=environment, stdin="".join(lines))
 
     def redact(self, result: Exited) -> Exited:
         """Return the result without any secret."""
@@ -61,14 +61,14 @@ class SecretResolver:
     def _value(self, text: str) -> str:
         if not text.startswith(PREFIX):
             return text
-        value = read_secret(self._folder, text.removeprefix(PREFIX))
+        value = read_secret(self._directory, text.removeprefix(PREFIX))
         self._known |= {value} - {""}
         return value
 
 
 def missing_secret_result(
-    order: Run, fault: SecretUnavailableError, wall: float
+    request: Run, error: SecretUnavailableError, wall: float
 ) -> Exited:
     """Return how a run ends that cannot begin: as an agent would say it."""
-    said = f"ocf-exit-reason:{fault}\n"
-    return Exited(run=order.run, status=_NOT_INSTALLED, stderr=said, wall=wall)
+    stderr = f"ocf-exit-reason:{error}\n"
+    return Exited(run=request.run, status=_NOT_INSTALLED, stderr=stderr, wall=wall)

@@ -42,13 +42,13 @@ class RunnerServer:
         on_connect: Callable[[], None],
         on_message: Callable[[Message], None],
         on_drained: Callable[[], None],
-        on_end: Callable[[], None],
+        on_disconnect: Callable[[], None],
     ) -> None:
         self._loop = loop
         self._on_connect = on_connect
         self._on_message = on_message
         self._on_drained = on_drained
-        self._on_disconnect = on_end
+        self._on_disconnect = on_disconnect
         self._peer: _Peer | None = None
         path.unlink(missing_ok=True)
         self._listener = socket.socket(socket.AF_UNIX)
@@ -64,10 +64,10 @@ class RunnerServer:
         """Tell whether the daemon should read before it gets more that is large."""
         return self._peer is not None and len(self._peer.unsent) >= BACKPRESSURE_BYTES
 
-    def send(self, answer: Response) -> None:
+    def send(self, response: Response) -> None:
         """Send to the daemon; nothing happens if none is connected."""
         if self._peer is not None:
-            self._peer.unsent += encode(answer)
+            self._peer.unsent += encode(response)
             self._flush()
 
     def _accept(self) -> None:
@@ -107,8 +107,8 @@ class RunnerServer:
     def _handle_line(self, line: bytes) -> None:
         try:
             message = decode(line)
-        except RunnerProtocolError as fault:
-            self.send(Trouble(text=str(fault)))
+        except RunnerProtocolError as error:
+            self.send(Trouble(text=str(error)))
         else:
             self._on_message(message)
 
@@ -153,8 +153,8 @@ class _Peer:
 
 
 def _is_trusted(connection: socket.socket) -> bool:
-    told = connection.getsockopt(
+    credentials = connection.getsockopt(
         socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size
     )
-    _, uid, _ = _CREDENTIALS.unpack(told)
+    _, uid, _ = _CREDENTIALS.unpack(credentials)
     return uid in (0, os.geteuid())

@@ -123,11 +123,13 @@ class RunnerService:
             self._server.send(Trouble(text=text))
         self._orphans.clear()
 
-    def _send(self, answer: Response) -> None:
-        if isinstance(answer, Exited) and (self._backlog or self._server.is_congested):
-            self._backlog.append(answer.run)
+    def _send(self, response: Response) -> None:
+        if isinstance(response, Exited) and (
+            self._backlog or self._server.is_congested
+        ):
+            self._backlog.append(response.run)
         else:
-            self._server.send(answer)
+            self._server.send(response)
 
     def _send_backlog(self) -> None:
         """Send the results that wait, as fast as the daemon reads them.
@@ -149,8 +151,11 @@ class RunnerService:
         self._server.send(hello)
 
     def _send_usage(self) -> None:
-        groups, kin = self._runs.groups(), self._runs.instances_by_slack()
-        found = measure(self._watch.pids(), groups, self._cgroups, kin)
+        groups, instances_by_slack = (
+            self._runs.groups(),
+            self._runs.instances_by_slack(),
+        )
+        found = measure(self._watch.pids(), groups, self._cgroups, instances_by_slack)
         for each in found:
             self._server.send(each)
         self._server.send(Measured())
@@ -178,75 +183,75 @@ class RunnerService:
                 assert_never(message)
         self._finish_shutdown_if_idle()
 
-    def _start_run(self, order: Run) -> None:
-        if not order.argv:
-            self._server.send(Trouble(text=f"run `{order.run}` has no argv"))
+    def _start_run(self, request: Run) -> None:
+        if not request.argv:
+            self._server.send(Trouble(text=f"run `{request.run}` has no argv"))
             return
-        if order.argv[-1] in _WATCH_RESETTING_ACTIONS and not self._runs.knows(
-            order.run
+        if request.argv[-1] in _WATCH_RESETTING_ACTIONS and not self._runs.knows(
+            request.run
         ):
             # What an earlier start wrote down is gone, or is about to go.
-            self._unwatch(order.instance)
+            self._unwatch(request.instance)
         try:
-            if not self._runs.knows(order.run):
-                before_run(self._stops, order)
+            if not self._runs.knows(request.run):
+                before_run(self._stops, request)
         except OSError as error:
             # Without its record nobody would stop it after a lost lease.
             text = f"cannot record how to stop it: {error.strerror}"
-            result = Exited(run=order.run, error=text, wall=wall_time())
+            result = Exited(run=request.run, error=text, wall=wall_time())
             self._runs.results.add(result)
             self._send(result)
         else:
-            self._runs.start(order)
+            self._runs.start(request)
 
-    def _update_stop_record(self, order: Run, result: Exited) -> None:
+    def _update_stop_record(self, request: Run, result: Exited) -> None:
         """Update the stop record first: the cluster relies on it once it is told."""
         try:
-            after_run(self._stops, order, result)
+            after_run(self._stops, request, result)
         except OSError as error:
-            text = f"cannot record how to stop `{order.instance}`: {error.strerror}"
+            text = f"cannot record how to stop `{request.instance}`: {error.strerror}"
             self._server.send(Trouble(text=text))
 
-    def _on_run_finished(self, order: Run, result: Exited) -> None:
-        if order.watch and result.status in _SUCCESSES:
-            self._watch_resource(order)
+    def _on_run_finished(self, request: Run, result: Exited) -> None:
+        if request.watch and result.status in _SUCCESSES:
+            self._watch_resource(request)
         self._finish_shutdown_if_idle()
 
     # A full disk must not end the runner: events are lost, monitors are not.
 
-    def _watch_resource(self, order: Run) -> None:
-        ip = order.environment.get("OCF_RESKEY_ip", "")
+    def _watch_resource(self, request: Run) -> None:
+        ip = request.environment.get("OCF_RESKEY_ip", "")
         try:
-            self._watch.watch(order.instance, ip)
-            if not self._watch.pids().get(order.instance):
-                self._watch_unreported_processes(order)
-        except OSError as fault:
-            text = f"cannot watch `{order.instance}`: {fault}"
+            self._watch.watch(request.instance, ip)
+            if not self._watch.pids().get(request.instance):
+                self._watch_unreported_processes(request)
+        except OSError as error:
+            text = f"cannot watch `{request.instance}`: {error}"
             self._server.send(Trouble(text=text))
 
-    def _watch_unreported_processes(self, order: Run) -> None:
+    def _watch_unreported_processes(self, request: Run) -> None:
         """Watch what an agent started which does not say what that is.
 
         Not at a monitor: one that leaves a child for a moment would, with the monitor
         to which this event leads, go round for ever.
         """
-        if order.argv[-1] == "monitor":
+        if request.argv[-1] == "monitor":
             return
         if self._cgroup_events is not None and self._cgroup_events.watch(
-            order.instance
+            request.instance
         ):
             return
-        main = find_root_process(order.instance, self._runs.instances_by_slack())
+        main = find_root_process(request.instance, self._runs.instances_by_slack())
         if main is not None:
-            self._watch.watch_pid(order.instance, main)
+            self._watch.watch_pid(request.instance, main)
 
     def _unwatch(self, instance: str) -> None:
         try:
             self._watch.forget(instance)
             if self._cgroup_events is not None:
                 self._cgroup_events.forget(instance)
-        except OSError as fault:
-            text = f"cannot forget `{instance}`: {fault}"
+        except OSError as error:
+            text = f"cannot forget `{instance}`: {error}"
             self._server.send(Trouble(text=text))
 
     def _on_cgroup_empty(self, instance: str) -> None:

@@ -45,8 +45,8 @@ class Settings:
 
     def create_directories(self) -> None:
         """Create what is missing; raises OSError with the path if it cannot."""
-        for folder in (self.runs, self.watch):
-            folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        for directory in (self.runs, self.watch):
+            directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         self.scratch.mkdir(mode=0o755, parents=True, exist_ok=True)
 
     def save(self) -> None:

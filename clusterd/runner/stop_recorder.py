@@ -11,43 +11,43 @@ _CANNOT_LOOK = (2, 5, 150)
 """Bad arguments or not installed: an existing record stays, and none is created."""
 
 
-def before_run(records: StopRecords, order: Run) -> None:
+def before_run(records: StopRecords, request: Run) -> None:
     """Record a resource that this run may bring up. Raises OSError."""
-    action = order.argv[-1]
-    if action not in _BRINGS_UP or not _needs_record(order):
+    action = request.argv[-1]
+    if action not in _BRINGS_UP or not _needs_record(request):
         return
-    known = records.read(order.instance) if action == "reload-agent" else None
+    known = records.read(request.instance) if action == "reload-agent" else None
     is_promoted = action == "promote" or (known is not None and known.is_promoted)
-    records.write(_record(order, is_promoted=is_promoted))
+    records.write(_record(request, is_promoted=is_promoted))
 
 
-def after_run(records: StopRecords, order: Run, result: Exited) -> None:
+def after_run(records: StopRecords, request: Run, result: Exited) -> None:
     """Record what a probe found, and forget what was stopped. Raises OSError."""
-    action = order.argv[-1]
+    action = request.argv[-1]
     if action in ("stop", "migrate_to") and result.status == 0:
-        records.remove(order.instance)
-    elif action == "demote" and result.status == 0 and _needs_record(order):
-        if records.read(order.instance) is not None:
-            records.write(_record(order, is_promoted=False))
-    elif action in _ABSENT and order.inspect and order.leased:
-        is_enforced = result.evidence == "kernel" and not _needs_record(order)
+        records.remove(request.instance)
+    elif action == "demote" and result.status == 0 and _needs_record(request):
+        if records.read(request.instance) is not None:
+            records.write(_record(request, is_promoted=False))
+    elif action in _ABSENT and request.inspect and request.leased:
+        is_enforced = result.evidence == "kernel" and not _needs_record(request)
         if result.status in _ABSENT[action] or is_enforced:
-            records.remove(order.instance)
+            records.remove(request.instance)
         elif result.errno is None and result.status not in _CANNOT_LOOK:
-            records.write(_record(order, is_promoted=result.status in _PROMOTED))
+            records.write(_record(request, is_promoted=result.status in _PROMOTED))
 
 
-def _needs_record(order: Run) -> bool:
+def _needs_record(request: Run) -> bool:
     """Tell whether a stop is needed: the guard ends what `clusterd:VIP` starts."""
     names = ("OCF_RESOURCE_PROVIDER", "OCF_RESOURCE_TYPE")
-    agent = tuple(order.environment.get(each) for each in names)
-    return order.leased and agent != ("clusterd", "VIP")
+    agent = tuple(request.environment.get(each) for each in names)
+    return request.leased and agent != ("clusterd", "VIP")
 
 
-def _record(order: Run, *, is_promoted: bool) -> StopRecord:
+def _record(request: Run, *, is_promoted: bool) -> StopRecord:
     return StopRecord(
-        instance=order.instance,
-        command=order.argv[:-1],
-        environment=dict(order.environment),
+        instance=request.instance,
+        command=request.argv[:-1],
+        environment=dict(request.environment),
         is_promoted=is_promoted,
     )

@@ -107,17 +107,17 @@ class Teardown:
             )
         )
 
-    def _on_exit(self, order: Run, result: Exited) -> None:
+    def _on_exit(self, request: Run, result: Exited) -> None:
         # Not from inside `Runs`, which may still be in the middle of this run.
-        self._loop.after(0.0, partial(self._continue, order, result))
+        self._loop.after(0.0, partial(self._continue, request, result))
 
-    def _continue(self, order: Run, result: Exited) -> None:
-        stop = self._running.pop(order.run)
-        _log(f"{order.argv[-1]} of {order.instance} {_outcome(order, result)}")
-        if order.argv[-1] == "demote":
+    def _continue(self, request: Run, result: Exited) -> None:
+        stop = self._running.pop(request.run)
+        _log(f"{request.argv[-1]} of {request.instance} {_outcome(request, result)}")
+        if request.argv[-1] == "demote":
             self._run(stop, "stop", stop.step.stop_timeout)
-        elif result.status != 0 and not order.run.endswith("!"):
-            kill_pass([order.instance], self._cgroups, self._owned_objects)
+        elif result.status != 0 and not request.run.endswith("!"):
+            kill_pass([request.instance], self._cgroups, self._owned_objects)
             self._run(stop, "stop", stop.step.stop_timeout, "!")
         else:
             self._finish(stop, has_succeeded=result.status == 0)
@@ -146,11 +146,11 @@ def _environment(
     return {**found, "CLUSTERD_TEARDOWN": "1"}
 
 
-def _outcome(order: Run, result: Exited) -> str:
+def _outcome(request: Run, result: Exited) -> str:
     if result.status == 0:
         return f"succeeded after {result.duration:.1f} s"
     if result.timed_out:
-        return f"timed out after {order.timeout:g} s"
+        return f"timed out after {request.timeout:g} s"
     last = result.error or result.stderr.strip().rpartition("\n")[2]
     return f"failed with exit code {result.status}: {last}"
 

@@ -82,17 +82,17 @@ def main(arguments: Sequence[str]) -> int:
         )
     if action == "stop" and _is_exclusive():
         UnitLease(unit).block()  # At once: the bus may be slow, or down.
-    limit = float(os.environ.get("CLUSTERD_TIMEOUT") or _DEFAULT_TIMEOUT)
-    deadline = time.monotonic() + limit - min(_CANCEL_MARGIN, limit / 10)
+    timeout = float(os.environ.get("CLUSTERD_TIMEOUT") or _DEFAULT_TIMEOUT)
+    deadline = time.monotonic() + timeout - min(_CANCEL_MARGIN, timeout / 10)
     while True:
         try:
             with Bus(deadline) as bus:
                 return _run_action(bus, unit, action, script)
-        except BusUnavailableError as fault:
+        except BusUnavailableError as error:
             # After `daemon-reexec` or a restart of the bus it is there again soon.
             if not is_systemd_running():
                 return _report_not_installed(action, "systemd does not run here")
-            _log(f"{unit}: {fault}; asking again")
+            _log(f"{unit}: {error}; asking again")
             time.sleep(_RECONNECT_DELAY)
 
 
@@ -404,13 +404,13 @@ def _log(text: str) -> None:
     print(text, file=sys.stderr)  # noqa: T201  # A program.
 
 
-def _report_not_installed(action: str, why: str) -> int:
+def _report_not_installed(action: str, reason: str) -> int:
     """Say so; a unit that does not exist is as good as stopped."""
     if action == "stop":
-        _log(why)
+        _log(reason)
         return DONE
     return _exit_with_reason(
-        why, NOT_INSTALLED_STATUS if action == "status" else NOT_INSTALLED
+        reason, NOT_INSTALLED_STATUS if action == "status" else NOT_INSTALLED
     )
 
 

@@ -56,8 +56,8 @@ class Bus:
         """Connect, and hear of jobs from now on."""
         try:
             self._connection = open_dbus_connection(bus="SYSTEM")
-        except (OSError, ValueError) as fault:
-            raise BusUnavailableError(f"no system bus: {fault}") from fault
+        except (OSError, ValueError) as error:
+            raise BusUnavailableError(f"no system bus: {error}") from error
         self._listen(interface=f"{_SYSTEMD}.Manager", member="JobRemoved")
         self._call(new_method_call(_MANAGER, "Subscribe"))
         return self
@@ -65,7 +65,7 @@ class Bus:
     def __exit__(
         self,
         kind: type[BaseException] | None,
-        fault: BaseException | None,
+        error: BaseException | None,
         trace: TracebackType | None,
     ) -> None:
         """Hang up."""
@@ -111,8 +111,8 @@ class Bus:
 
     def job(self, method: str, unit: str, mode: str = "replace") -> str:
         """Let systemd do something with a unit; return the result of that job."""
-        order = new_method_call(_MANAGER, method, "ss", (unit, mode))
-        job = self._job = str(self._call(order)[0])
+        request = new_method_call(_MANAGER, method, "ss", (unit, mode))
+        job = self._job = str(self._call(request)[0])
         while True:
             for message in self._receive_signals():
                 # A job's id, object, unit and result.
@@ -170,8 +170,8 @@ class Bus:
                     self._signals, timeout=self.seconds_left()
                 )
                 return [message]
-        except (EOFError, ConnectionError) as fault:
-            raise BusUnavailableError("the bus hung up") from fault
+        except (EOFError, ConnectionError) as error:
+            raise BusUnavailableError("the bus hung up") from error
         found = list(self._signals)
         self._signals.clear()
         return found
@@ -181,8 +181,8 @@ class Bus:
             reply = self._connected.send_and_get_reply(
                 message, timeout=self.seconds_left()
             )
-        except (EOFError, ConnectionError) as fault:
-            raise BusUnavailableError("the bus hung up") from fault
+        except (EOFError, ConnectionError) as error:
+            raise BusUnavailableError("the bus hung up") from error
         if reply.header.message_type is MessageType.error:
             name = str(reply.header.fields.get(4, ""))
             text = str(reply.body[0]) if reply.body else name

@@ -81,10 +81,10 @@ class Unit:
 
     def describe(self) -> str:
         """Return its name and state, with the exit status if it failed."""
-        told, result = f"{self.name} is {self.state}", self.specific("Result")
+        summary, result = f"{self.name} is {self.state}", self.specific("Result")
         if self.kind != "service" or result in (None, "", "success"):
-            return told
-        return f"{told} ({result}, exit status {self.specific('ExecMainStatus')})"
+            return summary
+        return f"{summary} ({result}, exit status {self.specific('ExecMainStatus')})"
 
     @cached_property
     def is_wrapper(self) -> bool:

@@ -30,7 +30,7 @@ def measure(
     watched: Mapping[str, Collection[int]],
     agents: Collection[int],
     cgroups: Path | None,
-    kin: Mapping[int, str],
+    instances_by_slack: Mapping[int, str],
 ) -> Iterator[Used]:
     """Yield one `Used` per instance that has processes.
 
@@ -45,7 +45,7 @@ def measure(
     for instance, reported in (*watched.items(), *members.items()):
         owners |= dict.fromkeys(reported, instance)
     for pid in processes:
-        _find_owner(pid, processes, owners, kin)
+        _find_owner(pid, processes, owners, instances_by_slack)
     owned = sorted((owners[pid], pid) for pid in processes if owners[pid])
     for instance, pairs in groupby(owned, key=lambda pair: pair[0]):
         pids = tuple(pid for _, pid in pairs)
@@ -60,9 +60,11 @@ def measure(
         )
 
 
-def find_root_process(instance: str, kin: Mapping[int, str]) -> int | None:
+def find_root_process(
+    instance: str, instances_by_slack: Mapping[int, str]
+) -> int | None:
     """Return the process from which all others of an instance come; None: none does."""
-    own = {slack for slack, name in kin.items() if name == instance}
+    own = {slack for slack, name in instances_by_slack.items() if name == instance}
     found = {pid: each.parent for pid, each in _processes() if slack_of(pid) in own}
     first = [pid for pid, parent in found.items() if parent not in found]
     return first[0] if len(first) == 1 else None
@@ -72,7 +74,7 @@ def _find_owner(
     pid: int,
     processes: Mapping[int, _Process],
     owners: dict[int, str],
-    kin: Mapping[int, str],
+    instances_by_slack: Mapping[int, str],
 ) -> str:
     """Note and return whose the process is; empty: no resource's."""
     if pid not in processes:
@@ -80,23 +82,23 @@ def _find_owner(
     if pid not in owners:
         owners[pid] = ""  # Numbers that were reused meanwhile could make a circle.
         parent = processes[pid].parent
-        own = marker_of(pid) or kin.get(slack_of(pid) or 0, "")
-        owners[pid] = own or _find_owner(parent, processes, owners, kin)
+        own = marker_of(pid) or instances_by_slack.get(slack_of(pid) or 0, "")
+        owners[pid] = own or _find_owner(parent, processes, owners, instances_by_slack)
     return owners[pid]
 
 
 def _processes() -> Iterator[tuple[int, _Process]]:
-    for folder in Path("/proc").iterdir():
-        if not folder.name.isdecimal():
+    for directory in Path("/proc").iterdir():
+        if not directory.name.isdecimal():
             continue
         with contextlib.suppress(OSError):  # It ended just now.
-            stat = (folder / "stat").read_bytes()
+            stat = (directory / "stat").read_bytes()
             if _PARENT in stat:
                 continue
             # After the command, which may hold brackets: fields 3 ff. of proc(5).
             words = stat.rpartition(b")")[2].split()
             yield (
-                int(folder.name),
+                int(directory.name),
                 _Process(
                     parent=int(words[1]),
                     group=int(words[2]),

@@ -27,11 +27,11 @@ class ResourceWatcher:
     """Watches processes and addresses; each loss is told once."""
 
     def __init__(
-        self, loop: Loop, folder: Path, tell: Callable[[Noticed], None]
+        self, loop: Loop, directory: Path, notify: Callable[[Noticed], None]
     ) -> None:
         self._loop = loop
-        self._folder = folder
-        self._notify = tell
+        self._directory = directory
+        self._notify = notify
         self._watched: dict[str, _Watched] = {}
         self._link_monitor = LinkMonitor(self._address_lost)
         loop.on_readable(self._link_monitor.fileno(), self._link_monitor.read)
@@ -46,7 +46,7 @@ class ResourceWatcher:
 
     def resume(self) -> None:
         """Watch again what an earlier runner watched."""
-        for file in sorted(self._folder.iterdir()):
+        for file in sorted(self._directory.iterdir()):
             if file.suffix == _ADDRESS:
                 self._refresh(unquote(file.stem), file.read_text(encoding="utf-8"))
             else:
@@ -125,7 +125,7 @@ class ResourceWatcher:
             os.close(pidfd)
 
     def _file(self, instance: str) -> Path:
-        return self._folder / file_name(instance)
+        return self._directory / file_name(instance)
 
 
 class _Watched:

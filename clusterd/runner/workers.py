@@ -69,10 +69,10 @@ class Worker:
     def read_status(self) -> int | None:
         """Return the exit code that it tells; None: it ends instead."""
         try:
-            told = self.channel.recv(_MAX_RESPONSE_BYTES)
+            response = self.channel.recv(_MAX_RESPONSE_BYTES)
         except OSError:
             return None
-        return int(told) if told else None
+        return int(response) if response else None
 
 
 Begin = Callable[[Worker | None], None]
@@ -104,15 +104,15 @@ class WorkerPool:
 
         Many at once had better wait a moment than each pay for a process.
         """
-        line = self._queues.setdefault(program, _ProgramQueue())
-        if line.idle:
-            begin(self._take_idle(line))
-        elif not line.busy:
+        queue = self._queues.setdefault(program, _ProgramQueue())
+        if queue.idle:
+            begin(self._take_idle(queue))
+        elif not queue.busy:
             begin(None)
         else:
-            line.waiting.append(begin)
-            if len(line.waiting) == 1:
-                self._loop.after(SPAWN_DELAY, partial(self._grow_if_stalled, line))
+            queue.waiting.append(begin)
+            if len(queue.waiting) == 1:
+                self._loop.after(SPAWN_DELAY, partial(self._grow_if_stalled, queue))
 
     def add(self, worker: Worker) -> None:
         """Take in one that was just made, and asked."""
@@ -120,13 +120,13 @@ class WorkerPool:
 
     def release(self, worker: Worker) -> None:
         """Take back one that has answered."""
-        line = self._queues[worker.program]
-        line.has_progressed = True
-        if line.waiting:
-            line.waiting.popleft()(worker)
+        queue = self._queues[worker.program]
+        queue.has_progressed = True
+        if queue.waiting:
+            queue.waiting.popleft()(worker)
             return
-        line.busy.remove(worker)
-        line.idle.append(worker)
+        queue.busy.remove(worker)
+        queue.idle.append(worker)
         worker.idle_timer = self._loop.after(
             IDLE_TIMEOUT, partial(self._stop_idle, worker)
         )
@@ -135,38 +135,38 @@ class WorkerPool:
     def discard(self, worker: Worker) -> None:
         """Forget one that has ended, or will, instead of answering."""
         worker.channel.close()
-        line = self._queues[worker.program]
-        line.busy.remove(worker)
-        if line.waiting and not line.busy:
-            line.waiting.popleft()(None)
+        queue = self._queues[worker.program]
+        queue.busy.remove(worker)
+        if queue.waiting and not queue.busy:
+            queue.waiting.popleft()(None)
 
     def retire(self, worker: Worker) -> None:
         """Let one end that could not be asked."""
         self._loop.on_readable(worker.child.pidfd, partial(self._on_exit, worker))
         self.discard(worker)
 
-    def _take_idle(self, line: _ProgramQueue) -> Worker:
-        worker = line.idle.pop()  # The last one: so the others may end.
-        line.busy.add(worker)
+    def _take_idle(self, queue: _ProgramQueue) -> Worker:
+        worker = queue.idle.pop()  # The last one: so the others may end.
+        queue.busy.add(worker)
         if worker.idle_timer is not None:
             worker.idle_timer.cancel()
         self._loop.forget(worker.child.pidfd)
         return worker
 
-    def _grow_if_stalled(self, line: _ProgramQueue) -> None:
-        if line.waiting and not line.has_progressed:
-            line.waiting.popleft()(None)
-        line.has_progressed = False
-        if line.waiting:
-            self._loop.after(SPAWN_DELAY, partial(self._grow_if_stalled, line))
+    def _grow_if_stalled(self, queue: _ProgramQueue) -> None:
+        if queue.waiting and not queue.has_progressed:
+            queue.waiting.popleft()(None)
+        queue.has_progressed = False
+        if queue.waiting:
+            self._loop.after(SPAWN_DELAY, partial(self._grow_if_stalled, queue))
 
     def _stop_idle(self, worker: Worker) -> None:
         self._queues[worker.program].idle.remove(worker)
         worker.channel.close()  # Then it ends.
 
     def _on_exit(self, worker: Worker) -> None:
-        line = self._queues[worker.program]
-        if worker in line.idle:
+        queue = self._queues[worker.program]
+        if worker in queue.idle:
             self._stop_idle(worker)
         self._loop.forget(worker.child.pidfd)
         reap(worker.child)

@@ -136,8 +136,8 @@ class Guard:
         feeding = WatchdogFeeder(self.watchdog.open, host.now, memory.watchdog)
         has_filter = host.has_filter
         switch = build.switch(
-            grip=grip,
-            diary=self.state_file,
+            addresses=grip,
+            store=self.state_file,
             enforcement=Enforcement.NFT if has_filter else Enforcement.KERNEL_LIFETIME,
             host=build.host(host, self._teardowns),
             clock=host.now,

@@ -130,8 +130,8 @@ def _list(data: Json) -> list[Json]:
 def _at(step: str | int, read: Decoder, data: Json) -> Any:
     try:
         return read(data)
-    except DecodingError as fault:
-        raise fault.within(step) from None
+    except DecodingError as error:
+        raise error.within(step) from None
 
 
 def _sequence(read: Decoder) -> Decoder:
@@ -243,8 +243,8 @@ def _record(shape: reflect.Record, *, tolerant: bool) -> Decoder:
                 continue
             try:  # Not through `_at`: this is the hot loop.
                 arguments[name] = read(item)
-            except DecodingError as fault:
-                raise fault.within(name) from None
+            except DecodingError as error:
+                raise error.within(name) from None
         if not required <= arguments.keys():
             missing = min(required - arguments.keys())
             raise DecodingError(f"{build.__name__} needs `{missing}`")

@@ -64,9 +64,9 @@ class Envelope(Generic[T]):
             return self._codec.decode(
                 data[head.end() :], tolerant=is_newer and self._tolerant
             )
-        except DecodingError as fault:
+        except DecodingError as error:
             if is_newer:
-                raise self._unsupported(found) from fault
+                raise self._unsupported(found) from error
             raise
 
     def _unsupported(self, found: Version) -> UnsupportedVersionError:

@@ -41,11 +41,11 @@ class DecodingError(WireError):
 class UnsupportedVersionError(WireError):
     """The bytes were written in a format this program does not read."""
 
-    def __init__(self, subject: str, found: str, understood: str) -> None:
-        super().__init__(subject, found, understood)
+    def __init__(self, subject: str, found: str, supported: str) -> None:
+        super().__init__(subject, found, supported)
         self.subject = subject
         self.found = found
-        self.supported = understood
+        self.supported = supported
 
     def __str__(self) -> str:
         """Return what was found, what is understood, and the way out."""

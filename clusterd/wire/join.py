@@ -93,15 +93,15 @@ def request_from_bytes(data: bytes) -> JoinRequest:
     )
 
 
-def response_to_bytes(answer: JoinResponse) -> bytes:
+def response_to_bytes(response: JoinResponse) -> bytes:
     """Return the answer to a request to join as protobuf."""
-    return _response_to_wire(answer).SerializeToString()
+    return _response_to_wire(response).SerializeToString()
 
 
-def _response_to_wire(answer: JoinResponse) -> enrol_pb2.JoinAnswer:
-    match answer:
+def _response_to_wire(response: JoinResponse) -> enrol_pb2.JoinAnswer:
+    match response:
         case JoinReply():
-            return enrol_pb2.JoinAnswer(joined=_joined(answer))
+            return enrol_pb2.JoinAnswer(joined=_joined(response))
         case JoinRefused(reason=reason, hint=hint):
             refused = enrol_pb2.JoinRefused(reason=reason, hint=hint)
             return enrol_pb2.JoinAnswer(refused=refused)

@@ -72,7 +72,7 @@ class Node:
             leased=True,
             inspect=inspect,
         )
-        self.daemon.say(order)
+        self.daemon.send(order)
         return order.run
 
     def result(self, run):
@@ -262,7 +262,7 @@ def test_probe_adopts_reported_daemon_with_present_and_future_children(any_node,
 
 def test_probe_does_not_adopt_from_a_stale_watch_file(node, name):
     pid = node.sh("setsid sleep 1003 >/dev/null 2>&1 & echo $!")
-    (node.runner.folder / "runner.d/watch" / name).write_text(pid)
+    (node.runner.directory / "runner.d/watch" / name).write_text(pid)
 
     assert node.script(name, "monitor", "true").evidence == "stop"
 
@@ -399,7 +399,7 @@ def test_shipped_agents_show_the_class_they_declare(any_node, name, disk):
 @pytest.mark.skipif(not shutil.which("haproxy"), reason="needs haproxy")
 def test_haproxy_is_process_and_is_killed(any_node):
     name = "lb-cgroups" if any_node.cgroups else "lb-plain"  # Part of a socket path.
-    config = any_node.runner.folder / "haproxy.cfg"
+    config = any_node.runner.directory / "haproxy.cfg"
     config.write_text(
         "defaults\n timeout client 5s\nfrontend a\n bind 192.0.2.1:8090\n"
     )

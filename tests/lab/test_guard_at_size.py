@@ -66,7 +66,7 @@ def start_resources(runner, flags):
         file = runner.agent(names[0], agent)
         for name in names:
             more = {"leased": True, "environment": {"FLAGS": str(flags)}}
-            connection.say(run_request(file, "start", name, instance=name, **more))
+            connection.send(run_request(file, "start", name, instance=name, **more))
             if pid := connection.expect(Exited, run=name).stdout:
                 pidfds.append(os.pidfd_open(int(pid)))
     return pidfds
@@ -88,7 +88,7 @@ async def lose_lease(guard, pidfds):
         on_released=lambda *_: released.set(),
         on_stalled=lambda: notes.append("stalled"),
         on_note=lambda note: notes.append(note.name),
-        patience=30.0,
+        stall_timeout=30.0,
     )
     client.start()
     await attached.wait()

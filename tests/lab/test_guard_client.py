@@ -63,7 +63,7 @@ class Daemon:
             on_released=self.on_released,
             on_stalled=self.on_stalled,
             on_note=self.on_note,
-            patience=0.5,
+            stall_timeout=0.5,
         )
 
     async def until(self, happened: Callable[[], bool]) -> None:

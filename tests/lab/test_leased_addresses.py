@@ -118,7 +118,7 @@ def end_by_release(guard, hosts):
 
 
 def end_by_lease(guard, hosts):
-    assert guard.grip.let_go() == ()
+    assert guard.grip.release_all() == ()
 
 
 def end_by_force(guard, hosts):
@@ -148,7 +148,7 @@ def end_while_notifications_overflow(guard, hosts):
     for ip in IPS:
         remove_address(ip)
     assert guard.host.removals() is None
-    guard.grip.notice(None)
+    guard.grip.handle_removals(None)
 
 
 def end_while_dead(guard, hosts):
@@ -275,7 +275,7 @@ def test_suspended_addresses_outlast_the_lease_and_can_be_taken_back(guard, host
         guard.grip.hold(each, later())
 
     guard.grip.suspend(["v4", "v6"])
-    guard.grip.let_go()
+    guard.grip.release_all()
 
     assert "dynamic" not in sh("ip address")
     assert all(answers(hosts, ip) for ip in IPS)
@@ -353,7 +353,7 @@ def test_thousand_addresses(guard, hosts, pattern, prefix):
     assert leased() == 1000
     timed("adopt", guard.restart)
     assert (len(guard.grip.held), leased()) == (1000, 1000)
-    assert timed("remove", guard.grip.let_go) == ()
+    assert timed("remove", guard.grip.release_all) == ()
 
     assert "dynamic" not in sh("ip address")
     assert leased() == 0

@@ -67,8 +67,8 @@ class Endpoint:
             on_removed=self.removal_reporters.append,
             on_raft=self._on_raft,
             on_link=self._on_link,
-            on_ask=self.answer,
-            tell=self._log,
+            on_request=self.answer,
+            log=self._log,
             wall=clock,
         )
 
@@ -83,18 +83,18 @@ class Endpoint:
             await asyncio.Event().wait()
         return body + b" for " + sender.encode()
 
-    async def until(self, is_so: Callable[[], bool], patience: float = TIMEOUT) -> None:
+    async def until(self, is_so: Callable[[], bool], timeout: float = TIMEOUT) -> None:
         """Wait for a condition without blocking the event loop."""
-        async with asyncio.timeout(patience):
+        async with asyncio.timeout(timeout):
             while not is_so():
                 self._changed.clear()
                 # Counters change without a call: look again soon.
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(self._changed.wait(), 0.02)
 
-    async def wait_for_note(self, name: str, patience: float = TIMEOUT) -> Note:
+    async def wait_for_note(self, name: str, timeout: float = TIMEOUT) -> Note:
         """Wait for a note of that name; return the first."""
-        await self.until(lambda: any(n.name == name for n in self.notes), patience)
+        await self.until(lambda: any(n.name == name for n in self.notes), timeout)
         return next(each for each in self.notes if each.name == name)
 
     def is_connected(self, peer: NodeName) -> bool:
@@ -102,9 +102,9 @@ class Endpoint:
         found = self.network.statistics().get(peer)
         return found is not None and found.connected
 
-    async def connected(self, peer: NodeName, patience: float = TIMEOUT) -> None:
+    async def connected(self, peer: NodeName, timeout: float = TIMEOUT) -> None:
         """Wait for the heartbeat stream to `peer`."""
-        await self.until(lambda: self.is_connected(peer), patience)
+        await self.until(lambda: self.is_connected(peer), timeout)
 
     def _on_raft(self, sender: NodeName, messages: tuple[Message, ...]) -> None:
         self.rafts.extend((sender, each) for each in messages)
@@ -120,25 +120,25 @@ class Endpoint:
 
 
 @contextlib.asynccontextmanager
-async def running(*stations: Endpoint) -> AsyncIterator[None]:
+async def running(*endpoints: Endpoint) -> AsyncIterator[None]:
     """Start these, and stop them whatever happens."""
-    for each in stations:
+    for each in endpoints:
         await each.network.start()
     try:
         yield
     finally:
-        await asyncio.gather(*(each.network.stop() for each in stations))
+        await asyncio.gather(*(each.network.stop() for each in endpoints))
 
 
 @contextlib.asynccontextmanager
-async def meshed(*stations: Endpoint) -> AsyncIterator[None]:
+async def meshed(*endpoints: Endpoint) -> AsyncIterator[None]:
     """Start these, introduce everybody to everybody, and wait for the streams."""
-    async with running(*stations):
-        peers = {each.name: each.address for each in stations}
-        for each in stations:
+    async with running(*endpoints):
+        peers = {each.name: each.address for each in endpoints}
+        for each in endpoints:
             each.network.set_peers(peers)
-        for one in stations:
-            for other in stations:
+        for one in endpoints:
+            for other in endpoints:
                 if one is not other:
                     await one.connected(other.name)
         yield

@@ -91,7 +91,7 @@ class Daemon:
 class RunnerProcess:
     """A runner and its folder; `agent` writes one into it."""
 
-    folder: Path
+    directory: Path
     options: tuple[str, ...] = ()
     prefix: tuple[str, ...] = ()
     _process: subprocess.Popen[bytes] | None = field(default=None, repr=False)
@@ -100,7 +100,7 @@ class RunnerProcess:
     @property
     def socket(self) -> Path:
         """Where it listens."""
-        return self.folder / "runner.sock"
+        return self.directory / "runner.sock"
 
     @property
     def pid(self) -> int:
@@ -111,7 +111,7 @@ class RunnerProcess:
     def start(self) -> None:
         """Start it and wait until it listens."""
         command = [sys.executable, "-m", "clusterd.runner"]
-        paths = ("--socket", self.socket, "--scratch", self.folder / "scratch")
+        paths = ("--socket", self.socket, "--scratch", self.directory / "scratch")
         words = [*self.prefix, *command, *map(str, paths), *self.options]
         self._process = subprocess.Popen(words)
         wait_until("the runner listens", self._try_connect).close()
@@ -134,7 +134,7 @@ class RunnerProcess:
 
     def agent(self, name: str, text: str, *, mode: int = 0o755) -> Path:
         """Write an agent; a text without a first line `#!` becomes a shell script."""
-        file = self.folder / name
+        file = self.directory / name
         file.write_text(text if text.startswith("#!") else f"#!/bin/sh\n{text}\n")
         file.chmod(mode)
         return file
@@ -154,10 +154,10 @@ class RunnerProcess:
 
 @contextlib.contextmanager
 def running_runner(
-    folder: Path, *options: str, prefix: tuple[str, ...] = ()
+    directory: Path, *options: str, prefix: tuple[str, ...] = ()
 ) -> Iterator[RunnerProcess]:
     """Start a runner, by `prefix` if given, and end it afterwards."""
-    runner = RunnerProcess(folder, options, prefix)
+    runner = RunnerProcess(directory, options, prefix)
     try:
         runner.start()
         yield runner

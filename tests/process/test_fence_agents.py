@@ -31,12 +31,12 @@ PASSWORD = "hunter2-and-more"  # noqa: S105  # The secret that must not be seen.
 class FencingNode(Endpoint):
     """A node that can call fence agents; it has a runner of its own."""
 
-    def __init__(self, name: NodeName, folder: Path) -> None:
+    def __init__(self, name: NodeName, directory: Path) -> None:
         super().__init__(name)
         settings = RunnerSettings(
-            socket=folder / f"{name}.sock",
-            agent_directories=(folder,),
-            stderr=folder / "runner.log",
+            socket=directory / f"{name}.sock",
+            agent_directories=(directory,),
+            stderr=directory / "runner.log",
         )
         self._runner = RunnerClient(settings, self._on_runner, self._log)
         self._errands = AgentCalls("test", self._runner.perform)
@@ -104,12 +104,12 @@ def _fence_call(
     )
 
 
-def _run_calls(folder: Path, *orders: CallFenceAgent) -> list[Answer]:
+def _run_calls(directory: Path, *orders: CallFenceAgent) -> list[Answer]:
     """Let node1 call, one after the other."""
-    (folder / "fence").symlink_to(AGENTS)
+    (directory / "fence").symlink_to(AGENTS)
 
     async def story() -> list[Answer]:
-        here, there = FencingNode(N1, folder), FencingNode(N2, folder)
+        here, there = FencingNode(N1, directory), FencingNode(N2, directory)
         async with here, there, meshed(here, there):
             return [await here.call(each) for each in orders]
 

@@ -47,15 +47,15 @@ def test_an_instance_without_processes_is_done(tmp_path: Path) -> None:
 
 def test_descent_tells_whose_a_process_is(tmp_path: Path) -> None:
     """As that of a database, which is started with an environment of its own."""
-    belongings, name = OwnedObjects(tmp_path / "notes"), f"db-{os.getpid()}"
+    owned_objects, name = OwnedObjects(tmp_path / "notes"), f"db-{os.getpid()}"
     words = ["env", "-i", "setsid", "sleep", "60"]
-    with belongings.timer_slacks.inherited_by_children(name):
+    with owned_objects.timer_slacks.inherited_by_children(name):
         ours = subprocess.Popen(words)
-    with belongings.timer_slacks.inherited_by_children(f"{name}:1"):
+    with owned_objects.timer_slacks.inherited_by_children(f"{name}:1"):
         sibling = subprocess.Popen(words)
     with ours, sibling, subprocess.Popen(words) as foreign:
         try:
-            assert kill_pass([name], None, belongings) == (name,)
+            assert kill_pass([name], None, owned_objects) == (name,)
 
             assert ours.wait(1) == -9
             assert sibling.poll() is None
@@ -82,23 +82,23 @@ def test_pass_spares_the_runner_while_it_spawns_an_agent(tmp_path):
 
 def test_one_pass_kills_all_instances_and_returns_those_it_found(tmp_path):
     one, two, idle = (f"{name}-{os.getpid()}" for name in ("one", "two", "idle"))
-    belongings = OwnedObjects(tmp_path / "notes")
+    owned_objects = OwnedObjects(tmp_path / "notes")
     with _sleeper(one) as first, _sleeper(two) as second:
-        assert kill_pass([one, idle, two], None, belongings) == (one, two)
+        assert kill_pass([one, idle, two], None, owned_objects) == (one, two)
 
         assert first.wait(5) == second.wait(5) == -9
-        assert kill_pass([one, idle, two], None, belongings) == ()
+        assert kill_pass([one, idle, two], None, owned_objects) == ()
 
 
 def test_pass_spares_the_stop_agents_of_the_teardown(tmp_path):
-    belongings, name = OwnedObjects(tmp_path / "notes"), f"db-{os.getpid()}"
+    owned_objects, name = OwnedObjects(tmp_path / "notes"), f"db-{os.getpid()}"
     environment = {"CLUSTERD_TEARDOWN": "1", "CLUSTERD_RESOURCE": name}
-    with belongings.timer_slacks.inherited_by_children(name):
+    with owned_objects.timer_slacks.inherited_by_children(name):
         agent = subprocess.Popen(["/bin/cat"], env=environment, stdin=-1, stdout=-1)
     with agent:
         agent.stdin.write(b"\n")
         agent.stdin.flush()
         agent.stdout.readline()  # Its exec is complete.
 
-        assert kill_pass([name], None, belongings) == ()
+        assert kill_pass([name], None, owned_objects) == ()
     assert agent.returncode == 0

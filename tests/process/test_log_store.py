@@ -67,8 +67,8 @@ class Pristine:
 @pytest.fixture(scope="module")
 def pristine() -> Iterator[Pristine]:
     """Write the history once."""
-    with tempfile.TemporaryDirectory() as folder:
-        path = Path(folder) / "log.db"
+    with tempfile.TemporaryDirectory() as directory:
+        path = Path(directory) / "log.db"
         store = LogStore(path)
         states = [store.load()]
         for save in _history():
@@ -81,8 +81,8 @@ def pristine() -> Iterator[Pristine]:
 
 def _load(content: bytes, wal: bytes | None = None) -> StoredLog | None:
     """Load these files; None when they were refused."""
-    with tempfile.TemporaryDirectory() as folder:
-        path = Path(folder) / "log.db"
+    with tempfile.TemporaryDirectory() as directory:
+        path = Path(directory) / "log.db"
         path.write_bytes(content)
         if wal is not None:
             path.with_name("log.db-wal").write_bytes(wal)

@@ -34,9 +34,9 @@ pytestmark = pytest.mark.process
 YEAR = 365 * 86_400.0
 
 
-async def refused(station: Endpoint, *frames: Frame) -> grpc.aio.AioRpcError:
+async def refused(endpoint: Endpoint, *frames: Frame) -> grpc.aio.AioRpcError:
     """Dial as node2 with a good certificate, say these, and return the refusal."""
-    channel = open_channel(station.address, station.name, credentials(N2))
+    channel = open_channel(endpoint.address, endpoint.name, credentials(N2))
     async with channel:
         call = channel.stream_stream(StreamKind.LINK.method, None, None)(None)
         for frame in frames:

@@ -60,7 +60,7 @@ class Registrar:
             credentials(N1, authority),
             f"{LOOPBACK}:0",
             on_join=self.admit,
-            tell=self.notes.append,
+            log=self.notes.append,
         )
 
     async def admit(self, request: JoinRequest) -> JoinResponse:
@@ -196,7 +196,7 @@ def test_a_server_that_shows_a_borrowed_authority_hears_no_secret() -> None:
             return JoinRefused(reason="thank you")
 
         server = JoinServer(
-            borrowed, f"{LOOPBACK}:0", on_join=listen, tell=liar.notes.append
+            borrowed, f"{LOOPBACK}:0", on_join=listen, log=liar.notes.append
         )
         await server.start()
         token = dataclasses.replace(
@@ -308,7 +308,7 @@ def test_a_cluster_that_fails_to_decide_is_a_fault_with_a_hint() -> None:
             raise LookupError("no such thing")
 
         server = JoinServer(
-            credentials(N1), f"{LOOPBACK}:0", on_join=fail, tell=lambda _: None
+            credentials(N1), f"{LOOPBACK}:0", on_join=fail, log=lambda _: None
         )
         await server.start()
         registrar = Registrar()

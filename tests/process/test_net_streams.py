@@ -153,11 +153,11 @@ def test_a_request_that_cannot_be_answered_says_why() -> None:
     run(scene)
 
 
-async def answered(station: Endpoint, peer: NodeName) -> bytes:
+async def answered(endpoint: Endpoint, peer: NodeName) -> bytes:
     """Ask until there is an answer."""
     while True:
         try:
-            return await station.network.request(peer, b"status", 0.5)
+            return await endpoint.network.request(peer, b"status", 0.5)
         except PeerUnreachableError:
             await asyncio.sleep(0.1)
 

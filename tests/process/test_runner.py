@@ -77,7 +77,7 @@ def test_an_agent_finds_the_surroundings_of_the_standard(
     assert (exited.status, exited.stderr) == (7, "complaint\n")
     words = exited.stdout.strip().split("|")
     path = "/usr/sbin:/usr/bin:/sbin:/bin"
-    assert words == [path, "C", str(runner.folder / "scratch"), "vip", "a b", ""]
+    assert words == [path, "C", str(runner.directory / "scratch"), "vip", "a b", ""]
 
 
 def test_an_agent_reads_what_the_order_says(
@@ -149,20 +149,20 @@ def test_a_result_does_not_wait_for_a_daemon_that_keeps_the_pipes(
 ) -> None:
     """A badly daemonised service holds stdout: waiting for its end would hang."""
     text = f"""
-    cd {runner.folder}
+    cd {runner.directory}
     (setsid sh -c 'read go <gate; echo late; echo $$ > pid; exec sleep 300' &)
     exit 0
     """
     agent = runner.agent("A", text)
 
-    os.mkfifo(runner.folder / "gate")
+    os.mkfifo(runner.directory / "gate")
 
     exited = daemon.run(run_request(agent))
 
     assert (exited.status, exited.timed_out) == (0, False)
-    with (runner.folder / "gate").open("r+b", buffering=0) as gate:
+    with (runner.directory / "gate").open("r+b", buffering=0) as gate:
         gate.write(b"go\n")
-        os.kill(int(wait_for_text(runner.folder / "pid")), signal.SIGKILL)
+        os.kill(int(wait_for_text(runner.directory / "pid")), signal.SIGKILL)
 
 
 def test_megabytes_of_output_are_bounded_and_the_end_is_kept(
@@ -216,18 +216,18 @@ def test_a_run_asked_for_twice_is_run_once(
     runner: RunnerProcess, daemon: Daemon
 ) -> None:
     """While it runs and afterwards; only what was collected is forgotten."""
-    agent = runner.agent("A", f"echo x >> {runner.folder}/count; sleep 0.2")
+    agent = runner.agent("A", f"echo x >> {runner.directory}/count; sleep 0.2")
 
     daemon.send(run_request(agent))
     first = daemon.run(run_request(agent))
     again = daemon.run(run_request(agent))
-    count = (runner.folder / "count").read_text()
+    count = (runner.directory / "count").read_text()
     daemon.send(Collected(run="r1"))
     daemon.run(run_request(agent))
 
     assert first == again
     assert count == "x\n"
-    assert (runner.folder / "count").read_text() == "x\nx\n"
+    assert (runner.directory / "count").read_text() == "x\nx\n"
 
 
 def test_a_new_daemon_gets_what_the_old_one_missed(
@@ -254,7 +254,7 @@ def test_a_new_daemon_gets_what_the_old_one_missed(
 
 def test_fifty_agents_run_in_parallel(runner: RunnerProcess, daemon: Daemon) -> None:
     """All have started before the first one is allowed to finish."""
-    started, gate = runner.folder / "started", runner.folder / "gate"
+    started, gate = runner.directory / "started", runner.directory / "gate"
     started.mkdir()
     text = f"touch {started}/$$; flock --shared {gate} echo $CLUSTERD_RESOURCE"
     agent = runner.agent("A", text)
@@ -285,7 +285,7 @@ def test_nothing_leaks(runner: RunnerProcess, daemon: Daemon) -> None:
     assert len(list(Path(f"/proc/{runner.pid}/fd").iterdir())) == before
     children = Path(f"/proc/{runner.pid}/task/{runner.pid}/children").read_text()
     assert children == ""
-    assert list((runner.folder / "runner.d" / "runs").iterdir()) == []
+    assert list((runner.directory / "runner.d" / "runs").iterdir()) == []
 
 
 def test_killed_process_is_reported_without_a_monitor(
@@ -326,7 +326,7 @@ def test_what_is_stopped_on_purpose_is_not_noticed(
     wait_for_exit(pid)
 
     assert daemon.notices() == []
-    assert list((runner.folder / "runner.d" / "watch").iterdir()) == []
+    assert list((runner.directory / "runner.d" / "watch").iterdir()) == []
 
 
 def test_a_loss_is_told_once_although_the_file_still_names_it(
@@ -379,9 +379,9 @@ def test_agents_of_a_dead_runner_are_ended_by_the_next(
     runner: RunnerProcess, daemon: Daemon
 ) -> None:
     """Their results are lost; what recovers the resource must not meet them."""
-    agent = runner.agent("A", f"echo $$ > {runner.folder}/pid; sleep 300")
+    agent = runner.agent("A", f"echo $$ > {runner.directory}/pid; sleep 300")
     daemon.send(run_request(agent))
-    pid = int(wait_for_text(runner.folder / "pid"))
+    pid = int(wait_for_text(runner.directory / "pid"))
 
     runner.kill()
     survived = process_start_time(pid) is not None
@@ -444,7 +444,7 @@ def test_the_end_of_the_last_process_is_noticed(tmp_path: Path, cgroup: Path) ->
 def test_a_second_runner_for_the_same_socket_gives_way(runner: RunnerProcess) -> None:
     """Two would run everything twice."""
     command = [sys.executable, "-m", "clusterd.runner"]
-    paths = ["--socket", str(runner.socket), "--scratch", str(runner.folder)]
+    paths = ["--socket", str(runner.socket), "--scratch", str(runner.directory)]
 
     second = subprocess.run([*command, *paths], check=False, capture_output=True)
 
@@ -512,7 +512,7 @@ def test_a_daemon_that_does_not_read_stops_nothing(runner: RunnerProcess) -> Non
     """15 MB wait for it; the next one gets all, as fast as it reads."""
     deaf = socket.socket(socket.AF_UNIX)
     deaf.connect(str(runner.socket))
-    ends = runner.folder / "ends"
+    ends = runner.directory / "ends"
     ends.mkdir()
     agent = runner.agent("A", f"head -c 64000 /dev/zero; touch {ends}/$$")
 
@@ -571,12 +571,12 @@ def test_what_needs_a_lease_is_not_begun_after_its_end(
 
 def test_a_secret_reaches_the_agent_and_nobody_else(tmp_path: Path) -> None:
     """Not the configuration, not the log; without it nothing starts, but all stops."""
-    folder = tmp_path / "secrets"
-    folder.mkdir()
-    (folder / "db").write_text("hunter2\n")
-    (folder / "db").chmod(0o600)
+    directory = tmp_path / "secrets"
+    directory.mkdir()
+    (directory / "db").write_text("hunter2\n")
+    (directory / "db").chmod(0o600)
     text = 'test "$OCF_RESKEY_pw" = hunter2 && echo "it is $OCF_RESKEY_pw"'
-    with running_runner(tmp_path, "--secrets", str(folder)) as runner:
+    with running_runner(tmp_path, "--secrets", str(directory)) as runner:
         agent, daemon = runner.agent("A", text), runner.connect()
 
         known = {"OCF_RESKEY_pw": "secret:db"}

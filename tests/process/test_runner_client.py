@@ -66,14 +66,14 @@ class InputRecorder:
 class Node:
     """One node's agents, runner and (several) daemons."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, directory: Path) -> None:
         self.settings = RunnerSettings(
-            socket=folder / "runner.sock",
-            agent_directories=(folder / "missing", folder / "agents"),
-            scratch=folder / "scratch",
-            stderr=folder / "runner.log",
+            socket=directory / "runner.sock",
+            agent_directories=(directory / "missing", directory / "agents"),
+            scratch=directory / "scratch",
+            stderr=directory / "runner.log",
         )
-        self._agents = folder / "agents" / "test"
+        self._agents = directory / "agents" / "test"
         self._agents.mkdir(parents=True)
 
     def agent(self, name: str, text: str) -> RunAgent:
@@ -85,22 +85,22 @@ class Node:
     @contextlib.asynccontextmanager
     async def daemon(self) -> AsyncIterator[tuple[RunnerClient, InputRecorder]]:
         """Be the daemon for a while."""
-        ears = InputRecorder()
-        client = RunnerClient(self.settings, ears.on_input, ears.on_note)
+        recorder = InputRecorder()
+        client = RunnerClient(self.settings, recorder.on_input, recorder.on_note)
         client.start()
         try:
-            yield client, ears
+            yield client, recorder
         finally:
             await client.close()
 
     def runner_pid(self) -> int:
         """Find the runner of this node."""
         mine = str(self.settings.socket).encode()
-        for folder in Path("/proc").glob("[0-9]*"):
+        for directory in Path("/proc").glob("[0-9]*"):
             with contextlib.suppress(OSError):
-                words = (folder / "cmdline").read_bytes().split(b"\0")
+                words = (directory / "cmdline").read_bytes().split(b"\0")
                 if mine in words:
-                    return int(folder.name)
+                    return int(directory.name)
         raise AssertionError("no runner")
 
 
@@ -131,13 +131,13 @@ def test_the_daemon_starts_a_runner_and_gets_results(tmp_path: Path) -> None:
     order = node.agent("A", "echo hello; exit 7")
 
     async def story() -> None:
-        async with node.daemon() as (client, ears):
-            first = await ears.expect(RunnerAttached)
+        async with node.daemon() as (client, recorder):
+            first = await recorder.expect(RunnerAttached)
             client.perform(order)
-            exited = await ears.expect(AgentExited)
+            exited = await recorder.expect(AgentExited)
             client.perform(CollectedAgent(run="1"))
-        async with node.daemon() as (client, ears):
-            second = await ears.expect(RunnerAttached)
+        async with node.daemon() as (client, recorder):
+            second = await recorder.expect(RunnerAttached)
 
         assert (exited.status, exited.stdout) == (7, "hello\n")
         assert first.boot == second.boot
@@ -153,25 +153,25 @@ def test_a_result_that_came_between_two_daemons_is_heard_once(tmp_path: Path) ->
     node.agent("Q", "exit 0")
 
     async def story() -> None:
-        async with node.daemon() as (client, ears):
-            await ears.expect(RunnerAttached)
+        async with node.daemon() as (client, recorder):
+            await recorder.expect(RunnerAttached)
             client.perform(order)
             client.perform(run_effect("Q", run="2"))
-            await ears.expect(AgentExited)  # So the slow one has begun.
-        async with node.daemon() as (client, ears):
-            attached = await ears.expect(RunnerAttached)
-            again = await ears.expect(AgentExited)
+            await recorder.expect(AgentExited)  # So the slow one has begun.
+        async with node.daemon() as (client, recorder):
+            attached = await recorder.expect(RunnerAttached)
+            again = await recorder.expect(AgentExited)
             client.perform(CollectedAgent(run="2"))
             client.perform(order)
-            exited = await ears.expect(AgentExited)
+            exited = await recorder.expect(AgentExited)
             client.perform(CollectedAgent(run="1"))
             client.perform(run_effect("Q", run="3"))
-            last = await ears.expect(AgentExited)
+            last = await recorder.expect(AgentExited)
 
             assert attached.running == ("1",)
             assert (again.run, exited.status) == ("2", 4)
             assert last.run == "3"
-            assert ears.inputs == []
+            assert recorder.inputs == []
 
     run(node, story())
 
@@ -181,12 +181,12 @@ def test_an_agent_that_does_not_exist_is_an_answer(tmp_path: Path) -> None:
     node = Node(tmp_path)
 
     async def story() -> None:
-        async with node.daemon() as (client, ears):
-            await ears.expect(RunnerAttached)
+        async with node.daemon() as (client, recorder):
+            await recorder.expect(RunnerAttached)
             client.perform(run_effect("nothing"))
-            missing = await ears.expect(AgentExited)
+            missing = await recorder.expect(AgentExited)
             client.perform(run_effect("../../../bin/true"))
-            outside = await ears.expect(AgentExited)
+            outside = await recorder.expect(AgentExited)
 
         assert missing.errno == outside.errno == 2
         assert f"not found in {tmp_path}/missing" in missing.error
@@ -200,12 +200,12 @@ def test_a_killed_runner_is_replaced(tmp_path: Path) -> None:
     order = node.agent("A", "sleep 300")
 
     async def story() -> None:
-        async with node.daemon() as (client, ears):
-            first = await ears.expect(RunnerAttached)
+        async with node.daemon() as (client, recorder):
+            first = await recorder.expect(RunnerAttached)
             client.perform(order)
             os.kill(node.runner_pid(), signal.SIGKILL)
-            await ears.expect(RunnerLost)
-            second = await ears.expect(RunnerAttached)
+            await recorder.expect(RunnerLost)
+            second = await recorder.expect(RunnerAttached)
 
             assert not client.is_attached or second.boot != first.boot
             assert second.running == ()
@@ -221,15 +221,15 @@ def test_a_run_is_killed_and_a_process_noticed(tmp_path: Path) -> None:
     node.agent("W", text)
 
     async def story() -> None:
-        async with node.daemon() as (client, ears):
-            await ears.expect(RunnerAttached)
+        async with node.daemon() as (client, recorder):
+            await recorder.expect(RunnerAttached)
             client.perform(hanging)
             client.perform(KillAgent(run="1"))
-            killed = await ears.expect(AgentExited)
+            killed = await recorder.expect(AgentExited)
             client.perform(run_effect("W", run="2", watch=True))
-            started = await ears.expect(AgentExited)
+            started = await recorder.expect(AgentExited)
             os.kill(int(started.stdout), signal.SIGKILL)
-            noticed = await ears.expect(Noticed)
+            noticed = await recorder.expect(Noticed)
 
         assert killed.signal == signal.SIGKILL
         assert noticed.instance == "vip"
@@ -243,10 +243,10 @@ def test_a_runner_that_cannot_start_is_mentioned(tmp_path: Path) -> None:
     (tmp_path / "scratch").write_text("a file where a folder should be")
 
     async def story() -> None:
-        async with node.daemon() as (client, ears):
-            await ears.expect_note("runner-died")
+        async with node.daemon() as (client, recorder):
+            await recorder.expect_note("runner-died")
             (tmp_path / "scratch").unlink()
-            await ears.expect(RunnerAttached)
+            await recorder.expect(RunnerAttached)
             assert client.is_attached
 
     run(node, story())
@@ -257,8 +257,8 @@ def test_the_runner_outlives_the_daemon(tmp_path: Path) -> None:
     node = Node(tmp_path)
 
     async def story() -> None:
-        async with node.daemon() as (_, ears):
-            await ears.expect(RunnerAttached)
+        async with node.daemon() as (_, recorder):
+            await recorder.expect(RunnerAttached)
             pid = node.runner_pid()
 
             assert os.getsid(pid) == pid
@@ -272,10 +272,10 @@ def test_the_runner_leaves_when_it_is_told(tmp_path: Path) -> None:
     node = Node(tmp_path)
 
     async def story() -> None:
-        async with node.daemon() as (client, ears):
-            await ears.expect(RunnerAttached)
+        async with node.daemon() as (client, recorder):
+            await recorder.expect(RunnerAttached)
             client.shut_down_runner()
-            await ears.expect(RunnerLost)
+            await recorder.expect(RunnerLost)
             await asyncio.sleep(0.3)
 
             assert not client.is_attached

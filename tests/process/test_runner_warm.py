@@ -30,7 +30,7 @@ def both(runner: RunnerProcess, text: str) -> tuple[Exited, Exited]:
     daemon = runner.connect()
     ends = []
     for name, first in (("warm", KIT), ("cold", EXEC)):
-        folder = runner.folder / name
+        folder = runner.directory / name
         folder.mkdir()
         agent = folder / "Agent"
         agent.write_text(first + text)
@@ -110,7 +110,7 @@ def test_a_traceback_shows_the_agent_alone(runner: RunnerProcess) -> None:
 
     warm, cold = both(runner, text)
 
-    mend = str(runner.folder)
+    mend = str(runner.directory)
     assert warm.status == cold.status == 1
     assert warm.stderr.replace("/warm/", "/cold/").count(mend) == 2
     assert warm.stderr.splitlines()[-1] == "ZeroDivisionError: division by zero"

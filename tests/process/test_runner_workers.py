@@ -122,7 +122,7 @@ def test_many_at_once_need_few_processes(runner: RunnerProcess, agent: Path) -> 
 def test_slow_ones_do_not_hold_up_others(runner: RunnerProcess, agent: Path) -> None:
     """All have started before the first one is allowed to finish."""
     daemon = runner.connect()
-    gate = runner.folder / "gate"
+    gate = runner.directory / "gate"
     gate.mkdir()
 
     for number in range(20):
@@ -193,4 +193,4 @@ def test_a_process_that_nobody_asks_ends(runner: RunnerProcess, agent: Path) -> 
     )
 
     assert len(list(Path(f"/proc/{runner.pid}/fd").iterdir())) == before
-    assert list((runner.folder / "runner.d" / "runs").iterdir()) == []
+    assert list((runner.directory / "runner.d" / "runs").iterdir()) == []

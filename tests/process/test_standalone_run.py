@@ -17,7 +17,7 @@ pytestmark = pytest.mark.process
 
 
 def run(
-    folder: Path,
+    directory: Path,
     text: str,
     *,
     action: str = "start",
@@ -26,7 +26,7 @@ def run(
     **params: str,
 ) -> StandaloneResult:
     """Write an agent and run one of its actions."""
-    file = folder / "test" / "Agent"
+    file = directory / "test" / "Agent"
     file.parent.mkdir(exist_ok=True)
     file.write_text(f"#!/bin/sh\n{text}\n")
     file.chmod(0o755)
@@ -41,7 +41,7 @@ def run(
         params=params,
     )
     return run_standalone(
-        operation, RunnerSettings(agent_directories=(folder,), tools=tools)
+        operation, RunnerSettings(agent_directories=(directory,), tools=tools)
     )
 
 

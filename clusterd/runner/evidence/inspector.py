@@ -89,50 +89,52 @@ class _Inspection:
 class Inspector:
     """Adds release evidence to the results of runs that ask for it."""
 
-    def __init__(self, loop: Loop, settings: Settings, descent: TimerSlacks) -> None:
+    def __init__(
+        self, loop: Loop, settings: Settings, timer_slacks: TimerSlacks
+    ) -> None:
         self._loop = loop
         self._settings = settings
-        self._finder = ProcessFinder(settings.cgroup, descent)
+        self._finder = ProcessFinder(settings.cgroup, timer_slacks)
         self._store = EvidenceStore(settings.directory / "evidence")
         self._inspections: dict[str, _Inspection] = {}
         self._starts: dict[str, Run] = {}
         """All starts under way, also of resources that are not inspected."""
 
-    def begin(self, order: Run) -> None:
+    def begin(self, request: Run) -> None:
         """Record the state of the host just before the agent is spawned."""
-        if order.argv[-1] == "start":
+        if request.argv[-1] == "start":
             for other in self._inspections.values():
-                other.overlapping.append(order)
-            self._starts[order.run] = order
-        if not order.inspect:
+                other.overlapping.append(request)
+            self._starts[request.run] = request
+        if not request.inspect:
             return
-        inspection = self._inspections[order.run] = _Inspection(order)
-        inspection.overlapping += (e for e in self._starts.values() if e is not order)
-        if _is_address_agent(order):
+        inspection = self._inspections[request.run] = _Inspection(request)
+        inspection.overlapping += (e for e in self._starts.values() if e is not request)
+        if _is_address_agent(request):
             return
         try:
             inspection.first_pid = last_pid()
-            inspection.watch_stamp = _stamp(self._watch_file(order))
+            inspection.watch_stamp = _stamp(self._watch_file(request))
             if inspection.is_start:
                 inspection.snapshot = take_snapshot()
         except OSError as error:
             inspection.error = error
 
     def finish(
-        self, order: Run, result: Exited, group: int, report: Callable[[Exited], None]
+        self, request: Run, result: Exited, group: int, report: Callable[[Exited], None]
     ) -> None:
         """Call `report` with the result and its evidence, within `SETTLE_TIME`.
 
         `group` is the process group of the agent that has just answered.
         """
-        action = order.argv[-1]
+        action = request.argv[-1]
         if result.status in _STOPPED.get(action, ()):
-            self._store.forget(order.instance)
-        if self._starts.pop(order.run, None) is not None:
+            self._store.forget(request.instance)
+        if self._starts.pop(request.run, None) is not None:
             self._finder.invalidate()
-        inspection = self._inspections.get(order.run)
+        inspection = self._inspections.get(request.run)
         if inspection is None or result.status not in _RUNNING.get(action, ()):
-            self._inspections.pop(order.run, None)
+            self._inspections.pop(request.run, None)
             report(result)
             return
         inspection.agent_group = group
@@ -150,23 +152,23 @@ class Inspector:
             again = partial(self._conclude, inspection, result, report)
             self._loop.after(_POLL_INTERVAL, again)
             return
-        order = inspection.request
-        del self._inspections[order.run]
+        request = inspection.request
+        del self._inspections[request.run]
         detail = "".join(c if c.isprintable() else "?" for c in evidence.detail)
         evidence = replace(evidence, detail=detail[:_MAX_DETAIL])
-        evidence = self._store.merge(order.instance, evidence)
+        evidence = self._store.merge(request.instance, evidence)
         report(
             replace(result, evidence=evidence.release, evidence_detail=evidence.detail)
         )
 
     def _classify(self, inspection: _Inspection) -> Evidence | None:
         """Return the evidence; None if it is too early to tell. Raises OSError."""
-        order = inspection.request
+        request = inspection.request
         if inspection.error is not None:
             raise inspection.error
-        if _is_address_agent(order):
+        if _is_address_agent(request):
             unheld = Evidence(STOP, "the guard does not hold its address")
-            return self._held_address(order) or unheld
+            return self._held_address(request) or unheld
         found = self._find_processes(inspection)
         if found is None:
             return None
@@ -176,12 +178,12 @@ class Inspector:
         change = _attributed_change(inspection)
         if change is not None and change.release == FENCE:
             return change
-        if not pids and (named := storage.named_storage(claimed_names(order))):
+        if not pids and (named := storage.named_storage(claimed_names(request))):
             return Evidence(FENCE, named)
         return (
             change
             or by_processes
-            or self._held_address(order)
+            or self._held_address(request)
             or Evidence(STOP, "no process or leased address found")
         )
 
@@ -189,23 +191,23 @@ class Inspector:
         self, inspection: _Inspection
     ) -> tuple[list[int], Evidence | None] | None:
         """Return the resource's pids and what they imply; None if too early to tell."""
-        order = inspection.request
-        if facts := unit_facts(order):
+        request = inspection.request
+        if facts := unit_facts(request):
             if not facts.has_processes:
                 return [], Evidence(STOP, f"killing does not stop unit {facts.name}")
             members = [pid for each in facts.cgroups for pid in cgroup_members(each)]
             return members, Evidence(PROCESS, f"unit {facts.name}")
-        pids = self._finder.in_cgroup(order.instance)
+        pids = self._finder.in_cgroup(request.instance)
         reported = self._reported(inspection)
         try:
             for process in reported:
                 if process.pid not in pids:
-                    pids |= self._finder.adopt(order.instance, process.pid)
+                    pids |= self._finder.adopt(request.instance, process.pid)
         except AdoptionError as error:
             return [*pids, *(each.pid for each in reported)], Evidence(STOP, str(error))
         processes = self._own_processes(inspection, pids, search=not reported)
         if not processes and not reported:
-            unit = unit_of(order.argv, order.environment)
+            unit = unit_of(request.argv, request.environment)
             return [], Evidence(STOP, f"no process of {unit} found") if unit else None
         is_settled = (
             reported
@@ -252,34 +254,34 @@ class Inspector:
         is_fresh = _stamp(file) != inspection.watch_stamp
         return lasting(read_pids(file)) if is_fresh else []
 
-    def _watch_file(self, order: Run) -> Path:
-        return self._settings.watch / file_name(order.instance)
+    def _watch_file(self, request: Run) -> Path:
+        return self._settings.watch / file_name(request.instance)
 
-    def _held_address(self, order: Run) -> Evidence | None:
+    def _held_address(self, request: Run) -> Evidence | None:
         """Return `kernel` evidence if the guard holds an address for the instance."""
-        if self._settings.guard is None or not mentions_address(order):
+        if self._settings.guard is None or not mentions_address(request):
             return None
         try:
             with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as guard:
                 guard.settimeout(_GUARD_TIMEOUT)
                 guard.connect(str(self._settings.guard))
-                guard.send(encode({"verb": "status", "resource": order.instance}))
+                guard.send(encode({"verb": "status", "resource": request.instance}))
                 held = parse_object(guard.recv(_MAX_GUARD_REPLY)).get("held")
         except (OSError, ValueError):
             return Evidence(STOP, "the guard did not confirm an address")
         for each in held if isinstance(held, list) else ():
-            if each["resource"] == order.instance:
+            if each["resource"] == request.instance:
                 return Evidence(KERNEL, f"{each['address']} on {each['nic']}")
         return None
 
 
-def _is_address_agent(order: Run) -> bool:
+def _is_address_agent(request: Run) -> bool:
     """Return whether the agent is known to add an address and do nothing else.
 
     Its background processes announce the address, and it is never the cause of an
     overlapping start's mount.
     """
-    environment = order.environment
+    environment = request.environment
     agent = (
         environment.get("OCF_RESOURCE_PROVIDER"),
         environment.get("OCF_RESOURCE_TYPE"),

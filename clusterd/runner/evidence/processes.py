@@ -83,9 +83,9 @@ def lasting(pids: Iterable[int]) -> list[Process]:
 class ProcessFinder:
     """Finds processes by the same signs as `host.killing`."""
 
-    def __init__(self, cgroups: Path | None, descent: TimerSlacks) -> None:
+    def __init__(self, cgroups: Path | None, timer_slacks: TimerSlacks) -> None:
         self._cgroups = cgroups
-        self._timer_slacks = descent
+        self._timer_slacks = timer_slacks
         self._scan: dict[str, list[int]] = {}
         self._scan_expires = 0.0
 

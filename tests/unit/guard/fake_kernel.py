@@ -124,12 +124,12 @@ class FakeKernel:
             del self.records[name]
         self.teardown = None
 
-    def save(self, memory: GuardState) -> None:
+    def save(self, state: GuardState) -> None:
         """Keep the newest memory."""
         if self.is_full:
             raise OSError(28, "No space left on device")
-        self.state = memory
-        self.log.append(f"note {len(memory.held)}")
+        self.state = state
+        self.log.append(f"note {len(state.held)}")
 
     def save_deadline(self, until: float) -> None:
         """Keep the newest deadline."""
@@ -141,8 +141,8 @@ def make_enforcer(
 ) -> LeaseEnforcer:
     """Return the switch of that machine."""
     return LeaseEnforcer(
-        grip=LeasedAddresses(kernel, kernel if with_nft else None, kernel.clock),
-        diary=kernel,
+        addresses=LeasedAddresses(kernel, kernel if with_nft else None, kernel.clock),
+        store=kernel,
         enforcement=Enforcement.NFT if with_nft else Enforcement.KERNEL_LIFETIME,
         host=kernel,
         clock=kernel.clock,
@@ -151,14 +151,14 @@ def make_enforcer(
 
 
 def lease(
-    switch: LeaseEnforcer, until: float, session: int = 1, **exclusive: str
+    enforcer: LeaseEnforcer, until: float, session: int = 1, **exclusive: str
 ) -> None:
     """Prolong the lease, under which these live, each with its release class."""
     longer = Lease(until=until, session=session, exclusive=exclusive)
-    assert switch.handle(longer) is None
+    assert enforcer.handle(longer) is None
 
 
-def after(seconds, kernel, switch):
+def after(seconds, kernel, enforcer):
     """Let time pass, and the switch do what is due."""
     kernel.now += seconds
-    switch.tick()
+    enforcer.tick()

@@ -14,20 +14,20 @@ COMING = Expect(resource="vip", ip=IP, session=1)
 def expecting(*, with_nft: bool = True) -> tuple[FakeKernel, LeaseEnforcer]:
     """Return a machine with one second of lease, on which an agent may begin."""
     kernel = FakeKernel()
-    switch = make_enforcer(kernel, with_nft=with_nft)
-    lease(switch, 101.0, vip="kernel")
-    assert switch.handle(COMING) == {"ok": True}
-    return kernel, switch
+    enforcer = make_enforcer(kernel, with_nft=with_nft)
+    lease(enforcer, 101.0, vip="kernel")
+    assert enforcer.handle(COMING) == {"ok": True}
+    return kernel, enforcer
 
 
 @pytest.mark.parametrize("is_flushed", [False, True])
 def test_the_filter_has_it_and_no_interface(*, is_flushed: bool) -> None:
     """To add it is the agent's work, however long that takes."""
-    kernel, switch = expecting()
+    kernel, enforcer = expecting()
     assert kernel.leased == {IP: 1.0}
     kernel.is_flushed = is_flushed
 
-    lease(switch, 102.0, vip="kernel")
+    lease(enforcer, 102.0, vip="kernel")
 
     assert (kernel.leased, kernel.valid) == ({IP: 2.0}, {})
 
@@ -35,11 +35,11 @@ def test_the_filter_has_it_and_no_interface(*, is_flushed: bool) -> None:
 @pytest.mark.parametrize("with_nft", [True, False])
 def test_address_and_agent_end_with_the_lease(*, with_nft: bool) -> None:
     """Also with one that is given up early. It stays guarded: silent."""
-    kernel, switch = expecting(with_nft=with_nft)
+    kernel, enforcer = expecting(with_nft=with_nft)
     kernel.put(VIP.address, valid=999)
     kernel.log.clear()
 
-    lease(switch, 0.0, vip="kernel")
+    lease(enforcer, 0.0, vip="kernel")
 
     assert kernel.log[:2] == [f"delete {IP}", "kill vip"]
     assert kernel.leased == ({IP: 0.0} if with_nft else {})
@@ -47,33 +47,33 @@ def test_address_and_agent_end_with_the_lease(*, with_nft: bool) -> None:
 
 def test_nothing_is_released_while_the_agent_lives() -> None:
     """It could still add the address."""
-    kernel, switch = expecting()
+    kernel, enforcer = expecting()
     kernel.unkillable = {"vip"}
 
-    lease(switch, 0.0)
-    after(1.0, kernel, switch)
+    lease(enforcer, 0.0)
+    after(1.0, kernel, enforcer)
 
-    assert switch.events == [{"event": "stuck", "resources": ["vip"]}]
+    assert enforcer.events == [{"event": "stuck", "resources": ["vip"]}]
 
 
 @pytest.mark.parametrize(("until", "session"), [(0.0, 1), (102.0, 2)])
 def test_no_agent_begins_for_a_session_that_is_over(until: float, session: int) -> None:
     """Whether or not there is a new one."""
-    kernel, switch = expecting()
-    lease(switch, until, session)
+    kernel, enforcer = expecting()
+    lease(enforcer, until, session)
 
-    answer = switch.handle(COMING)
+    response = enforcer.handle(COMING)
 
-    assert answer is not None
-    assert answer["ok"] is False
+    assert response is not None
+    assert response["ok"] is False
     assert not kernel.leased.get(IP)
 
 
 @pytest.mark.parametrize(("until", "passes"), [(102.0, True), (0.0, False)])
 def test_a_new_guard_expects_it_too(until: float, *, passes: bool) -> None:
     """It builds the filter anew, and must not leave it out."""
-    kernel, switch = expecting()
-    lease(switch, until, vip="kernel")
+    kernel, enforcer = expecting()
+    lease(enforcer, until, vip="kernel")
 
     make_enforcer(kernel).resume(kernel.state)
 
@@ -81,25 +81,25 @@ def test_a_new_guard_expects_it_too(until: float, *, passes: bool) -> None:
 
 
 def test_removal_by_an_announced_stop_is_not_reported_or_undone():
-    kernel, switch = expecting()
-    switch.handle(VIP)
-    switch.handle(COMING)
+    kernel, enforcer = expecting()
+    enforcer.handle(VIP)
+    enforcer.handle(COMING)
     assert VIP.address in kernel.valid, "the agent's stop must see its address"
     del kernel.valid[VIP.address]
 
-    lost = switch._addresses.notice([Removal(ip=IP, port=99)])
-    lease(switch, 105.0, vip="kernel")
+    lost = enforcer._addresses.notice([Removal(ip=IP, port=99)])
+    lease(enforcer, 105.0, vip="kernel")
 
     assert (lost, kernel.valid) == ((), {})
 
 
 def test_once_held_it_is_an_address_as_any_other() -> None:
     """Nobody is killed for it, and nothing stays in the filter."""
-    kernel, switch = expecting()
+    kernel, enforcer = expecting()
 
-    switch.handle(VIP)
+    enforcer.handle(VIP)
     assert kernel.state.expected == {}
-    lease(switch, 0.0, vip="kernel")
+    lease(enforcer, 0.0, vip="kernel")
 
     assert "kill vip" not in kernel.log
     assert kernel.leased == {}
@@ -110,9 +110,9 @@ def test_once_held_it_is_an_address_as_any_other() -> None:
 )
 def test_nothing_of_it_is_left_behind(last: Request) -> None:
     """Not by a runner that died before it could tell the end of the start, either."""
-    kernel, switch = expecting()
+    kernel, enforcer = expecting()
     kernel.put(VIP.address, valid=999)
 
-    switch.handle(last)
+    enforcer.handle(last)
 
     assert (kernel.leased, kernel.valid, kernel.state.expected) == ({}, {}, {})

@@ -16,23 +16,23 @@ FIVE_SECONDS = StopStep(stop_timeout=5.0, within=5.0)
 def lease_ended(rule, watchdog=0.0):
     """Return a guard whose lease over `db` ended at 101."""
     kernel = FakeKernel(records={"db": 1})
-    switch = make_enforcer(kernel, watchdog=watchdog)
+    enforcer = make_enforcer(kernel, watchdog=watchdog)
     stops = {"db": FIVE_SECONDS}
-    switch.handle(Lease(until=101.0, session=1, exclusive={"db": rule}, stops=stops))
-    after(1.0, kernel, switch)
-    return kernel, switch
+    enforcer.handle(Lease(until=101.0, session=1, exclusive={"db": rule}, stops=stops))
+    after(1.0, kernel, enforcer)
+    return kernel, enforcer
 
 
 def restarted(kernel):
     kernel.teardown = None
-    switch = make_enforcer(kernel, watchdog=kernel.memory.watchdog)
+    enforcer = make_enforcer(kernel, watchdog=kernel.memory.watchdog)
     until = replace(kernel.memory.lease, until=kernel.until)
-    switch.resume(replace(kernel.memory, lease=until))
-    return switch
+    enforcer.resume(replace(kernel.memory, lease=until))
+    return enforcer
 
 
-def events(switch):
-    return [each["event"] for each in switch.events]
+def events(enforcer):
+    return [each["event"] for each in enforcer.events]
 
 
 def actions(kernel):
@@ -48,106 +48,108 @@ def test_force_comes_before_the_agent(rule):
 
 @pytest.mark.parametrize("rule", ["kernel", "process", "stop", "fence", "unknown"])
 def test_release_is_reported_only_after_the_teardown(rule):
-    kernel, switch = lease_ended(rule)
-    during = events(switch)
+    kernel, enforcer = lease_ended(rule)
+    during = events(enforcer)
 
     kernel.end_teardown()
-    after(POLL_INTERVAL, kernel, switch)
+    after(POLL_INTERVAL, kernel, enforcer)
 
     assert during == []
-    assert events(switch) == ["released"]
+    assert events(enforcer) == ["released"]
 
 
 def test_class_stop_is_killed_only_after_its_time_limit():
-    kernel, switch = lease_ended("stop", watchdog=2.0)
+    kernel, enforcer = lease_ended("stop", watchdog=2.0)
 
-    after(5.9, kernel, switch)
-    before = actions(kernel), switch.is_overdue
-    after(0.1, kernel, switch)
+    after(5.9, kernel, enforcer)
+    before = actions(kernel), enforcer.is_overdue
+    after(0.1, kernel, enforcer)
 
     assert before == (["teardown db from 102"], False)
     assert actions(kernel)[-1] == "kill db"
-    assert switch.is_overdue
+    assert enforcer.is_overdue
 
 
 def test_time_limit_counts_from_the_lease_end_when_the_guard_is_late():
     kernel = FakeKernel(records={"db": 1})
-    switch = make_enforcer(kernel)
+    enforcer = make_enforcer(kernel)
     stops = {"db": FIVE_SECONDS}
-    switch.handle(Lease(until=101.0, session=1, exclusive={"db": "stop"}, stops=stops))
+    enforcer.handle(
+        Lease(until=101.0, session=1, exclusive={"db": "stop"}, stops=stops)
+    )
 
-    after(30.0, kernel, switch)
+    after(30.0, kernel, enforcer)
 
     assert actions(kernel)[0] == "kill db"
 
 
 def test_failed_stop_starves_the_watchdog_until_a_retry_succeeds():
-    kernel, switch = lease_ended("stop", watchdog=6.0)
+    kernel, enforcer = lease_ended("stop", watchdog=6.0)
 
     kernel.end_teardown(failed={"db"})
-    after(POLL_INTERVAL, kernel, switch)
-    failed = events(switch), switch.is_overdue
-    after(STOP_RETRY_INTERVAL, kernel, switch)
-    retrying = switch.is_overdue
+    after(POLL_INTERVAL, kernel, enforcer)
+    failed = events(enforcer), enforcer.is_overdue
+    after(STOP_RETRY_INTERVAL, kernel, enforcer)
+    retrying = enforcer.is_overdue
     kernel.end_teardown()
-    after(POLL_INTERVAL, kernel, switch)
+    after(POLL_INTERVAL, kernel, enforcer)
 
     assert failed == (["stuck"], True)
     assert retrying
-    assert events(switch) == ["stuck", "released"]
-    assert not switch.is_overdue
+    assert events(enforcer) == ["stuck", "released"]
+    assert not enforcer.is_overdue
 
 
 @pytest.mark.parametrize(("rule", "watchdog"), [("stop", 0.0), ("process", 6.0)])
 def test_failed_stop_that_no_reset_depends_on_lets_the_node_rejoin(rule, watchdog):
-    kernel, switch = lease_ended(rule, watchdog)
+    kernel, enforcer = lease_ended(rule, watchdog)
 
     kernel.end_teardown(failed={"db"})
-    after(POLL_INTERVAL, kernel, switch)
-    lease(switch, 90.0, db=rule)
+    after(POLL_INTERVAL, kernel, enforcer)
+    lease(enforcer, 90.0, db=rule)
 
-    assert events(switch) == ["stuck", "released", "released"]
+    assert events(enforcer) == ["stuck", "released", "released"]
     assert kernel.teardown is None, "a repeated request does not repeat the stop"
-    assert not switch.is_overdue
+    assert not enforcer.is_overdue
 
 
 def test_unknown_class_starves_the_watchdog_until_it_has_stopped():
-    kernel, switch = lease_ended("unknown", watchdog=6.0)
-    during = switch.is_overdue
+    kernel, enforcer = lease_ended("unknown", watchdog=6.0)
+    during = enforcer.is_overdue
 
     kernel.end_teardown()
-    after(POLL_INTERVAL, kernel, switch)
+    after(POLL_INTERVAL, kernel, enforcer)
 
     assert during
-    assert not switch.is_overdue
+    assert not enforcer.is_overdue
 
 
 def test_resource_started_during_the_teardown_is_stopped_too():
-    kernel, switch = lease_ended("stop")
+    kernel, enforcer = lease_ended("stop")
     kernel.records["late"] = 1
-    lease(switch, 90.0, db="stop", late="stop")
+    lease(enforcer, 90.0, db="stop", late="stop")
 
     kernel.end_teardown()
-    after(POLL_INTERVAL, kernel, switch)
+    after(POLL_INTERVAL, kernel, enforcer)
 
     assert list(kernel.teardown) == ["late"]
-    assert events(switch) == []
+    assert events(enforcer) == []
 
 
 def test_suspended_resource_is_left_alone():
-    kernel, switch = lease_ended("suspended", watchdog=6.0)
+    kernel, enforcer = lease_ended("suspended", watchdog=6.0)
 
     assert actions(kernel) == []
-    assert events(switch) == ["released"]
-    assert not switch.is_overdue
+    assert events(enforcer) == ["released"]
+    assert not enforcer.is_overdue
 
 
 def test_new_session_is_refused_while_the_teardown_runs():
-    _, switch = lease_ended("stop")
+    _, enforcer = lease_ended("stop")
 
-    lease(switch, 120.0, session=2)
+    lease(enforcer, 120.0, session=2)
 
-    assert switch.attached_event()["forfeited"] == 2
+    assert enforcer.attached_event()["forfeited"] == 2
 
 
 def test_restarted_guard_continues_the_teardown_with_the_same_time_limit():
@@ -164,52 +166,52 @@ def test_restarted_guard_continues_the_teardown_with_the_same_time_limit():
 
 @pytest.mark.parametrize("is_stopped", [False, True])
 def test_restarted_guard_keeps_starving_the_watchdog(is_stopped):
-    kernel, switch = lease_ended("fence", watchdog=6.0)
+    kernel, enforcer = lease_ended("fence", watchdog=6.0)
     if is_stopped:
         kernel.end_teardown()
-        after(POLL_INTERVAL, kernel, switch)
+        after(POLL_INTERVAL, kernel, enforcer)
 
     assert restarted(kernel).is_overdue
 
 
 def test_fence_resource_started_while_no_guard_ran_starves_the_watchdog():
     kernel = FakeKernel(records={"disk": 1})
-    switch = make_enforcer(kernel, watchdog=6.0)
+    enforcer = make_enforcer(kernel, watchdog=6.0)
 
-    lease(switch, 90.0, disk="fence")
+    lease(enforcer, 90.0, disk="fence")
 
-    assert switch.is_overdue
+    assert enforcer.is_overdue
 
 
 @pytest.mark.parametrize("is_added_later", [False, True])
 def test_address_in_maintenance_outlasts_the_lease(is_added_later):
     kernel = FakeKernel()
-    switch = make_enforcer(kernel)
-    lease(switch, 101.0, vip="suspended" if is_added_later else "kernel")
-    switch.handle(VIP)
-    lease(switch, 102.0, vip="suspended")
+    enforcer = make_enforcer(kernel)
+    lease(enforcer, 101.0, vip="suspended" if is_added_later else "kernel")
+    enforcer.handle(VIP)
+    lease(enforcer, 102.0, vip="suspended")
 
-    after(5.0, kernel, switch)
+    after(5.0, kernel, enforcer)
 
     assert kernel.valid == {VIP.address: FOREVER}
     assert kernel.state.held == ()
 
 
 def test_teardown_that_never_exits_counts_as_failed():
-    kernel, switch = lease_ended("process")
+    kernel, enforcer = lease_ended("process")
 
-    after(2 * 5.0 + TEARDOWN_MARGIN, kernel, switch)
+    after(2 * 5.0 + TEARDOWN_MARGIN, kernel, enforcer)
 
-    assert events(switch) == ["stuck", "released"]
+    assert events(enforcer) == ["stuck", "released"]
 
 
 @pytest.mark.parametrize("later", [{}, {"db": "suspended"}, {"db": "fence"}])
 def test_guard_that_was_frozen_kills_what_the_log_has_forgotten(later):
     kernel = FakeKernel()
-    switch = make_enforcer(kernel)
-    lease(switch, 101.0, db="process")
+    enforcer = make_enforcer(kernel)
+    lease(enforcer, 101.0, db="process")
     kernel.now = 110.0
 
-    lease(switch, 109.0, **later)
+    lease(enforcer, 109.0, **later)
 
     assert "kill db" in kernel.log

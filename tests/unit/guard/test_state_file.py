@@ -21,16 +21,16 @@ def _recall(socket_path: Path) -> GuardState:
         file.close()
 
 
-def _note(socket_path: Path, memory: GuardState) -> None:
+def _note(socket_path: Path, state: GuardState) -> None:
     file = StateFile(socket_path)
-    file.save_deadline(memory.lease.until)
-    file.save(memory)
+    file.save_deadline(state.lease.until)
+    file.save(state)
     file.close()
 
 
 def test_what_was_noted_is_recalled(tmp_path: Path) -> None:
     """Addresses with all their parts, the exclusive ones, and the deadline."""
-    memory = GuardState(
+    state = GuardState(
         held=(VIP,),
         expected={"192.0.2.10": "foreign"},
         lease=Lease(until=812.25, session=4, exclusive={"db": "process"}),
@@ -38,9 +38,9 @@ def test_what_was_noted_is_recalled(tmp_path: Path) -> None:
         released=2,
     )
 
-    _note(tmp_path / "guard.sock", memory)
+    _note(tmp_path / "guard.sock", state)
 
-    assert _recall(tmp_path / "guard.sock") == memory
+    assert _recall(tmp_path / "guard.sock") == state
 
 
 def test_a_first_guard_recalls_nothing(tmp_path: Path) -> None:

@@ -27,46 +27,46 @@ class Dog:
         return self.now
 
 
-def armed(dog, clock):
-    feeding = WatchdogFeeder(lambda: dog, clock)
-    feeding.tick(is_overdue=False)
-    return feeding
+def armed(device, clock):
+    feeder = WatchdogFeeder(lambda: device, clock)
+    feeder.tick(is_overdue=False)
+    return feeder
 
 
 def test_it_is_fed_several_times_in_one_timeout() -> None:
     """One late meal must not reset a healthy machine."""
-    dog = Dog()
-    feeding = armed(dog, dog.clock)
+    device = Dog()
+    feeder = armed(device, device.clock)
 
     for _ in range(9):
-        feeding.tick(is_overdue=False)
-        dog.now += dog.timeout / FEEDS_PER_TIMEOUT / 2
+        feeder.tick(is_overdue=False)
+        device.now += device.timeout / FEEDS_PER_TIMEOUT / 2
 
-    assert dog.fed == [100.0, 101.0, 102.0, 103.0, 104.0]
+    assert device.fed == [100.0, 101.0, 102.0, 103.0, 104.0]
 
 
 def test_watchdog_starves_while_overdue_and_is_fed_at_once_afterwards():
-    dog = Dog()
-    feeding = armed(dog, dog.clock)
-    dog.now = 101.5
+    device = Dog()
+    feeder = armed(device, device.clock)
+    device.now = 101.5
 
-    feeding.tick(is_overdue=True)
-    starved = list(dog.fed)
-    feeding.tick(is_overdue=False)
+    feeder.tick(is_overdue=True)
+    starved = list(device.fed)
+    feeder.tick(is_overdue=False)
 
     assert starved == [100.0]
-    assert dog.fed == [100.0, 101.5]
+    assert device.fed == [100.0, 101.5]
 
 
 def test_overdue_guard_does_not_open_the_watchdog():
     """Opening the device feeds it, which would undo the previous guard's starving."""
     opened = []
-    feeding = WatchdogFeeder(lambda: opened.append(True), lambda: 100.0, timeout=6.0)
+    feeder = WatchdogFeeder(lambda: opened.append(True), lambda: 100.0, timeout=6.0)
 
-    feeding.tick(is_overdue=True)
+    feeder.tick(is_overdue=True)
 
     assert opened == []
-    assert feeding.timeout == 6.0
+    assert feeder.timeout == 6.0
 
 
 def test_a_guard_that_ends_leaves_it_awake_over_what_is_held() -> None:
@@ -82,10 +82,10 @@ def test_a_guard_that_ends_leaves_it_awake_over_what_is_held() -> None:
 
 def test_without_a_watchdog_there_is_nothing_to_do() -> None:
     """Most machines of a lab have none."""
-    feeding = armed(None, lambda: 100.0)
+    feeder = armed(None, lambda: 100.0)
 
-    feeding.tick(is_overdue=False)
-    feeding.end(is_holding=False)
+    feeder.tick(is_overdue=False)
+    feeder.end(is_holding=False)
 
-    assert feeding.timeout == 0
-    assert feeding.deadline() is None
+    assert feeder.timeout == 0
+    assert feeder.deadline() is None

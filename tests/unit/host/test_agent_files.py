@@ -18,9 +18,9 @@ from clusterd.model.agent import AgentName
 NAME = AgentName("ocf", "test", "Agent")
 
 
-def an_agent(folder: Path, text: str, mode: int = 0o755) -> Path:
+def an_agent(directory: Path, text: str, mode: int = 0o755) -> Path:
     """Write `test/Agent` below a folder of the path list."""
-    file = folder / "test" / "Agent"
+    file = directory / "test" / "Agent"
     file.parent.mkdir(parents=True, exist_ok=True)
     file.write_text(text)
     file.chmod(mode)
@@ -29,12 +29,12 @@ def an_agent(folder: Path, text: str, mode: int = 0o755) -> Path:
 
 def test_the_first_folder_that_has_it_wins(tmp_path: Path) -> None:
     """OCF RA API 1.1, path list."""
-    folders = [tmp_path / "a", tmp_path / "b", tmp_path / "c"]
-    second = an_agent(folders[1], "")
-    an_agent(folders[2], "")
+    directories = [tmp_path / "a", tmp_path / "b", tmp_path / "c"]
+    second = an_agent(directories[1], "")
+    an_agent(directories[2], "")
 
-    assert find_agent(NAME, folders) == second
-    assert find_agent(NAME, folders[:1]) is None
+    assert find_agent(NAME, directories) == second
+    assert find_agent(NAME, directories[:1]) is None
 
 
 @pytest.mark.parametrize(
@@ -95,7 +95,7 @@ def test_an_agent_that_does_not_answer_says_why(
     an_agent(tmp_path, text, mode)
 
     with pytest.raises(AgentUnreadableError, match=why):
-        read_metadata(NAME, [tmp_path], limit=0.2)
+        read_metadata(NAME, [tmp_path], timeout=0.2)
 
 
 def test_a_missing_agent_says_where_it_was_looked_for(tmp_path: Path) -> None:

@@ -61,10 +61,10 @@ def test_without_a_note_nothing_is_left_to_end(tmp_path: Path) -> None:
 
 
 def test_start_with_another_agent_drops_the_old_record(tmp_path):
-    belongings = OwnedObjects(tmp_path)
-    belongings.record_call("db", UNIT, {})
+    owned_objects = OwnedObjects(tmp_path)
+    owned_objects.record_call("db", UNIT, {})
 
-    belongings.record_call(
+    owned_objects.record_call(
         "db", ("/Process", "start"), {"OCF_RESOURCE_TYPE": "Process"}
     )
 

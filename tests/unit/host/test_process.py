@@ -76,9 +76,9 @@ def test_a_fork_that_cannot_begin_says_why() -> None:
     child = fork(lambda: os._exit(0), fail)
 
     assert reap(child).status == 127
-    fault = read_startup_error(child)
-    assert fault is not None
-    assert fault.errno == 28
+    error = read_startup_error(child)
+    assert error is not None
+    assert error.errno == 28
     close(child)
 
 

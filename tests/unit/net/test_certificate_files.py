@@ -20,13 +20,13 @@ CREDENTIALS = issue_node_credentials(CA, NodeName("node1"), [], 1_800_000_000.0)
 
 def test_what_is_saved_is_read(tmp_path: Path) -> None:
     """Twice: the second time replaces the first."""
-    folder = tmp_path / "keys"
+    directory = tmp_path / "keys"
     for _ in range(2):
-        save_ca(folder, CA)
-        save_credentials(folder, CREDENTIALS)
+        save_ca(directory, CA)
+        save_credentials(directory, CREDENTIALS)
 
-    assert load_credentials(folder) == CREDENTIALS
-    assert load_ca(folder) == CA
+    assert load_credentials(directory) == CREDENTIALS
+    assert load_ca(directory) == CA
 
 
 def test_keys_are_for_their_owner_only(tmp_path: Path) -> None:

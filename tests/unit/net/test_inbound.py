@@ -15,10 +15,10 @@ def make_stream(purpose: StreamKind = StreamKind.LINK) -> InboundStream:
 
 def test_a_second_daemon_of_the_same_name_is_refused() -> None:
     """It holds the same certificate; only its instance differs."""
-    guests = InboundStreams(SILENCE)
-    guests.add(N1, "first", make_stream(), now=10.0)
+    inbound = InboundStreams(SILENCE)
+    inbound.add(N1, "first", make_stream(), now=10.0)
 
-    refusal = guests.duplicate_reason(N1, "second", now=10.5)
+    refusal = inbound.duplicate_reason(N1, "second", now=10.5)
 
     assert "another daemon called `node1`" in refusal
     assert "ipv4:10.0.0.1:55000" in refusal
@@ -27,74 +27,74 @@ def test_a_second_daemon_of_the_same_name_is_refused() -> None:
 
 def test_another_stream_of_the_same_daemon_is_welcome() -> None:
     """Heartbeats and consensus are two."""
-    guests = InboundStreams(SILENCE)
-    guests.add(N1, "first", make_stream(), now=10.0)
+    inbound = InboundStreams(SILENCE)
+    inbound.add(N1, "first", make_stream(), now=10.0)
 
-    assert not guests.duplicate_reason(N1, "first", now=10.5)
+    assert not inbound.duplicate_reason(N1, "first", now=10.5)
 
 
 def test_a_restarted_daemon_comes_in_as_soon_as_the_old_streams_ended() -> None:
     """A killed process is back at once: the kernel closed its streams."""
-    guests = InboundStreams(SILENCE)
+    inbound = InboundStreams(SILENCE)
     old = make_stream()
-    guests.add(N1, "first", old, now=10.0)
+    inbound.add(N1, "first", old, now=10.0)
 
-    guests.remove(N1, old)
+    inbound.remove(N1, old)
 
-    assert not guests.duplicate_reason(N1, "second", now=10.1)
+    assert not inbound.duplicate_reason(N1, "second", now=10.1)
 
 
 def test_a_silent_daemon_does_not_keep_its_name() -> None:
     """After a power cut nobody closes the streams."""
-    guests = InboundStreams(SILENCE)
-    guests.add(N1, "first", make_stream(), now=10.0)
+    inbound = InboundStreams(SILENCE)
+    inbound.add(N1, "first", make_stream(), now=10.0)
 
-    assert guests.duplicate_reason(N1, "second", now=10.9)
-    assert not guests.duplicate_reason(N1, "second", now=11.1)
+    assert inbound.duplicate_reason(N1, "second", now=10.9)
+    assert not inbound.duplicate_reason(N1, "second", now=11.1)
 
 
 def test_being_heard_keeps_the_name() -> None:
     """Alive is who speaks."""
-    guests = InboundStreams(SILENCE)
+    inbound = InboundStreams(SILENCE)
     here = make_stream()
-    guests.add(N1, "first", here, now=10.0)
+    inbound.add(N1, "first", here, now=10.0)
 
-    assert guests.record_activity(N1, here, now=15.0)
+    assert inbound.record_activity(N1, here, now=15.0)
 
-    assert guests.duplicate_reason(N1, "second", now=15.5)
+    assert inbound.duplicate_reason(N1, "second", now=15.5)
 
 
 def test_last_words_are_not_heard_after_the_next_daemon_has_come() -> None:
     """They may be read late, and would be taken for what is so now."""
-    guests = InboundStreams(SILENCE)
+    inbound = InboundStreams(SILENCE)
     old, ended = make_stream(), []
     old.close = lambda: ended.append(old)
-    guests.add(N1, "first", old, now=10.0)
-    guests.add(N1, "second", make_stream(), now=12.0)
+    inbound.add(N1, "first", old, now=10.0)
+    inbound.add(N1, "second", make_stream(), now=12.0)
 
     assert ended == [old]
-    assert not guests.record_activity(N1, old, now=12.1)
+    assert not inbound.record_activity(N1, old, now=12.1)
 
 
 def test_the_end_of_an_old_stream_does_not_touch_the_new_daemon() -> None:
     """Streams of a dead daemon may end after its successor has come."""
-    guests = InboundStreams(SILENCE)
+    inbound = InboundStreams(SILENCE)
     old, new = make_stream(), make_stream()
-    guests.add(N1, "first", old, now=10.0)
-    guests.add(N1, "second", new, now=12.0)
+    inbound.add(N1, "first", old, now=10.0)
+    inbound.add(N1, "second", new, now=12.0)
 
-    guests.remove(N1, old)
+    inbound.remove(N1, old)
 
-    assert guests.duplicate_reason(N1, "third", now=12.5)
-    assert guests.reply_queue(N1, StreamKind.LINK) is new.queue
+    assert inbound.duplicate_reason(N1, "third", now=12.5)
+    assert inbound.reply_queue(N1, StreamKind.LINK) is new.queue
 
 
 def test_the_way_back_is_the_newest_stream_of_that_purpose() -> None:
     """An older one may be dead without our knowing."""
-    guests = InboundStreams(SILENCE)
+    inbound = InboundStreams(SILENCE)
     older, newer = make_stream(), make_stream()
     for each in (older, newer, make_stream(StreamKind.RAFT)):
-        guests.add(N1, "first", each, now=10.0)
+        inbound.add(N1, "first", each, now=10.0)
 
-    assert guests.reply_queue(N1, StreamKind.LINK) is newer.queue
-    assert guests.reply_queue(NodeName("node2"), StreamKind.LINK) is None
+    assert inbound.reply_queue(N1, StreamKind.LINK) is newer.queue
+    assert inbound.reply_queue(NodeName("node2"), StreamKind.LINK) is None

@@ -11,14 +11,14 @@ SETTINGS = Settings(socket=Path("/run/c/runner.sock"), guard=Path("/run/c/guard.
 
 def test_an_order_may_name_another_path_but_not_another_resource() -> None:
     """The guard finds by the mark what it has to kill."""
-    order = Run(
+    request = Run(
         run="1",
         argv=("/a", "start"),
         instance="vip",
         environment={"PATH": "/opt", "CLUSTERD_RESOURCE": "other", "OCF_RESKEY_x": "1"},
     )
 
-    environment = build_environment(order, SETTINGS)
+    environment = build_environment(request, SETTINGS)
 
     assert environment["PATH"] == "/opt"
     assert environment["CLUSTERD_RESOURCE"] == "vip"
@@ -29,9 +29,11 @@ def test_an_order_may_name_another_path_but_not_another_resource() -> None:
 
 def test_watched_and_leased_runs_are_told_where() -> None:
     """One file per instance; one guard per node."""
-    order = Run(run="1", argv=("/a", "start"), instance="a:1", watch=True, leased=True)
+    request = Run(
+        run="1", argv=("/a", "start"), instance="a:1", watch=True, leased=True
+    )
 
-    environment = build_environment(order, SETTINGS)
+    environment = build_environment(request, SETTINGS)
 
     assert environment["CLUSTERD_WATCH"] == "/run/c/runner.d/watch/a:1"
     assert environment["CLUSTERD_GUARD"] == "/run/c/guard.sock"

@@ -16,9 +16,9 @@ def records(tmp_path):
 
 def call(records, action, status=0, instance="db", evidence="", **more):
     more = {"leased": True, "inspect": action in ("start", "monitor"), **more}
-    order = Run(run="r", argv=("/agent", action), instance=instance, **more)
-    before_run(records, order)
-    after_run(records, order, Exited(run="r", status=status, evidence=evidence))
+    request = Run(run="r", argv=("/agent", action), instance=instance, **more)
+    before_run(records, request)
+    after_run(records, request, Exited(run="r", status=status, evidence=evidence))
 
 
 def test_failed_start_and_failed_stop_leave_a_record(records):

@@ -209,19 +209,19 @@ def test_wrong_data_are_refused_with_their_place(
     data: object, place: str, cause: str
 ) -> None:
     """Strict on reading: whoever wrote this meant something else."""
-    fault = decoding_error(Everything, data)
+    error = decoding_error(Everything, data)
 
-    assert fault.location == place
-    assert cause in fault.cause
+    assert error.location == place
+    assert cause in error.cause
 
 
 def test_the_place_of_a_fault_is_a_path() -> None:
     """Deep inside a document one must be told where."""
     data = {"trees": [{"@": "Leaf", "colour": "red"}, {"@": "Leaf", "colour": "pink"}]}
 
-    fault = decoding_error(Everything, {"name": "x", "height": 1, **data})
+    error = decoding_error(Everything, {"name": "x", "height": 1, **data})
 
-    assert str(fault) == "trees[1].colour: 'pink' is not one of Colour: red, blue"
+    assert str(error) == "trees[1].colour: 'pink' is not one of Colour: red, blue"
 
 
 @pytest.mark.parametrize("tag", [{}, {"@": "Root"}, {"@": 1}, {"@": None}])
@@ -229,10 +229,10 @@ def test_a_union_without_a_known_tag_is_refused(tag: dict[str, object]) -> None:
     """Guessing by the fields would read the wrong thing one day."""
     data = {"name": "x", "height": 1, "trees": [{**tag, "colour": "red"}]}
 
-    fault = decoding_error(Everything, data)
+    error = decoding_error(Everything, data)
 
-    assert fault.location == "trees[0]"
-    assert "Branch, Leaf" in fault.cause
+    assert error.location == "trees[0]"
+    assert "Branch, Leaf" in error.cause
 
 
 def test_bytes_that_are_no_json_are_a_decode_fault() -> None:

@@ -23,7 +23,7 @@ _UNKNOWN_ACTION = "no-such-action"
 
 
 @dataclass(frozen=True, slots=True)
-class Step:
+class LintStep:
     """An action to run and its valid exit codes; `why` is shown for any other code."""
 
     action: str
@@ -32,30 +32,34 @@ class Step:
     interval: float = 0.0
 
 
-METADATA_STEP = Step("meta-data", (0,), "it must succeed without parameters")
+METADATA_STEP = LintStep("meta-data", (0,), "it must succeed without parameters")
 
 READ_ONLY_STEPS = (
-    Step(_UNKNOWN_ACTION, (3,), "an unknown action must return 3 (unimplemented)"),
-    Step("monitor", (0, 2, 5, 6, 7, 8), "a probe must return 7 for a stopped resource"),
-    Step("validate-all", (0, 2, 3, 5, 6), "it must return 0, 2, 5 or 6"),
+    LintStep(_UNKNOWN_ACTION, (3,), "an unknown action must return 3 (unimplemented)"),
+    LintStep(
+        "monitor", (0, 2, 5, 6, 7, 8), "a probe must return 7 for a stopped resource"
+    ),
+    LintStep("validate-all", (0, 2, 3, 5, 6), "it must return 0, 2, 5 or 6"),
 )
 """Steps that do not change the resource's state."""
 
 LIFECYCLE_STEPS = (
-    Step("monitor", (7,), "a probe must return 7 before the first start"),
-    Step("stop", (0,), "stopping a stopped resource must succeed"),
-    Step("start", (0,), "the start must succeed"),
-    Step("monitor", (0, 8, 190), "the resource must be running after a start", 10.0),
-    Step("start", (0,), "starting a running resource must succeed"),
-    Step(
+    LintStep("monitor", (7,), "a probe must return 7 before the first start"),
+    LintStep("stop", (0,), "stopping a stopped resource must succeed"),
+    LintStep("start", (0,), "the start must succeed"),
+    LintStep(
+        "monitor", (0, 8, 190), "the resource must be running after a start", 10.0
+    ),
+    LintStep("start", (0,), "starting a running resource must succeed"),
+    LintStep(
         "monitor",
         (0, 8, 190),
         "the resource must be running after a second start",
         10.0,
     ),
-    Step("stop", (0,), "the stop must succeed"),
-    Step("stop", (0,), "a second stop must succeed"),
-    Step("monitor", (7,), "it must return 7 after a stop"),
+    LintStep("stop", (0,), "the stop must succeed"),
+    LintStep("stop", (0,), "a second stop must succeed"),
+    LintStep("monitor", (7,), "it must return 7 after a stop"),
 )
 """Steps for `--lifecycle`, following the OCF resource agent API 1.1."""
 
@@ -127,7 +131,7 @@ def _check_interpreter(words: list[str]) -> Iterator[Finding]:
 
 
 def _check_result(
-    run: StandaloneResult, step: Step, timeout: float = _DEFAULT_TIMEOUT
+    run: StandaloneResult, step: LintStep, timeout: float = _DEFAULT_TIMEOUT
 ) -> Iterator[Finding]:
     result = run.result
     if result.outcome is Outcome.TIMEOUT:
@@ -144,7 +148,7 @@ def _check_result(
 def _run_step(
     agent: LocalAgent,
     settings: RunnerSettings,
-    step: Step,
+    step: LintStep,
     params: Mapping[str, str],
     timeout: float = _DEFAULT_TIMEOUT,
 ) -> StandaloneResult:

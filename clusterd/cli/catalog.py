@@ -90,9 +90,9 @@ OTHER_COMMANDS = {
         f"{_PACKAGE}.operation:operation", "Show or cancel running operations."
     ),
     "report": Entry(f"{_PACKAGE}.report:report", "Collect a diagnostic archive."),
-    "log": Entry(f"{_PACKAGE}.insight:log", "Show the log of the local daemon."),
+    "log": Entry(f"{_PACKAGE}.log_metrics:log", "Show the log of the local daemon."),
     "metrics": Entry(
-        f"{_PACKAGE}.insight:metrics", "Print this node's Prometheus metrics."
+        f"{_PACKAGE}.log_metrics:metrics", "Print this node's Prometheus metrics."
     ),
     "version": Entry(
         f"{_PACKAGE}.version:version", "Print the client and daemon versions."

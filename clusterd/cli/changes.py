@@ -8,10 +8,10 @@ import click
 
 from clusterd.api.protocol import Exit, Json
 from clusterd.api.responses import ChangeAnswer
+from clusterd.cli.preview_documents import OutlookDocument
 from clusterd.cli.render.interruptions import render_interruptions
 from clusterd.cli.session import Session
 from clusterd.cli.waiting import WaitResult, report_interrupt, should_wait, wait_settled
-from clusterd.preview_documents import OutlookDocument
 from clusterd.state.documents import Health, HistoryDocument
 
 
@@ -121,7 +121,7 @@ def _request_preview(
     session: Session, method: str, args: Mapping[str, Json]
 ) -> DryRunResponse:
     request = {**args, "dry_run": True, "with_state": True}
-    preview = cast("Seen", session.change(method, request))
+    preview = cast("DryRunResponse", session.change(method, request))
     if "state" in preview:
         # Deferred: the preview loads the scheduler.
         from clusterd.cli.preview import preview_state  # noqa: PLC0415
@@ -145,7 +145,9 @@ def _print_plan(session: Session, response: ChangeAnswer | DryRunResponse) -> No
         session.write(change)
     for planned in response["plan"] or ():
         session.write(f"  {planned}")
-    interruptions = render_interruptions(cast("Seen", response).get("foreseen"))
+    interruptions = render_interruptions(
+        cast("DryRunResponse", response).get("foreseen")
+    )
     if interruptions:
         session.print_lines(interruptions)
 

@@ -11,11 +11,11 @@ from clusterd.cli.changes import ChangeMode
 from clusterd.cli.config_rebase import CONFLICT, rebase_request
 from clusterd.cli.durations import format_seconds
 from clusterd.cli.layout import plain_text
+from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.render.config import format_diagnostics, render_comparison
 from clusterd.cli.render.protection import protection_summary
 from clusterd.cli.session import Session
 from clusterd.cli.waiting import WaitResult, report_interrupt, should_wait, wait_settled
-from clusterd.preview_documents import ComparisonDocument
 from clusterd.state.documents import StatusDocument
 
 PreviewCheck: TypeAlias = Callable[[ComparisonDocument], None]

@@ -20,12 +20,12 @@ from clusterd.cli.config_apply import (
 from clusterd.cli.config_rebase import fetch_config
 from clusterd.cli.drafts import Draft, active_draft, load_draft, save_draft
 from clusterd.cli.options import change_options, message_option
+from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Edit, Put, apply_edits
 from clusterd.config.editing.document import EditError, YamlDocument
 from clusterd.config.editing.objects import ObjectExistsError, UnknownObjectError
 from clusterd.config.emitter import Block
-from clusterd.preview_documents import ComparisonDocument
 
 T = TypeVar("T")
 

@@ -8,8 +8,8 @@ from typing import TypedDict, TypeVar
 import click
 
 from clusterd.api.protocol import REQUEST_BYTES
-from clusterd.assignments import parse_assignments
-from clusterd.errors import CommandLineError
+from clusterd.cli.assignments import parse_assignments
+from clusterd.cli.errors import CommandLineError
 
 T = TypeVar("T")
 

@@ -6,8 +6,8 @@ from typing import TypedDict, cast
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault, Json
 from clusterd.api.responses import ConfigVersionDocument, DifferenceDocument
+from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.session import Session
-from clusterd.preview_documents import ComparisonDocument
 
 CONFLICT = "E-CONFLICT"
 SHOWN_MAX = 20

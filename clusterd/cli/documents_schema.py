@@ -30,7 +30,9 @@ from clusterd.api.client import LocalClient
 from clusterd.cli.document_kinds import API_VERSION, kind_of
 
 DIALECT = "https://json-schema.org/draft/2020-12/schema"
-_PRINT_CALL = re.compile(r"\.(data|items|line)\(\s*([A-Z]\w+),")
+_PRINT_CALL = re.compile(
+    r"\.(print_document|print_list|print_json_line)\(\s*([A-Z]\w+),"
+)
 """Matches the Session calls that print a document, and captures its type."""
 _JSON = get_type_hints(LocalClient.request)["return"]
 """The resolved form of the recursive type `Json`."""
@@ -82,7 +84,7 @@ def _printed_kinds() -> Iterator[tuple[str, Any]]:
         module = import_module(each.name)
         for method, name in _PRINT_CALL.findall(inspect.getsource(module)):
             shape = getattr(module, name)
-            if method == "items":
+            if method == "print_list":
                 yield f"{kind_of(shape)}List", _ListOf(shape)
             else:
                 yield kind_of(shape), shape

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
-from clusterd.errors import CommandLineError
+from clusterd.cli.errors import CommandLineError
 
 _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_-]{0,63}")
 

@@ -1,6 +1,31 @@
 """Command-line errors, the text of API errors, and the meaning of exit codes."""
 
-from clusterd.api.protocol import Fault
+import click
+
+from clusterd.api.protocol import Exit, Fault
+
+
+class CommandLineError(click.UsageError):
+    """An invalid command line; exits with 64."""
+
+    exit_code = int(Exit.USAGE)
+
+
+EXIT_MEANINGS = {
+    Exit.DONE: "success; for a check: healthy",
+    Exit.REFUSED: "the request was rejected, or an action failed",
+    Exit.NO: "a check failed: for example, `status --problems` found problems",
+    Exit.UNKNOWN: "status unknown: no current data (`status --check`)",
+    Exit.FORBIDDEN: "permission denied",
+    Exit.NOT_FOUND: "object not found (a similar name is suggested)",
+    Exit.CONFLICT: "conflict: the object was changed concurrently or already exists",
+    Exit.NOT_SAFE: "no quorum, or not safe without `--override`",
+    Exit.UNREACHABLE: "the daemon is unreachable",
+    Exit.DIFFERS: "changes are pending (`--dry-run`, `simulate`, `config diff`)",
+    Exit.USAGE: "invalid command line or configuration file",
+    Exit.TIMEOUT: "timed out while waiting (cluster operations continue)",
+    Exit.INTERRUPTED: "interrupted by the user (cluster operations continue)",
+}
 
 
 def format_error(error: Fault) -> str:

@@ -9,8 +9,8 @@ import click
 
 from clusterd.cli.catalog import ALL_COMMANDS
 from clusterd.cli.click_types import EXAMPLES, SUMMARY_LIMIT, subcommands
+from clusterd.cli.errors import EXIT_MEANINGS
 from clusterd.cli.main import clusterctl
-from clusterd.errors import EXIT_MEANINGS
 
 Pages = dict[str, str]
 """Page text by file name, such as `clusterctl-move.1`."""

@@ -2,6 +2,7 @@
 
 import functools
 import os
+import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TypeAlias, TypeVar
@@ -13,8 +14,9 @@ from clusterd.api.client import ApiError
 from clusterd.api.protocol import SOCKET_PATH, Json
 from clusterd.cli import current_context
 from clusterd.cli.click_types import OptionalValueOption
-from clusterd.cli.durations import parse_duration
-from clusterd.cli.session import Session, use_color
+from clusterd.cli.durations import parse_duration, parse_future
+from clusterd.cli.errors import CommandLineError
+from clusterd.cli.session import Session, now_wall, use_color
 
 T = TypeVar("T")
 Function: TypeAlias = Callable[..., T]
@@ -240,3 +242,19 @@ def completion_session(ctx: click.Context) -> Session:
 
 def _strings(value: object) -> list[str]:
     return [e for e in value if isinstance(e, str)] if isinstance(value, list) else []
+
+
+def expiry_time(duration: float | None, until: str | None) -> float | None:
+    """Return the Unix timestamp given by `--for` or `--until`, or None."""
+    if duration is not None and until is not None:
+        raise CommandLineError("--for and --until are mutually exclusive")
+    if duration is not None:
+        if not duration:
+            raise CommandLineError("--for must be greater than 0")
+        return now_wall() + duration
+    if until is None:
+        return None
+    try:
+        return parse_future(until, now_wall(), time.localtime)
+    except ValueError as error:
+        raise CommandLineError(f"--until: {error}") from None

@@ -4,17 +4,17 @@ from dataclasses import replace
 from typing import cast
 
 from clusterd.api.protocol import Json
-from clusterd.cli.render.config import format_diagnostics
-from clusterd.cli.scenario import LiveScenario, Scenario, live_scenario
-from clusterd.cli.session import Session
-from clusterd.cli.simulation import run_simulation, simulation_document
-from clusterd.errors import CommandLineError
-from clusterd.model.configuration import Configuration
-from clusterd.preview_documents import (
+from clusterd.cli.errors import CommandLineError
+from clusterd.cli.preview_documents import (
     BreakDocument,
     ComparisonDocument,
     OutlookDocument,
 )
+from clusterd.cli.render.config import format_diagnostics
+from clusterd.cli.scenario import LiveScenario, Scenario, live_scenario
+from clusterd.cli.session import Session
+from clusterd.cli.simulation import run_simulation, simulation_document
+from clusterd.model.configuration import Configuration
 from clusterd.state.replicated import Replicated
 from clusterd.wire.codec import from_data
 

@@ -12,8 +12,8 @@ from clusterd.api.protocol import Exit
 from clusterd.cli.catalog import ALL_COMMANDS
 from clusterd.cli.click_types import subcommands
 from clusterd.cli.command_hints import EQUIVALENTS
+from clusterd.cli.errors import EXIT_MEANINGS
 from clusterd.cli.main import clusterctl
-from clusterd.errors import EXIT_MEANINGS
 
 WIDTH = 88
 

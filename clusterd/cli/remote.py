@@ -3,7 +3,7 @@
 from clusterd.api.access_file import AccessFileError, parse_access_file
 from clusterd.api.remote_client import RemoteClient
 from clusterd.cli import contexts
-from clusterd.errors import CommandLineError
+from clusterd.cli.errors import CommandLineError
 
 
 def connect_context(name: str, grace: float) -> RemoteClient:

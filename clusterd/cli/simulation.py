@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple, NotRequired, TypedDict
 
+from clusterd.cli.preview_documents import BreakDocument
 from clusterd.cli.replay import ReplayDocument
 from clusterd.cli.scenario import Scenario, ScenarioResult
 from clusterd.cli.simulation_events import format_event
@@ -35,7 +36,6 @@ from clusterd.policy.world.action import Action
 from clusterd.policy.world.node import Node
 from clusterd.policy.world.resource import Resource
 from clusterd.policy.world.world import World
-from clusterd.preview_documents import BreakDocument
 
 
 class NodeStateDocument(TypedDict):

@@ -6,7 +6,7 @@ from typing import TypedDict, TypeVar, assert_never
 
 import click
 
-from clusterd.errors import CommandLineError
+from clusterd.cli.errors import CommandLineError
 from clusterd.model.result import ExitCode
 from clusterd.policy.events import (
     ClearHistoryEvent,

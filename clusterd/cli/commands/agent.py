@@ -14,6 +14,7 @@ from clusterd.cli.agent_templates import agent_template
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.agent_checks import lint, validate
 from clusterd.cli.commands.agent_run import run, trace
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.layout import BLANK_LINE, Cell, Lines, line, table
 from clusterd.cli.local_agents import (
     read_all_metadata,
@@ -23,7 +24,6 @@ from clusterd.cli.local_agents import (
 )
 from clusterd.cli.options import FORMATS, complete_agents
 from clusterd.cli.session import Session
-from clusterd.errors import CommandLineError
 from clusterd.host.agent_metadata import list_all_agents
 from clusterd.model.agent import AgentMetadata, AgentName
 

@@ -10,9 +10,9 @@ from clusterd.agents.ocf import CHECK_LEVEL
 from clusterd.agents.validation import validate_parameters
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
-from clusterd.assignments import parse_assignments
 from clusterd.cli.agent_lint import lint_agent
 from clusterd.cli.agent_options import local_options, parameter_options
+from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Command
 from clusterd.cli.layout import BLANK_LINE, Line, Lines, Span, Style, line
 from clusterd.cli.local_agents import (

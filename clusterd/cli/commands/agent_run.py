@@ -11,9 +11,9 @@ from clusterd.agents.fence import TARGET
 from clusterd.agents.ocf import CHECK_LEVEL
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit
-from clusterd.assignments import parse_assignments
 from clusterd.cli.agent_options import local_options, parameter_options, timeout_option
 from clusterd.cli.agent_tracing import trace_agent
+from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Command
 from clusterd.cli.layout import BLANK_LINE, Line, Lines, Span, Style, line
 from clusterd.cli.local_agents import (

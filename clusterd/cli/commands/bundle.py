@@ -5,7 +5,7 @@ from typing import Unpack
 
 import click
 
-from clusterd.assignments import parse_assignments
+from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.resource import show
 from clusterd.cli.config_changes import (
@@ -14,6 +14,7 @@ from clusterd.cli.config_changes import (
     edit_config,
 )
 from clusterd.cli.config_listing import list_section
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import FORMATS, complete_resources, session_options
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Edit, Put, field_edits, table
@@ -21,7 +22,6 @@ from clusterd.config.editing.edits import plain_of
 from clusterd.config.editing.objects import exists_unchanged, path_of, remove_object
 from clusterd.config.emitter import Block, Flow, Items, Tree, quoted
 from clusterd.config.schema import SHAPES
-from clusterd.errors import CommandLineError
 
 _FIELDS = click.argument("fields", nargs=-1, metavar="[FIELD=VALUE]...")
 

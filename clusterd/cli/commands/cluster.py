@@ -11,9 +11,9 @@ from clusterd.api.protocol import Exit, Json
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.cluster_health import health, info
 from clusterd.cli.durations import format_clock, format_span
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import Duration, session_options
 from clusterd.cli.session import Session, now_wall
-from clusterd.errors import CommandLineError
 
 MEMBERSHIP_TIMEOUT = 30.0
 """Seconds to generate keys, fetch certificates and catch up with the log."""

@@ -6,9 +6,9 @@ import click
 
 from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Group
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import session_options
 from clusterd.cli.session import Session
-from clusterd.errors import CommandLineError
 
 ROTATE_TIMEOUT = 20.0
 

@@ -11,12 +11,12 @@ from clusterd.cli.config_changes import (
     config_edit_options,
     edit_config,
 )
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import complete_nodes, session_options
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Drop, Put
 from clusterd.config.editing.document import Path
 from clusterd.config.emitter import quoted
-from clusterd.errors import CommandLineError
 from clusterd.state.documents import StatusDocument
 
 DESTROY_TIMEOUT = 20.0

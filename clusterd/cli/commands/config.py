@@ -21,15 +21,15 @@ from clusterd.cli.config_files import (
     read_config_file,
     read_file,
 )
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import FORMATS, session_options
+from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.render.config import (
     format_diagnostics,
     render_comparison,
     render_versions,
 )
 from clusterd.cli.session import Session
-from clusterd.errors import CommandLineError
-from clusterd.preview_documents import ComparisonDocument
 
 
 @click.group(cls=Group)

@@ -17,10 +17,10 @@ from clusterd.cli.config_changes import (
 )
 from clusterd.cli.config_rebase import fetch_config
 from clusterd.cli.drafts import Draft, active_draft, load_draft
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import FORMATS, session_options
+from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.session import Session
-from clusterd.errors import CommandLineError
-from clusterd.preview_documents import ComparisonDocument
 
 
 class DraftDocument(TypedDict):

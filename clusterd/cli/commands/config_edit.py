@@ -20,10 +20,9 @@ from clusterd.cli.config_changes import (
 from clusterd.cli.config_files import FileOptions, file_options, read_config_file
 from clusterd.cli.config_rebase import fetch_config
 from clusterd.cli.drafts import active_draft, load_draft, state_directory, write_private
-from clusterd.cli.errors import format_error
+from clusterd.cli.errors import CommandLineError, format_error
 from clusterd.cli.options import session_options
 from clusterd.cli.session import Session
-from clusterd.errors import CommandLineError
 
 _INITIAL_TEXT = """\
 # Every field is in docs/reference/configuration.md

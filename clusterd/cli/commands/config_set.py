@@ -16,12 +16,12 @@ from clusterd.cli.config_changes import (
 )
 from clusterd.cli.config_export import canonical_text, export_commands
 from clusterd.cli.config_listing import node_to_json, working_text
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import session_options
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Drop, Edit, Put, value_of
 from clusterd.config.editing.document import Path, YamlDocument
 from clusterd.config.editing.objects import UnknownObjectError
-from clusterd.errors import CommandLineError
 
 
 def _path(text: str) -> Path:

@@ -10,7 +10,7 @@ from click.shell_completion import CompletionItem
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Json
 from clusterd.api.responses import ConfigVersionDocument
-from clusterd.assignments import parse_assignments
+from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Group
 from clusterd.cli.config_changes import (
     ConfigEditOptions,
@@ -21,6 +21,7 @@ from clusterd.cli.config_changes import (
 )
 from clusterd.cli.config_listing import working_text
 from clusterd.cli.config_rebase import fetch_config
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import (
     DOCUMENT_FORMATS,
     FORMATS,
@@ -39,7 +40,6 @@ from clusterd.config.editing.document import EditError, YamlDocument
 from clusterd.config.editing.edits import plain_of
 from clusterd.config.emitter import Block, Items, Tree
 from clusterd.config.schema import SHAPES
-from clusterd.errors import CommandLineError
 
 
 class ConstraintDocument(TypedDict):

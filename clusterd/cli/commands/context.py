@@ -12,10 +12,10 @@ from clusterd.api.protocol import Exit
 from clusterd.cli import contexts
 from clusterd.cli.click_types import Group
 from clusterd.cli.current_context import current_name
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.layout import line
 from clusterd.cli.options import FORMATS, session_options
 from clusterd.cli.session import Session
-from clusterd.errors import CommandLineError
 
 
 class ContextDocument(TypedDict):

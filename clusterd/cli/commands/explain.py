@@ -11,6 +11,7 @@ from clusterd.api.client import ApiError
 from clusterd.api.errors import unknown_node, unknown_resource
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.click_types import Command
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.explanation import (
     ExplanationDocument,
     PlacementReport,
@@ -25,7 +26,6 @@ from clusterd.cli.scenario import LiveScenario, Scenario, cib_scenario, live_sce
 from clusterd.cli.session import Session, now_wall
 from clusterd.cli.simulation_events import parse_timestamp
 from clusterd.config.cib.errors import CibError
-from clusterd.errors import CommandLineError
 from clusterd.policy.events import UnknownObjectError
 
 

@@ -6,6 +6,7 @@ import click
 
 from clusterd.api.protocol import Exit, Json
 from clusterd.cli.click_types import Group
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.layout import line
 from clusterd.cli.options import (
     DOCUMENT_FORMATS,
@@ -20,7 +21,6 @@ from clusterd.cli.render.fencing import (
     render_fencing_test,
 )
 from clusterd.cli.session import Session
-from clusterd.errors import CommandLineError
 from clusterd.state.fencing_documents import (
     FenceDeviceDocument,
     FencingDocument,

@@ -14,6 +14,7 @@ from clusterd.cli.config_changes import (
     edit_config,
 )
 from clusterd.cli.config_listing import working_text
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import (
     FORMATS,
     complete_nodes,
@@ -25,7 +26,6 @@ from clusterd.config.editing.assignments import Add, Drop, Edit
 from clusterd.config.editing.document import YamlDocument
 from clusterd.config.editing.objects import UnknownObjectError
 from clusterd.config.emitter import Block, Items, quoted
-from clusterd.errors import CommandLineError
 
 _SECTION = "fencing-levels"
 _LEVEL = click.IntRange(1, 9)

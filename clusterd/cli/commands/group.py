@@ -5,7 +5,7 @@ from typing import Unpack
 
 import click
 
-from clusterd.assignments import parse_assignments
+from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.resource import show
 from clusterd.cli.config_changes import (

@@ -6,7 +6,7 @@ from clusterd.api.client import ApiError
 from clusterd.api.error_codes import ERROR_CODES
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.click_types import Command, equivalent_command
-from clusterd.errors import EXIT_MEANINGS
+from clusterd.cli.errors import EXIT_MEANINGS
 
 
 @click.command("help", cls=Command)

@@ -10,6 +10,7 @@ from clusterd.api.protocol import TIMEOUT, Exit, Fault, Json
 from clusterd.cli.click_types import Command, DefaultGroup
 from clusterd.cli.commands.status import all_names, filter_status
 from clusterd.cli.durations import parse_past
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import (
     FORMATS,
     complete_names,
@@ -19,7 +20,6 @@ from clusterd.cli.options import (
 )
 from clusterd.cli.render.history import render_entry, render_incident, render_incidents
 from clusterd.cli.session import Session, now_wall
-from clusterd.errors import CommandLineError
 from clusterd.state.documents import (
     HistoryDocument,
     IncidentDocument,

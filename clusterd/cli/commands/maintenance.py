@@ -12,11 +12,11 @@ from clusterd.cli.options import (
     complete_nodes,
     complete_resources,
     expiry_options,
+    expiry_time,
     message_option,
     session_options,
 )
 from clusterd.cli.session import Session
-from clusterd.options import expiry_time
 
 
 @click.command(cls=Command)

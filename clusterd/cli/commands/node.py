@@ -12,6 +12,7 @@ from clusterd.cli.commands.node_attr import attr
 from clusterd.cli.commands.node_link import link
 from clusterd.cli.commands.standby import online, standby
 from clusterd.cli.commands.status import filter_status
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.layout import BLANK_LINE, Lines, line
 from clusterd.cli.options import (
     FORMATS,
@@ -23,7 +24,6 @@ from clusterd.cli.options import (
 from clusterd.cli.render.history import render_history
 from clusterd.cli.render.inventory import leaf_resources, render_nodes, render_resources
 from clusterd.cli.session import Session
-from clusterd.errors import CommandLineError
 from clusterd.state.documents import HistoryDocument, NodeDocument, StatusDocument
 
 

@@ -4,7 +4,7 @@ from typing import Unpack, cast
 
 import click
 
-from clusterd.assignments import parse_assignments
+from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Command
 from clusterd.cli.config_changes import (
     ConfigEditOptions,

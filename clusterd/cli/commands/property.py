@@ -9,7 +9,7 @@ from click.shell_completion import CompletionItem
 from clusterd.api.client import ApiError
 from clusterd.api.close_match import closest_match
 from clusterd.api.protocol import Exit, Fault
-from clusterd.assignments import parse_assignments
+from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Group
 from clusterd.cli.config_changes import (
     ConfigEditOptions,

@@ -14,11 +14,11 @@ from clusterd import __version__
 from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Json
 from clusterd.cli.click_types import Command
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import session_options
 from clusterd.cli.pseudonyms import Pseudonyms
 from clusterd.cli.report_masking import ReportMasker
 from clusterd.cli.session import Session
-from clusterd.errors import CommandLineError
 from clusterd.host.machine_facts import machine_facts
 from clusterd.state.documents import StatusDocument
 

@@ -8,11 +8,11 @@ import click
 from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Group
 from clusterd.cli.commands.status import filter_status
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.layout import BLANK_LINE
 from clusterd.cli.options import FORMATS, complete_resources, session_options
 from clusterd.cli.render.inventory import leaf_resources, render_resources, render_usage
 from clusterd.cli.session import Session
-from clusterd.errors import CommandLineError
 from clusterd.state.documents import ResourceDocument, StatusDocument, UsageDocument
 
 

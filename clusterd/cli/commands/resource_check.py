@@ -8,11 +8,11 @@ from clusterd.api.client import ApiError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.cli.click_types import Command
 from clusterd.cli.commands.agent_run import run
+from clusterd.cli.commands.status import find_top_level
 from clusterd.cli.config_changes import translate_edit_errors
 from clusterd.cli.config_rebase import fetch_config
 from clusterd.cli.options import complete_resources, session_options
 from clusterd.cli.session import Session
-from clusterd.commands.status import find_top_level
 from clusterd.config.editing.objects import UnknownObjectError
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import load

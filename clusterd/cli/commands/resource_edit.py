@@ -5,13 +5,14 @@ from typing import Unpack
 
 import click
 
-from clusterd.assignments import parse_assignments
+from clusterd.cli.assignments import parse_assignments
 from clusterd.cli.click_types import Command
 from clusterd.cli.config_changes import (
     ConfigEditOptions,
     config_edit_options,
     edit_config,
 )
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import complete_agents, complete_resources, session_options
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import (
@@ -35,7 +36,6 @@ from clusterd.config.editing.objects import (
 )
 from clusterd.config.emitter import Block, Items, Tree, quoted
 from clusterd.config.schema import SHAPES
-from clusterd.errors import CommandLineError
 
 _PARAMS = click.argument("params", nargs=-1, metavar="[NAME=VALUE]...")
 _OPERATIONS = click.option(
@@ -321,7 +321,8 @@ def trace(
     code = edit_config(session, edit, options)
     if state == "on" and not options["dry_run"]:
         session.inform(
-            f"Traces are written to {_TRACE_DIRECTORY} on the node that runs the resource."
+            f"Traces are written to {_TRACE_DIRECTORY} on the node that runs the"
+            " resource."
         )
     return code
 

@@ -13,13 +13,13 @@ from clusterd.cli.config_changes import (
     config_edit_options,
     edit_config,
 )
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import complete_resources, session_options
+from clusterd.cli.preview_documents import ComparisonDocument
 from clusterd.cli.session import Session
 from clusterd.config.editing.assignments import Drop, Edit, Put
 from clusterd.config.editing.document import YamlDocument
 from clusterd.config.editing.objects import match_resources, path_of, related_resources
-from clusterd.errors import CommandLineError
-from clusterd.preview_documents import ComparisonDocument
 
 
 def _meta_command(

@@ -12,6 +12,7 @@ from clusterd.api.protocol import Exit, Fault, Json
 from clusterd.api.responses import ChangeAnswer
 from clusterd.cli.changes import ChangeOptions, change_mode, run_change
 from clusterd.cli.click_types import Command
+from clusterd.cli.commands.status import find_top_level
 from clusterd.cli.options import (
     Duration,
     change_options,
@@ -22,7 +23,6 @@ from clusterd.cli.options import (
 )
 from clusterd.cli.session import Session
 from clusterd.cli.waiting import report_interrupt, wait_settled
-from clusterd.commands.status import find_top_level
 from clusterd.state.documents import ResourceDocument, StatusDocument
 
 

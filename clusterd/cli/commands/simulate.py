@@ -14,6 +14,7 @@ import click
 from clusterd.api.protocol import Exit
 from clusterd.cli.click_types import Command
 from clusterd.cli.config_files import FileOptions, read_config_file
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.layout import line
 from clusterd.cli.options import session_options
 from clusterd.cli.preview import with_config_text
@@ -43,7 +44,6 @@ from clusterd.cli.simulation_events import (
     parse_timestamp,
 )
 from clusterd.config.cib.errors import CibError
-from clusterd.errors import CommandLineError
 from clusterd.policy.events import Event, OperationEvent, UnknownObjectError
 from clusterd.policy.output.comparison import document
 from clusterd.policy.output.dot import dot_lines

@@ -9,16 +9,16 @@ from clusterd.api.protocol import Json
 from clusterd.cli.changes import ChangeMode, ChangeOptions, change_mode, run_change
 from clusterd.cli.click_types import Command
 from clusterd.cli.commands.status import filter_status
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import (
     change_options,
     complete_nodes,
     expiry_options,
+    expiry_time,
     message_option,
     session_options,
 )
 from clusterd.cli.session import Session
-from clusterd.errors import CommandLineError
-from clusterd.options import expiry_time
 from clusterd.state.documents import StatusDocument
 
 

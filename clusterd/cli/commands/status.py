@@ -2,7 +2,7 @@
 
 import fnmatch
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import cast
 
@@ -195,3 +195,14 @@ def _unknown_name_error(name: str, document: StatusDocument) -> Fault:
         hint="to list all names: clusterctl status -o name",
         exit=Exit.NOT_FOUND,
     )
+
+
+def find_top_level(status: StatusDocument, name: str) -> ResourceDocument | None:
+    """Return the top-level resource that is, or contains, resource `name`."""
+    return next((e for e in status["resources"] if name in _contained_names(e)), None)
+
+
+def _contained_names(document: ResourceDocument) -> Iterator[str]:
+    yield document["name"]
+    for each in document["members"]:
+        yield from (name.partition(":")[0] for name in _contained_names(each))

@@ -6,10 +6,10 @@ from clusterd.api.protocol import Exit, Json
 from clusterd.api.responses import Reached
 from clusterd.cli.click_types import Command
 from clusterd.cli.durations import format_seconds
+from clusterd.cli.errors import CommandLineError
 from clusterd.cli.options import Duration, complete_names, session_options
 from clusterd.cli.session import Session
 from clusterd.cli.waiting import WAIT_TIMEOUT, report_interrupt, wait_goal
-from clusterd.errors import CommandLineError
 
 
 class ReachedDocument(Reached):

@@ -16,8 +16,8 @@ from clusterd.cli.layout import (
     table,
     wrap_line,
 )
+from clusterd.cli.preview_documents import ComparisonDocument, OutlookDocument
 from clusterd.cli.render.interruptions import render_interruptions
-from clusterd.preview_documents import ComparisonDocument, OutlookDocument
 
 _STYLES = {"added": Style.GOOD, "removed": Style.BAD, "changed": Style.WARN}
 

@@ -2,7 +2,7 @@
 
 from clusterd.cli.durations import format_seconds
 from clusterd.cli.layout import Lines, Span, Style, line
-from clusterd.preview_documents import BreakDocument, OutlookDocument
+from clusterd.cli.preview_documents import BreakDocument, OutlookDocument
 
 
 def render_interruptions(document: OutlookDocument | None) -> Lines:

@@ -15,13 +15,13 @@ from clusterd.cli.layout import (
     table,
     wrap_line,
 )
+from clusterd.cli.preview_documents import BreakDocument
 from clusterd.cli.simulation import (
     NodeStateDocument,
     PlaceDocument,
     SimulationDocument,
 )
 from clusterd.cli.simulation_steps import StepDocument
-from clusterd.preview_documents import BreakDocument
 
 
 def render_simulation(document: SimulationDocument, width: int | None) -> Lines:

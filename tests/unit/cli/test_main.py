@@ -12,8 +12,8 @@ from clusterd.api.protocol import Exit
 from clusterd.cli.catalog import ALL_COMMANDS
 from clusterd.cli.click_types import Command, OptionalValueOption, subcommands
 from clusterd.cli.command_hints import EQUIVALENTS
+from clusterd.cli.errors import EXIT_MEANINGS
 from clusterd.cli.main import clusterctl
-from clusterd.errors import EXIT_MEANINGS
 from clusterd.state.reply import Refusal
 from tests.fakes.console import console
 

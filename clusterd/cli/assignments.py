@@ -1,9 +1,9 @@
-"""TODO."""
+"""Parse `NAME=VALUE` command-line arguments."""
 
 from collections.abc import Sequence
 from pathlib import Path
 
-from clusterd.errors import CommandLineError
+from clusterd.cli.errors import CommandLineError
 
 _VALUE_MAX = 64 << 10
 """Maximum bytes per value; Linux limits one environment entry to 128 KiB."""

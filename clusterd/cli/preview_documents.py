@@ -1,4 +1,4 @@
-"""TODO."""
+"""The JSON documents that preview a change: differences, steps, interruptions."""
 
 from typing import NotRequired, TypedDict
 

@@ -37,7 +37,7 @@ def _reserve(name: str) -> bool:
     if not _try_bind(lock, f"\0clusterd-test-{name}"):
         lock.close()
         return False
-    atexit.register(lock.close)
+    atexit.config_history(lock.close)
     return True
 
 

@@ -5,9 +5,9 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from clusterd.config.loader import Loaded
+from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.effects import CallAgent
 from clusterd.fencing.traits import AgentTraits
-from clusterd.fencing.verdict import Answer
 from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.cluster import ClusterState
 from clusterd.model.names import NodeName, ResourceName

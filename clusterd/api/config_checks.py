@@ -11,9 +11,9 @@ from dataclasses import replace
 from clusterd.config.diagnostic import Code, Diagnostic, Severity, Span
 from clusterd.config.live_bundles import unsupported_reason
 from clusterd.config.loader import Loaded
+from clusterd.fencing.configuration import read_fencing_config
 from clusterd.fencing.traits import AgentTraits
-from clusterd.fencing.views import refusals
-from clusterd.fencing.wanted import fencing_of
+from clusterd.fencing.views import configuration_errors
 from clusterd.host.agent_addresses import configured_address
 from clusterd.model.agent import AgentName
 from clusterd.model.configuration import Configuration
@@ -58,10 +58,10 @@ def _fencing_errors(
 ) -> Iterator[str]:
     if not any(each.agent.is_fence for each in configuration.primitives()):
         return
-    setup = fencing_of(configuration, traits, nodes=nodes)
-    yield from setup.faults
+    setup = read_fencing_config(configuration, traits, nodes=nodes)
+    yield from setup.errors
     properties = configuration.properties
-    yield from refusals(
+    yield from configuration_errors(
         setup.configure,
         properties.default_fence_action,
     )

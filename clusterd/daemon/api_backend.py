@@ -22,9 +22,9 @@ from clusterd.daemon.lifecycle import Lifecycle
 from clusterd.daemon.machine_facts import collect_facts
 from clusterd.daemon.metrics import Metrics
 from clusterd.daemon.usage import collect_usage
+from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.effects import CallAgent
 from clusterd.fencing.traits import AgentTraits
-from clusterd.fencing.verdict import Answer
 from clusterd.host.clock import boot_time, wall_time
 from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.cluster import ClusterState
@@ -100,7 +100,9 @@ class DaemonBackend:
             is_releasing=facts.is_releasing,
             unreleased=() if facts.lease_valid else engine.unreleased(),
             enforcement=_enforcement(facts, own),
-            transition="" if facts.settled or not facts.in_charge else "recovering",
+            transition=""
+            if facts.settled or not facts.is_coordinator
+            else "recovering",
             version=__version__,
             timing=timing.name,
             reachable_within=timing.loss,

@@ -14,19 +14,19 @@ from clusterd.host.runner_client import RunnerClient
 from clusterd.model.note import Note
 from clusterd.net.peer_network import PeerNetwork
 from clusterd.node.effects import (
-    Answer,
     CallFenceAgent,
     Connect,
     DescribeFenceAgents,
     Effect,
     HoldLease,
     KillFenceAgent,
+    LogNote,
     Persist,
     RequestPlan,
+    Respond,
     SendLink,
     SendRaft,
     Stop,
-    Tell,
 )
 from clusterd.node.inputs import Input, PlanFailed, Planned
 
@@ -51,7 +51,7 @@ class Adapters:
     planner: PlannerClient
     fencing: FenceCalls
     log: Callable[[Note], None]
-    answer: Callable[[Answer], None]
+    answer: Callable[[Respond], None]
     stop: Callable[[Stop], None]
 
 
@@ -86,9 +86,9 @@ class EffectDispatcher:
             case Connect(peers=peers):
                 adapters.network.set_peers(peers)
                 adapters.member_addresses.update(peers)
-            case Answer():
+            case Respond():
                 adapters.answer(effect)
-            case Tell(note=note):
+            case LogNote(note=note):
                 adapters.log(note)
             case Stop():
                 adapters.stop(effect)
@@ -113,6 +113,10 @@ class EffectDispatcher:
         except PlannerError as error:
             # The same plan would fail at once again; give the world a second.
             await asyncio.sleep(1.0)
-            self._feed(PlanFailed(ticket=request.ticket, fault=str(error)))
+            self._feed(
+                PlanFailed(correlation_id=request.correlation_id, error=str(error))
+            )
         else:
-            self._feed(Planned(ticket=request.ticket, transition=transition))
+            self._feed(
+                Planned(correlation_id=request.correlation_id, transition=transition)
+            )

@@ -38,21 +38,21 @@ from clusterd.model.note import Level, Note
 from clusterd.model.status import Operation
 from clusterd.net.certificate_files import load_credentials
 from clusterd.net.peer_network import PeerNetwork
-from clusterd.node.effects import Answer, Stop
+from clusterd.node.effects import Respond, Stop
 from clusterd.node.inputs import (
-    Asked,
-    AskedAlone,
-    AskedLead,
-    AskedRelease,
+    Batch,
+    ClientRequest,
     GuardAttached,
     GuardReleased,
     GuardStalled,
     Input,
+    LeadershipRequested,
     LinkReceived,
     Persisted,
     PersistFailed,
     RaftReceived,
-    Several,
+    RecoveryRequested,
+    ReleaseRequested,
 )
 from clusterd.node.machine import NodeMachine
 from clusterd.node.settings import NodeSettings
@@ -208,14 +208,16 @@ class Engine:
     async def propose(self, command: Command, request: str = "") -> Reply:
         """Commit `command`; return what applying it here answered."""
         return await self._submit(
-            lambda correlation_id: Asked(
-                ticket=correlation_id, command=command, request=request
+            lambda correlation_id: ClientRequest(
+                correlation_id=correlation_id, command=command, request=request
             )
         )
 
     async def force_single_member(self, author: str) -> Reply:
         """Go on without all other members: `author` says that they are gone."""
-        reply = await self._submit(lambda t: AskedAlone(ticket=t, author=author))
+        reply = await self._submit(
+            lambda t: RecoveryRequested(correlation_id=t, author=author)
+        )
         if isinstance(reply, Accepted):
             # It is on disk once something behind it is committed.
             await self.runtime.changed(reply.index)
@@ -289,7 +291,7 @@ class Engine:
 
     def request_leadership(self) -> None:
         """Ask whoever leads to hand over to this node."""
-        self.runtime.feed(AskedLead())
+        self.runtime.feed(LeadershipRequested())
 
     def kill_agent(self, operation: str) -> None:
         """Kill the agent that carries out this operation; it counts as failed."""
@@ -297,7 +299,7 @@ class Engine:
 
     def release_exclusive(self) -> None:
         """Release everything exclusive: this node is about to leave."""
-        self.runtime.feed(AskedRelease())
+        self.runtime.feed(ReleaseRequested())
 
     def stop_helpers(self) -> None:
         """Let runner and guard end: this machine is no member any more."""
@@ -307,14 +309,14 @@ class Engine:
     def _feed(self, event: Input) -> None:
         self.runtime.feed(event)
 
-    def _resolve_reply(self, effect: Answer) -> None:
-        waiting = self._waiting.get(effect.ticket)
+    def _resolve_reply(self, effect: Respond) -> None:
+        waiting = self._waiting.get(effect.correlation_id)
         if waiting is not None and not waiting.done():
             waiting.set_result(effect.reply)
 
     def _on_raft(self, sender: NodeName, messages: tuple[Message, ...]) -> None:
         inputs = tuple(RaftReceived(sender=sender, message=each) for each in messages)
-        self.runtime.feed(inputs[0] if len(inputs) == 1 else Several(inputs))
+        self.runtime.feed(inputs[0] if len(inputs) == 1 else Batch(inputs))
 
     def _on_link(self, sender: NodeName, message: LinkMessage) -> None:
         self.runtime.feed(LinkReceived(sender=sender, message=message))
@@ -322,7 +324,11 @@ class Engine:
     def _standing(self, name: NodeName, raft_id: int) -> Standing:
         state = self.state()
         return standing_of(
-            name, raft_id, state.members, state.next_raft_id, self.machine.electorate
+            name,
+            raft_id,
+            state.members,
+            state.next_raft_id,
+            self.machine.raft_member_ids,
         )
 
     def _on_removed(self, reporter: NodeName) -> None:
@@ -352,7 +358,7 @@ class Engine:
 
     def _on_saved(self, correlation_id: int) -> None:
         if correlation_id:
-            self.runtime.feed(Persisted(ticket=correlation_id))
+            self.runtime.feed(Persisted(correlation_id=correlation_id))
 
     def _on_disk_error(self, reason: str) -> None:
         self.runtime.feed(PersistFailed(reason=reason))

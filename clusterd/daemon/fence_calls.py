@@ -13,9 +13,9 @@ from clusterd.agents import fence
 from clusterd.daemon.agent_calls import AgentCalls
 from clusterd.executor.effects import RunAgent
 from clusterd.executor.inputs import AgentExited
-from clusterd.fencing.instruction import InstructionError, encode
+from clusterd.fencing.agent_input import InstructionError, encode
+from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.traits import AgentTraits, traits_of
-from clusterd.fencing.verdict import Answer
 from clusterd.model.agent import AgentMetadata, AgentName, Standard
 from clusterd.model.names import InstanceName, NodeName
 from clusterd.net.errors import PeerUnreachableError

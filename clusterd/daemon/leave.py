@@ -99,7 +99,7 @@ async def _wait_until_removed(engine: Engine) -> None:
     """
     while True:
         facts = engine.machine.facts(boot_time())
-        if not facts.is_elector or facts.leader is None:
+        if not facts.is_raft_member or facts.leader is None:
             return
         await asyncio.sleep(POLL_INTERVAL)
 

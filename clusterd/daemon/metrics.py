@@ -124,7 +124,7 @@ def _resources(status: StatusDocument) -> Iterable[Metric]:
 
 def _node_metrics(engine: Engine) -> Iterable[Metric]:
     facts = engine.machine.facts(boot_time())
-    yield _gauge("coordinator", "1 on the coordinator.", facts.in_charge)
+    yield _gauge("coordinator", "1 on the coordinator.", facts.is_coordinator)
     yield _gauge("lease_valid", "1 while this node's lease holds.", facts.lease_valid)
     state = engine.state()
     yield _gauge("raft_term", "Term of the coordinator.", state.term)

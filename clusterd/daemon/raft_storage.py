@@ -90,7 +90,7 @@ class RaftStorage:
     def save(self, persist: Persist) -> None:
         """Queue this for one durable transaction; never blocks."""
         self._writer.save(
-            persist.ticket,
+            persist.correlation_id,
             _save(
                 hard_state=persist.hard_state,
                 snapshot=persist.snapshot,

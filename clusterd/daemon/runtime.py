@@ -12,7 +12,7 @@ from collections.abc import Callable
 from clusterd.host.clock import boot_time, wall_time
 from clusterd.model.note import Level, Note
 from clusterd.node.effects import Effect
-from clusterd.node.inputs import Input, Several, Tick
+from clusterd.node.inputs import Batch, Input, Tick
 from clusterd.node.machine import NodeMachine
 
 STALL = 0.5
@@ -86,7 +86,7 @@ class Runtime:
 
     def _flush_batch(self) -> None:
         batch, self._batch = self._batch, []
-        self.feed(batch[0] if len(batch) == 1 else Several(tuple(batch)))
+        self.feed(batch[0] if len(batch) == 1 else Batch(tuple(batch)))
 
     async def changed(self, since: int) -> None:
         """Return as soon as the applied index is greater than `since`."""

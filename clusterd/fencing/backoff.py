@@ -6,7 +6,7 @@ from clusterd.fencing.settings import Settings
 from clusterd.model.fencing import Fencing, FencingState
 from clusterd.model.names import NodeName
 
-_KEPT = 32
+_MAX_HISTORY = 32
 
 
 class Backoff:
@@ -15,27 +15,27 @@ class Backoff:
     def __init__(self) -> None:
         self._ends: dict[NodeName, list[tuple[float, bool]]] = {}
 
-    def recall(self, past: Iterable[Fencing], shift: float) -> None:
+    def load_history(self, past: Iterable[Fencing], shift: float) -> None:
         """Take in what the log tells; `shift`: from its clock to ours."""
         for each in past:
             if each.stops_resources and not each.is_pending:
-                self.note(each.target, each.ended_wall + shift, each.state)
+                self.record(each.target, each.ended_wall + shift, each.state)
 
-    def note(self, target: NodeName, ended: float, state: FencingState) -> None:
+    def record(self, target: NodeName, ended: float, state: FencingState) -> None:
         """Remember the end of a fencing; what was withdrawn was no attempt."""
         if state is FencingState.WITHDRAWN:
             return
         ends = self._ends.setdefault(target, [])
         ends.append((ended, state is FencingState.SUCCEEDED))
         ends.sort()
-        del ends[:-_KEPT]
+        del ends[:-_MAX_HISTORY]
 
-    def forgive_failures(self) -> None:
+    def clear_failures(self) -> None:
         """Forget failures: the devices were changed, they may succeed now."""
         for ends in self._ends.values():
             ends[:] = [each for each in ends if each[1]]
 
-    def pardon(self, target: NodeName) -> None:
+    def reset(self, target: NodeName) -> None:
         """Forget: an operator has looked after the node."""
         self._ends.pop(target, None)
 
@@ -44,7 +44,7 @@ class Backoff:
         recent = self._recent(target, now, settings)
         if not recent:
             return now
-        doublings = min(len(recent) - 1, _KEPT)
+        doublings = min(len(recent) - 1, _MAX_HISTORY)
         wait = min(settings.backoff_first * 2.0**doublings, settings.backoff_longest)
         return max(now, recent[-1] + wait)
 

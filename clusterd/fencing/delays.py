@@ -11,7 +11,7 @@ _MILLISECONDS = 1000
 
 
 def delay_of(
-    device: Device, action: FenceAction, target: NodeName, dice: RandomSource
+    device: Device, action: FenceAction, target: NodeName, rng: RandomSource
 ) -> float:
     """Return the seconds to wait; only off and reboot are ever delayed."""
     if action not in (FenceAction.OFF, FenceAction.REBOOT):
@@ -20,7 +20,7 @@ def delay_of(
     spread = device.delay.longest(target) - base
     if spread <= 0:
         return base
-    return base + dice(int(spread * _MILLISECONDS) + 1) / _MILLISECONDS
+    return base + rng(int(spread * _MILLISECONDS) + 1) / _MILLISECONDS
 
 
 def longest_delay(device: Device, action: FenceAction, target: NodeName) -> float:
@@ -30,7 +30,7 @@ def longest_delay(device: Device, action: FenceAction, target: NodeName) -> floa
     return device.delay.longest(target)
 
 
-def head_start(
+def priority_delay(
     target: NodeName, importance: Mapping[NodeName, int], seconds: float
 ) -> float:
     """Return the wait before one of two halves fences the other.

@@ -64,7 +64,7 @@ class Device:
     priority: int = 0
     timeouts: Mapping[FenceAction, float] = field(default_factory=dict)
     tries: Mapping[FenceAction, int] = field(default_factory=dict)
-    words: Mapping[FenceAction, str] = field(default_factory=dict)
+    action_overrides: Mapping[FenceAction, str] = field(default_factory=dict)
     unfences: bool = False
     """`on` gives a node back what `off` took (storage, ports): needed at join."""
     on_target: bool = False
@@ -74,13 +74,13 @@ class Device:
 
     def supports(self, action: FenceAction) -> bool:
         """Tell whether the agent knows the action, or the word put in its place."""
-        return self.words.get(action, action.value) in self.actions
+        return self.action_overrides.get(action, action.value) in self.actions
 
-    def performed(self, action: FenceAction) -> FenceAction:
+    def effective_action(self, action: FenceAction) -> FenceAction:
         """Return what is really done: agents without reboot switch off instead."""
         if action is not FenceAction.REBOOT:
             return action
-        if self.words.get(action) == "off" or not self.supports(action):
+        if self.action_overrides.get(action) == "off" or not self.supports(action):
             return FenceAction.OFF
         return action
 

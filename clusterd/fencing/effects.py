@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import TypeAlias
 
-from clusterd.fencing.instruction import Instruction
+from clusterd.fencing.agent_input import Instruction
 from clusterd.fencing.request import Entry
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.note import Note
@@ -45,10 +45,10 @@ class Finished:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Mention:
+class LogNote:
     """A fact for the journal."""
 
     note: Note
 
 
-Effect: TypeAlias = CallAgent | KillAgent | Finished | Mention
+Effect: TypeAlias = CallAgent | KillAgent | Finished | LogNote

@@ -4,11 +4,11 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import TypeAlias
 
+from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.device import Device
 from clusterd.fencing.request import Request
 from clusterd.fencing.settings import Settings
 from clusterd.fencing.topology import Topology
-from clusterd.fencing.verdict import Answer
 from clusterd.model.fencing import Fencing
 from clusterd.model.names import NodeName, ResourceName
 
@@ -35,7 +35,7 @@ class Peers:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Ask:
+class Submit:
     """Fence. Each request is answered once, by `Finished`."""
 
     request: Request
@@ -54,7 +54,7 @@ class Withdraw:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Answered:
+class AgentFinished:
     """The call `run` has ended."""
 
     run: str
@@ -83,5 +83,5 @@ class Wake:
 
 
 Input: TypeAlias = (
-    Configure | Peers | Ask | Withdraw | Answered | Confirm | Adopt | Wake
+    Configure | Peers | Submit | Withdraw | AgentFinished | Confirm | Adopt | Wake
 )

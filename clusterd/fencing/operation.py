@@ -3,9 +3,9 @@
 from dataclasses import dataclass, field
 from enum import Enum
 
-from clusterd.fencing.knowledge import Question
+from clusterd.fencing.execution import Execution, Steps
 from clusterd.fencing.request import Entry, Origin, Request
-from clusterd.fencing.walk import Steps, Walk
+from clusterd.fencing.target_cache import Query
 from clusterd.model.fencing import FenceAction, FencingState
 from clusterd.model.names import NodeName, ResourceName
 
@@ -15,10 +15,10 @@ class Phase(Enum):
 
     QUEUED = "queued"
     """Another fencing of the same node comes first."""
-    HELD = "held back"
-    ASKING = "asking devices"
-    WALKING = "under way"
-    TIDYING = "done, tidying up"
+    BACKING_OFF = "held back"
+    QUERYING = "asking devices"
+    EXECUTING = "under way"
+    POWERING_ON = "done, tidying up"
 
 
 @dataclass(slots=True)
@@ -32,9 +32,9 @@ class Operation:
     phase: Phase = Phase.QUEUED
     resume_at: float | None = None
     detail: str = ""
-    questions: set[Question] = field(default_factory=set)
+    queries: set[Query] = field(default_factory=set)
     statuses: set[ResourceName] = field(default_factory=set)
-    walk: Walk | None = None
+    execution: Execution | None = None
     steps: Steps | None = None
     calls: int = 0
 
@@ -53,10 +53,10 @@ class Operation:
         """Tell whether an operator asked for it too."""
         return any(each.origin is Origin.OPERATOR for each in self.requests)
 
-    def takes(self, request: Request) -> bool:
+    def can_merge(self, request: Request) -> bool:
         """Tell whether an equal request may join: nothing is decided yet."""
         return (
-            self.phase is not Phase.TIDYING
+            self.phase is not Phase.POWERING_ON
             and request.action is self.request.action
             and request.only == self.request.only
         )
@@ -76,3 +76,49 @@ class Operation:
             detail=self.detail,
             calls=self.calls,
         )
+
+
+class OperationQueues:
+    """Per target: the first is under way, the rest waits."""
+
+    def __init__(self) -> None:
+        self._queues: dict[NodeName, list[Operation]] = {}
+
+    def all(self) -> tuple[Operation, ...]:
+        """Return every fencing wanted or under way."""
+        return tuple(each for queue in self._queues.values() for each in queue)
+
+    def of(self, target: NodeName) -> tuple[Operation, ...]:
+        """Return those of one node, in order."""
+        return tuple(self._queues.get(target, ()))
+
+    def by_number(self, number: int | None) -> Operation | None:
+        """Return the fencing of that number; None: it is over."""
+        return next((each for each in self.all() if each.number == number), None)
+
+    def join(self, request: Request) -> Operation | None:
+        """Add a request to an equal one; None: there is none."""
+        for operation in self._queues.get(request.target, ()):
+            if operation.can_merge(request):
+                operation.requests.append(request)
+                return operation
+        return None
+
+    def add(self, operation: Operation) -> None:
+        """Let it wait for its turn."""
+        self._queues.setdefault(operation.target, []).append(operation)
+
+    def remove(self, operation: Operation) -> None:
+        """Forget one that has come to its end."""
+        queue = self._queues.get(operation.target, [])
+        if operation in queue:
+            queue.remove(operation)
+        if not queue:
+            self._queues.pop(operation.target, None)
+
+    def next_to_begin(self) -> Operation | None:
+        """Return a fencing whose turn has come."""
+        for queue in self._queues.values():
+            if queue[0].phase is Phase.QUEUED:
+                return queue[0]
+        return None

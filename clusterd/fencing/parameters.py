@@ -4,9 +4,9 @@ import re
 from collections.abc import Mapping
 from difflib import get_close_matches
 
+from clusterd.fencing.agent_input import agent_parameters
 from clusterd.fencing.device import Delay, Device, HostCheck
 from clusterd.fencing.hosts import HostMapError, parse_host_list, parse_host_map
-from clusterd.fencing.instruction import meant_for_agent
 from clusterd.fencing.traits import AgentTraits
 from clusterd.model.fencing import FenceAction
 from clusterd.model.names import ResourceName
@@ -23,7 +23,7 @@ _UNITS = {"ms": 0.001, "m": 60.0, "min": 60.0, "h": 3600.0}
 _NO_AGENT = AgentTraits()
 
 
-class DeviceFault(ValueError):
+class DeviceParameterError(ValueError):
     """A parameter of a fence device cannot be used; `hint` may be empty."""
 
     def __init__(self, device: str, parameter: str, message: str, hint: str) -> None:
@@ -52,7 +52,7 @@ def read_device(
     reader = _Reader(name, params)
     if agent == _WATCHDOG:
         hint = "start clusterd with --watchdog, and leave this device out"
-        raise DeviceFault(name, "agent", "a watchdog needs no device", hint)
+        raise DeviceParameterError(name, "agent", "a watchdog needs no device", hint)
     reader.refuse_unknown()
     hosts = parse_host_list(params.get("pcmk_host_list", ""))
     host_map = reader.host_map()
@@ -61,7 +61,7 @@ def read_device(
     return Device(
         name=name,
         agent=agent,
-        params=dict(meant_for_agent(params)),
+        params=dict(agent_parameters(params)),
         actions=actions,
         hosts=hosts,
         host_map=host_map,
@@ -72,7 +72,7 @@ def read_device(
         priority=priority,
         timeouts=reader.timeouts(),
         tries=reader.tries(),
-        words=reader.words(),
+        action_overrides=reader.action_overrides(),
         unfences=traits.unfences or provides == "unfencing",
         on_target=traits.on_target,
     )
@@ -93,15 +93,19 @@ class _Reader:
                 continue
             near = get_close_matches(word, _PLAIN, n=1)
             hint = f"did you mean `{_PREFIX}{near[0]}`?" if near else ""
-            raise DeviceFault(self._device, name, "there is no such parameter", hint)
+            raise DeviceParameterError(
+                self._device, name, "there is no such parameter", hint
+            )
 
     def host_map(self) -> Mapping[str, str]:
         """Read the map from nodes to ports."""
         try:
             return parse_host_map(self._params.get("pcmk_host_map", ""))
-        except HostMapError as fault:
+        except HostMapError as error:
             hint = "NODE:PORT;NODE:PORT"
-            raise DeviceFault(self._device, "pcmk_host_map", str(fault), hint) from None
+            raise DeviceParameterError(
+                self._device, "pcmk_host_map", str(error), hint
+            ) from None
 
     def check(self, actions: frozenset[str], *, has_list: bool) -> HostCheck:
         """Return how hosts are found: as configured, else what the agent can."""
@@ -111,7 +115,7 @@ class _Reader:
                 return HostCheck(text)
             except ValueError:
                 words = ", ".join(each.value for each in HostCheck)
-                raise DeviceFault(
+                raise DeviceParameterError(
                     self._device, "pcmk_host_check", f"`{text}` is none of them", words
                 ) from None
         if has_list:
@@ -129,9 +133,9 @@ class _Reader:
             return Delay(base=base, maximum=longest)
         try:
             entries = parse_host_map(text)
-        except HostMapError as fault:
-            raise DeviceFault(
-                self._device, "pcmk_delay_base", str(fault), "5s, or NODE:5s;NODE:0"
+        except HostMapError as error:
+            raise DeviceParameterError(
+                self._device, "pcmk_delay_base", str(error), "5s, or NODE:5s;NODE:0"
             ) from None
         per_node = {
             node: self._seconds("pcmk_delay_base", each)
@@ -150,11 +154,13 @@ class _Reader:
         for action, (name, text) in self._of_actions("retries").items():
             if not (text.isascii() and text.isdigit() and 0 < len(text) < 4):
                 hint = "a number of tries from 1 to 999"
-                raise DeviceFault(self._device, name, f"`{text}` is no number", hint)
+                raise DeviceParameterError(
+                    self._device, name, f"`{text}` is no number", hint
+                )
             found[action] = int(text)
         return found
 
-    def words(self) -> Mapping[FenceAction, str]:
+    def action_overrides(self) -> Mapping[FenceAction, str]:
         """Read what the agent is told instead."""
         return {a: text.lower() for a, (_, text) in self._of_actions("action").items()}
 
@@ -172,7 +178,7 @@ class _Reader:
         found = _TIME.fullmatch(text.strip().lower())
         if found is None:
             hint = "a time such as 30s"
-            raise DeviceFault(self._device, name, f"`{text}` is no time", hint)
+            raise DeviceParameterError(self._device, name, f"`{text}` is no time", hint)
         return float(found[1]) * _UNITS.get(found[2] or "s", 1.0)
 
 

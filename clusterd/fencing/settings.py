@@ -22,7 +22,7 @@ class Settings:
     pause: float = 1.0
     cache: float = 60.0
     answer_grace: float = 5.0
-    head_start: float = 0.0
+    priority_delay: float = 0.0
     backoff_first: float = 10.0
     backoff_longest: float = 600.0
     backoff_window: float = 3600.0

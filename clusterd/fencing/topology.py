@@ -117,7 +117,7 @@ def tiers(
 
 
 def _can_perform(device: Device, action: FenceAction) -> bool:
-    return device.supports(device.performed(action))
+    return device.supports(device.effective_action(action))
 
 
 def _rank(device: Device) -> tuple[int, str]:

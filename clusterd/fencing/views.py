@@ -2,10 +2,10 @@
 
 from dataclasses import dataclass
 
-from clusterd.fencing.candidates import Candidates
-from clusterd.fencing.chain import Chain
 from clusterd.fencing.inputs import Configure
+from clusterd.fencing.registry import DeviceRegistry
 from clusterd.fencing.request import Origin, Request
+from clusterd.fencing.timeouts import Chain
 from clusterd.model.fencing import FenceAction
 from clusterd.model.names import NodeName
 
@@ -19,15 +19,17 @@ class TargetView:
     problem: str | None
 
 
-def foreseen(candidates: Candidates, action: FenceAction) -> tuple[TargetView, ...]:
+def preview_all_targets(
+    registry: DeviceRegistry, action: FenceAction
+) -> tuple[TargetView, ...]:
     """Return for every node how it would be fenced."""
     return tuple(
-        foresee(candidates, target, action) for target in sorted(candidates.nodes)
+        preview_target(registry, target, action) for target in sorted(registry.nodes)
     )
 
 
-def foresee(
-    candidates: Candidates,
+def preview_target(
+    registry: DeviceRegistry,
     target: NodeName,
     action: FenceAction,
     *,
@@ -41,53 +43,53 @@ def foresee(
         requested_by="",
         reason="a look ahead",
         origin=Origin.OPERATOR,
-        delay=candidates.settings.head_start,
+        delay=registry.settings.priority_delay,
         only=only,
     )
-    problem = candidates.hindrance(request)
-    chain = candidates.foreseen(request)
+    problem = registry.check_request(request)
+    chain = registry.preview_chain(request)
     if problem is None and not chain.tiers:
-        problem = candidates.nobody(request)
-    return TargetView(target=target, chain=chain, problem=problem or chain.misfit)
+        problem = registry.explain_no_device(request)
+    return TargetView(target=target, chain=chain, problem=problem or chain.overrun)
 
 
-def refusals(configure: Configure, action: FenceAction) -> tuple[str, ...]:
+def configuration_errors(configure: Configure, action: FenceAction) -> tuple[str, ...]:
     """Return why a configuration is not to be accepted: for validate and apply.
 
     Chains that do not fit, and levels that name no device.
     """
-    candidates = Candidates(configure)
+    registry = DeviceRegistry(configure)
     found = [
         f"fencing level {level.index} names `{name}`, which is no fence device"
         for level in configure.topology.levels
         for name in level.devices
-        if candidates.device(name) is None
+        if registry.device(name) is None
     ]
     alike: dict[str, list[str]] = {}
-    for view in foreseen(candidates, action):
-        misfit = view.chain.misfit
-        if misfit is not None:
-            kind = misfit.replace(view.target, "")
-            alike.setdefault(kind, []).append(misfit)
+    for view in preview_all_targets(registry, action):
+        overrun = view.chain.overrun
+        if overrun is not None:
+            kind = overrun.replace(view.target, "")
+            alike.setdefault(kind, []).append(overrun)
     for misfits in alike.values():
         more = f" ({len(misfits) - 1} more nodes alike)" if len(misfits) > 1 else ""
         found.append(misfits[0] + more)
     return tuple(dict.fromkeys(found))
 
 
-def advice(candidates: Candidates) -> tuple[str, ...]:
+def configuration_warnings(registry: DeviceRegistry) -> tuple[str, ...]:
     """Return what is allowed but unwise."""
     found = [
         f"{each.name}: `{node}` in its hosts is no node of the cluster"
-        for each in candidates.devices
+        for each in registry.devices
         for node in sorted({*each.hosts, *each.host_map})
-        if node not in {name.lower() for name in candidates.nodes}
+        if node not in {name.lower() for name in registry.nodes}
     ]
-    is_delayed = candidates.settings.head_start > 0 or any(
+    is_delayed = registry.settings.priority_delay > 0 or any(
         each.delay.base or each.delay.maximum or each.delay.per_node
-        for each in candidates.devices
+        for each in registry.devices
     )
-    if len(candidates.nodes) == 2 and candidates.devices and not is_delayed:
+    if len(registry.nodes) == 2 and registry.devices and not is_delayed:
         found.append(
             "two nodes and no delay: when they lose each other both shoot at once; "
             "set priority-fencing-delay, or pcmk_delay_base on one device"

@@ -37,7 +37,7 @@ class Outgoing:
     message: LinkMessage
 
 
-REMEMBERED = 100
+MAX_TRACKED_RENEWALS = 100
 """Renewals whose answers still count: those of a lease, and far more."""
 
 
@@ -69,7 +69,7 @@ class MembershipMachine:
         self.has_filter = False
         self.watchdog = 0.0
         self.saved: Saved | None = None
-        self.memories: dict[NodeName, Saved | None] = {}
+        self.rollback_reports: dict[NodeName, Saved | None] = {}
         """Who has answered since the start, and what this node has forgotten."""
         self.newest_id = 0
         """The highest number in the log that anybody who was heard has."""
@@ -95,12 +95,12 @@ class MembershipMachine:
         member = self._members.get(name)
         return member.raft_id if member is not None else 0
 
-    def view(self, members: Iterable[Member]) -> None:
+    def set_members(self, members: Iterable[Member]) -> None:
         """Take in the members as the log has them now."""
         before, self._members = self._members, {each.name: each for each in members}
         for name, member in self._members.items():
             if name not in before or before[name].raft_id != member.raft_id:
-                self.peers.meet(name, member.raft_id)
+                self.peers.reset_if_replaced(name, member.raft_id)
         if self.session != self._acked_session:
             # Acknowledgements of an old session are worth nothing for a new one.
             self._acked = {}
@@ -133,7 +133,7 @@ class MembershipMachine:
             self._next_at = now + self._heartbeat
         self._sequence += 1
         self._sent[self._sequence] = now
-        self._sent.pop(self._sequence - REMEMBERED, None)
+        self._sent.pop(self._sequence - MAX_TRACKED_RENEWALS, None)
         own = self._identity.name
         if self._grants(own, self.session):
             self._acked[own] = now
@@ -155,23 +155,23 @@ class MembershipMachine:
         is_successor = message.raft_id > known > 0
         match message:
             case Renew():
-                return [] if is_successor else self._answer(message, now)
+                return [] if is_successor else self._acknowledge(message, now)
             case RenewAck():
                 # One to an earlier life of this node names an instant of another clock:
                 # whoever stood still meanwhile may send it now.
                 if self._sent.get(message.sequence) == message.sent_at:
-                    self.memories[sender] = message.remembered
+                    self.rollback_reports[sender] = message.remembered
                     if not is_successor:
-                        self._take_ack(message)
+                        self._record_ack(message)
                 return []
 
     def silence(self, subject: NodeName, now: float) -> dict[NodeName, float]:
         """Return for how long each witness (this node too) has not heard `subject`."""
         found = {self._identity.name: now - self.peers.get(subject).heard_at}
-        for witness in self._others():
-            seen = self.peers.silence_seen_by(witness, subject, now)
-            if witness != subject and seen is not None:
-                found[witness] = seen
+        for observer in self._others():
+            seen = self.peers.silence_seen_by(observer, subject, now)
+            if observer != subject and seen is not None:
+                found[observer] = seen
         return found
 
     def last_acks(self, subject: Member, now: float) -> dict[NodeName, float]:
@@ -185,10 +185,10 @@ class MembershipMachine:
         found: dict[NodeName, float] = {}
         if not self._grants(name, subject.session):
             found[self._identity.name] = min(now, self._own_last_ack(name))
-        for witness in self._others():
-            at = self.peers.refusal_by(witness, name, index)
+        for observer in self._others():
+            at = self.peers.refusal_by(observer, name, index)
             if at is not None:
-                found[witness] = at
+                found[observer] = at
         return found
 
     def _own_last_ack(self, subject: NodeName) -> float:
@@ -230,8 +230,8 @@ class MembershipMachine:
                     ack_age=max(0.0, now - self._own_last_ack(member.name)),
                 )
 
-    def _answer(self, renew: Renew, now: float) -> list[Outgoing]:
-        peer = self.peers.hear(renew, now)
+    def _acknowledge(self, renew: Renew, now: float) -> list[Outgoing]:
+        peer = self.peers.record_renewal(renew, now)
         granted = self._grants(renew.sender, renew.session)
         if granted:
             peer.acked_at = now
@@ -241,12 +241,12 @@ class MembershipMachine:
             sequence=renew.sequence,
             sent_at=renew.sent_at,
             granted=granted,
-            remembered=peer.recall(renew.saved),
+            remembered=peer.check_rollback(renew.saved),
             raft_id=self._identity.raft_id,
         )
         return [Outgoing(to=renew.sender, message=ack)]
 
-    def _take_ack(self, ack: RenewAck) -> None:
+    def _record_ack(self, ack: RenewAck) -> None:
         if not ack.granted or ack.session != self.session:
             return
         newest = max(self._acked.get(ack.sender, ack.sent_at), ack.sent_at)

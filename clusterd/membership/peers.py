@@ -32,7 +32,7 @@ class Peer:
     raft_id: int = 0
     """Its number in the log, as it says."""
 
-    def recall(self, saved: Saved | None) -> Saved | None:
+    def check_rollback(self, saved: Saved | None) -> Saved | None:
         """Take in how far its disk is; return how far it was, if that was further."""
         if saved is None:
             return None
@@ -57,7 +57,7 @@ class Peers:
             self._peers[name] = Peer(heard_at=self._start, acked_at=self._start)
         return self._peers[name]
 
-    def hear(self, renew: Renew, now: float) -> Peer:
+    def record_renewal(self, renew: Renew, now: float) -> Peer:
         """Take in a renewal."""
         peer = self.get(renew.sender)
         if not peer.ever_heard or now - peer.heard_at > self._gap:
@@ -76,12 +76,12 @@ class Peers:
         peer.raft_id = renew.raft_id
         return peer
 
-    def meet(self, name: NodeName, raft_id: int) -> None:
+    def reset_if_replaced(self, name: NodeName, raft_id: int) -> None:
         """Forget what an earlier member of that name has said."""
         if self.get(name).raft_id not in (0, raft_id):
             del self._peers[name]
 
-    def forget_voice(self, name: NodeName) -> None:
+    def mark_fenced(self, name: NodeName) -> None:
         """Let what was heard of `name` until now count for nothing: it was fenced.
 
         Else it would be let in again on the strength of its last words.
@@ -93,7 +93,7 @@ class Peers:
         return {name: now - self.get(name).heard_at for name in names}
 
     def silence_seen_by(
-        self, witness: NodeName, subject: NodeName, now: float
+        self, observer: NodeName, subject: NodeName, now: float
     ) -> float | None:
         """Return how long `witness` had not heard `subject` when it last said so.
 
@@ -101,20 +101,20 @@ class Peers:
         the time since: it may have heard `subject` meanwhile, and a node that is
         cut off itself would take everybody's last words for silence.
         """
-        peer = self.get(witness)
+        peer = self.get(observer)
         if not peer.ever_heard or now - peer.heard_at > self._gap:
             return None
         return peer.heard.get(subject)
 
     def refusal_by(
-        self, witness: NodeName, subject: NodeName, index: int
+        self, observer: NodeName, subject: NodeName, index: int
     ) -> float | None:
         """Return the latest moment `witness` can have acknowledged `subject`.
 
         On this node's clock; None while it has not reported to refuse it because
         of the eviction at `index`.
         """
-        peer = self.get(witness)
+        peer = self.get(observer)
         for refusal in peer.refusals:
             if refusal.node == subject and refusal.index == index:
                 return peer.heard_at - refusal.ack_age

@@ -31,7 +31,7 @@ def standing_of(
     raft_id: int,
     members: Iterable[Member],
     next_raft_id: int,
-    electorate: Collection[int],
+    raft_members: Collection[int],
 ) -> Standing:
     """Return the standing of the peer `name`; `raft_id` is 0 if it is not known.
 
@@ -41,4 +41,4 @@ def standing_of(
         return Standing.UNKNOWN
     if any(each.raft_id == raft_id and each.name == name for each in members):
         return Standing.MEMBER
-    return Standing.LEAVING if raft_id in electorate else Standing.REMOVED
+    return Standing.LEAVING if raft_id in raft_members else Standing.REMOVED

@@ -25,7 +25,7 @@ class Dampening:
         """Return what is wanted and not yet in the log, by node and name."""
         return tuple(self._waiting[key][1] for key in sorted(self._waiting))
 
-    def take(
+    def submit(
         self, command: SetAttributes, state: Replicated, now: float
     ) -> SetAttributes | None:
         """Return what shall go into the log at once; None: nothing of it."""
@@ -40,9 +40,9 @@ class Dampening:
             else:
                 self._waiting.pop(key, None)
                 at_once.append(change)
-        return _part(command, at_once) if at_once else None
+        return _with_changes(command, at_once) if at_once else None
 
-    def due(self, now: float) -> list[SetAttributes]:
+    def pop_due(self, now: float) -> list[SetAttributes]:
         """Return, and let go, what has rested long enough."""
         ready = sorted(k for k, (at, _, _) in self._waiting.items() if at <= now)
         found: dict[tuple[str, str], list[AttributeChange]] = {}
@@ -52,7 +52,9 @@ class Dampening:
             whose = (command.agent, command.author)
             found.setdefault(whose, []).append(change)
             commands[whose] = command
-        return [_part(commands[whose], changes) for whose, changes in found.items()]
+        return [
+            _with_changes(commands[whose], changes) for whose, changes in found.items()
+        ]
 
     def deadline(self) -> float | None:
         """Return when something has rested long enough, or None."""
@@ -85,7 +87,9 @@ def _committed(state: Replicated, key: Key) -> str | None:
     return None
 
 
-def _part(command: SetAttributes, changes: list[AttributeChange]) -> SetAttributes:
+def _with_changes(
+    command: SetAttributes, changes: list[AttributeChange]
+) -> SetAttributes:
     return SetAttributes(
         changes=tuple(changes),
         agent=command.agent,

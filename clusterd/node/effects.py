@@ -25,7 +25,7 @@ class Persist:
     Entries replace everything in the log from the first one's index on.
     """
 
-    ticket: int
+    correlation_id: int
     hard_state: HardState | None = None
     entries: tuple[Entry, ...] = ()
     snapshot: Snapshot | None = None
@@ -85,7 +85,7 @@ class RequestPlan:
     `transition`: the id history will know the plan by.
     """
 
-    ticket: int
+    correlation_id: int
     state: ClusterState
     transition: str = ""
 
@@ -102,15 +102,15 @@ class DescribeFenceAgents:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Answer:
+class Respond:
     """The reply to `Asked` with this ticket."""
 
-    ticket: int
+    correlation_id: int
     reply: Reply
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Tell:
+class LogNote:
     """A fact for the journal (and for tests)."""
 
     note: Note
@@ -138,12 +138,12 @@ Effect: TypeAlias = (
     | CallFenceAgent
     | KillFenceAgent
     | DescribeFenceAgents
-    | Answer
-    | Tell
+    | Respond
+    | LogNote
     | Stop
 )
 
 
-def sending(outgoing: list[Outgoing]) -> list[Effect]:
+def link_effects(outgoing: list[Outgoing]) -> list[Effect]:
     """Return the effects that send what the membership has to say."""
     return [SendLink(to=each.to, message=each.message) for each in outgoing]

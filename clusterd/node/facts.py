@@ -14,11 +14,11 @@ class Facts:
     """
 
     is_leader: bool
-    is_elector: bool
+    is_raft_member: bool
     """This node votes, or is about to."""
     leader: NodeName | None
     leader_age: float
-    in_charge: bool
+    is_coordinator: bool
     settled: bool
     lease_valid: bool
     lease_left: float

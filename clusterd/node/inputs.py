@@ -40,7 +40,7 @@ class LinkReceived:
 class Persisted:
     """The `Persist` effect with this ticket, and all before it, is on disk (synced)."""
 
-    ticket: int
+    correlation_id: int
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -88,7 +88,7 @@ class GuardAttached:
 class Planned:
     """The planner's answer to `RequestPlan` with this ticket."""
 
-    ticket: int
+    correlation_id: int
     transition: Transition
 
 
@@ -96,11 +96,11 @@ class Planned:
 class PlanFailed:
     """The planner could not answer `RequestPlan` with this ticket."""
 
-    ticket: int
-    fault: str
+    correlation_id: int
+    error: str
 
 
-FenceAgentAnswered = fencing.Answered
+FenceAgentAnswered = fencing.AgentFinished
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -111,41 +111,41 @@ class FenceAgentsDescribed:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Asked:
+class ClientRequest:
     """A user (through the API) wants these commands in the log.
 
     The answer is an `Answer` effect with the same ticket. `request`: its id, if the
     user may ask again and must then get the same answer.
     """
 
-    ticket: int
+    correlation_id: int
     command: Command
     request: str = ""
 
 
 @dataclass(frozen=True, slots=True)
-class AskedLead:
+class LeadershipRequested:
     """This node shall lead: whoever does is asked to hand over."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class AskedAlone:
+class RecoveryRequested:
     """All other members are gone for good, says a person: go on without them.
 
     The answer is an `Answer` effect with the same ticket.
     """
 
-    ticket: int
+    correlation_id: int
     author: str
 
 
 @dataclass(frozen=True, slots=True)
-class AskedRelease:
+class ReleaseRequested:
     """This node shall give up everything exclusive: it is about to stop."""
 
 
 @dataclass(frozen=True, slots=True)
-class Several:
+class Batch:
     """What came at once, in its order: what it leads to is saved and sent together."""
 
     inputs: "tuple[Input, ...]"
@@ -153,7 +153,7 @@ class Several:
 
 Input: TypeAlias = (
     Tick
-    | Several
+    | Batch
     | RaftReceived
     | LinkReceived
     | Persisted
@@ -169,8 +169,8 @@ Input: TypeAlias = (
     | PlanFailed
     | FenceAgentAnswered
     | FenceAgentsDescribed
-    | Asked
-    | AskedAlone
-    | AskedLead
-    | AskedRelease
+    | ClientRequest
+    | RecoveryRequested
+    | LeadershipRequested
+    | ReleaseRequested
 )

@@ -29,57 +29,61 @@ from clusterd.model.names import NodeName
 from clusterd.model.note import Level, Note
 from clusterd.model.random_source import RandomSource
 from clusterd.model.result import OperationResult
-from clusterd.node import fences
+from clusterd.node import fencing
+from clusterd.node.address_book import AddressBook
 from clusterd.node.codec import Codec
-from clusterd.node.consensus import Consensus, Step
 from clusterd.node.dampening import Dampening
-from clusterd.node.desk import Desk
-from clusterd.node.directory import Directory
 from clusterd.node.effects import (
-    Answer,
     CallFenceAgent,
     Connect,
     DescribeFenceAgents,
     Effect,
     KillFenceAgent,
+    LogNote,
     RequestPlan,
+    Respond,
     Stop,
-    Tell,
-    sending,
+    link_effects,
 )
 from clusterd.node.facts import Facts
-from clusterd.node.fences import Fences
-from clusterd.node.headcount import too_few_after
+from clusterd.node.fencing import FencingDriver
 from clusterd.node.inputs import (
-    Asked,
-    AskedAlone,
-    AskedLead,
-    AskedRelease,
+    Batch,
+    ClientRequest,
     FenceAgentAnswered,
     FenceAgentsDescribed,
     GuardAttached,
     GuardReleased,
     GuardStalled,
     Input,
+    LeadershipRequested,
     LinkReceived,
     Persisted,
     PersistFailed,
     PlanFailed,
     Planned,
     RaftReceived,
-    Several,
+    RecoveryRequested,
+    ReleaseRequested,
     Tick,
 )
-from clusterd.node.ledger import Ledger
-from clusterd.node.orders import Orders
-from clusterd.node.petitions import Petitions
-from clusterd.node.recollection import hear, recollect
-from clusterd.node.recovery import NOT_ALONE, without_others
+from clusterd.node.lease import LeaseHolder
+from clusterd.node.operations import OperationInbox
+from clusterd.node.proposer import PendingProposals, Proposer
+from clusterd.node.quorum_check import check_quorum_after
+from clusterd.node.raft_driver import (
+    TICKS_PER_LOSS,
+    RaftDriver,
+    RaftOutput,
+    Ticker,
+    WriteTimer,
+    tick_length,
+)
+from clusterd.node.recovery import HAS_QUORUM, without_others
+from clusterd.node.rollback_check import step_unless_rolled_back, verify_log
 from clusterd.node.settings import NodeSettings
-from clusterd.node.stopwatch import Stopwatch
-from clusterd.node.survival import Survival
-from clusterd.node.tenure import Tenure
-from clusterd.node.ticker import TICKS_PER_LOSS, Ticker, tick_length
+from clusterd.node.state_machine import StateMachine
+from clusterd.node.two_node import TwoNodeTakeover
 from clusterd.raft.machine import RaftConfig, RaftMachine, Restored
 from clusterd.state.command import EndFencing, Release, SetAttributes
 from clusterd.state.formats import FORMAT_2
@@ -88,7 +92,7 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted
 from clusterd.state.results import NOTICED
 
-APPENDS_AHEAD = 16
+MAX_INFLIGHT_APPENDS = 16
 """Messages with entries that a follower may have to answer yet. Of what comes meanwhile
 one message is made; and what is lost on the way costs no more than these."""
 
@@ -101,7 +105,7 @@ class NodeMachine:
         settings: NodeSettings,
         codec: Codec,
         restored: Restored,
-        dice: RandomSource,
+        rng: RandomSource,
         now: float,
     ) -> None:
         """Restore from what the disk had; call `start` before anything else."""
@@ -110,24 +114,24 @@ class NodeMachine:
         begun = Replicated()
         if restored.snapshot is not None and restored.snapshot.data:
             begun = codec.state_from_bytes(restored.snapshot.data)
-        self._ledger = Ledger(codec, begun)
-        self._ledger.append(restored.entries)
+        self._state_machine = StateMachine(codec, begun)
+        self._state_machine.append(restored.entries)
         config = RaftConfig(
             id=settings.raft_id,
             election_ticks=TICKS_PER_LOSS,
             heartbeat_ticks=max(1, round(timing.heartbeat / tick_length(timing.loss))),
             max_entries_bytes=settings.append_bytes,
-            max_inflight=APPENDS_AHEAD,
-            answers_commits=False,
+            max_inflight=MAX_INFLIGHT_APPENDS,
+            acks_commit_updates=False,
             async_storage_writes=True,
         )
-        self._directory = Directory(settings.seeds)
+        self._address_book = AddressBook(settings.seeds)
 
         def begin(found: Restored) -> RaftMachine:
-            return RaftMachine(config, found, dice)
+            return RaftMachine(config, found, rng)
 
-        self._consensus = Consensus(
-            settings, begin, restored, self._ledger, self._directory
+        self._driver = RaftDriver(
+            settings, begin, restored, self._state_machine, self._address_book
         )
         identity = Identity(
             name=settings.name,
@@ -139,75 +143,75 @@ class NodeMachine:
             identity, timing.heartbeat, timing.loss, now
         )
         self._executor = ExecutorMachine(settings.name)
-        self._orders = Orders(settings.name)
+        self._operations = OperationInbox(settings.name)
         self._coordinator = CoordinatorMachine(settings.name, timing)
-        self._fences = Fences(dice)
-        self._survival = Survival(self._consensus, dice)
+        self._fencing = FencingDriver(rng)
+        self._takeover = TwoNodeTakeover(self._driver, rng)
         self._fence_agents: frozenset[AgentName] = frozenset()
-        self._tenure = Tenure(settings.name, timing, now)
-        self._desk = Desk(
-            Petitions(f"{settings.name}/{settings.instance}"),
-            self._consensus,
-            self._ledger,
+        self._lease = LeaseHolder(settings.name, timing, now)
+        self._proposer = Proposer(
+            PendingProposals(f"{settings.name}/{settings.instance}"),
+            self._driver,
+            self._state_machine,
         )
         self._dampening = Dampening()
         self._replay_to = restored.hard_state.commit
-        self._leading = 0
+        self._leader_term = 0
         self._leader_at = now
         self._peers: dict[NodeName, str] = {}
-        self._learnt: Replicated | None = None
+        self._seen_state: Replicated | None = None
         self._executor_at: float | None = None
-        self._stopwatch = Stopwatch(timing.loss)
-        self._ticker = Ticker(self._consensus, self._stopwatch, timing.loss, now)
+        self._write_timer = WriteTimer(timing.loss)
+        self._ticker = Ticker(self._driver, self._write_timer, timing.loss, now)
         self._now = now
         self._wall = 0.0
 
     @property
     def state(self) -> Replicated:
         """The replicated state as this node has it."""
-        return self._ledger.state
+        return self._state_machine.state
 
     @property
     def voters(self) -> frozenset[int]:
         """The raft ids of everybody whose vote counts now."""
-        return frozenset().union(*self._consensus.voters)
+        return frozenset().union(*self._driver.voters)
 
     @property
-    def electorate(self) -> frozenset[int]:
+    def raft_member_ids(self) -> frozenset[int]:
         """The Raft IDs of all voters and learners."""
-        return self._consensus.electorate
+        return self._driver.member_ids
 
     @property
-    def is_of_one_mind(self) -> bool:
+    def has_single_voter_set(self) -> bool:
         """Tell whether one voter set decides, and not two that are being exchanged."""
-        return len(self._consensus.voters) == 1
+        return len(self._driver.voters) == 1
 
     @property
-    def takes_part(self) -> bool:
+    def is_log_verified(self) -> bool:
         """Tell whether this voter surely has forgotten nothing (`recollection`)."""
-        return self._consensus.is_trusted
+        return self._driver.is_log_verified
 
-    def memory_of(self, node: NodeName) -> Saved | None:
+    def saved_position_of(self, node: NodeName) -> Saved | None:
         """Return how far this node knows the disk of another voter to have been."""
         return self._membership.peers.get(node).saved
 
     def facts(self, now: float) -> Facts:
         """Return what only this node knows, as of `now`."""
-        leader = self._directory.name(self._consensus.leader)
+        leader = self._address_book.name(self._driver.leader)
         others = [m.name for m in self.state.members if m.name != self.settings.name]
         return Facts(
-            is_leader=self._consensus.is_leader,
-            is_elector=self.settings.raft_id in self._consensus.electorate,
+            is_leader=self._driver.is_leader,
+            is_raft_member=self.settings.raft_id in self._driver.member_ids,
             leader=leader,
             leader_age=0.0 if leader else now - self._leader_at,
-            in_charge=self._coordinator.is_in_charge,
+            is_coordinator=self._coordinator.is_in_charge,
             settled=self._coordinator.is_settled,
-            lease_valid=self._tenure.is_valid(now),
-            is_releasing=self._tenure.is_releasing,
-            lease_left=self._tenure.until - now,
+            lease_valid=self._lease.is_valid(now),
+            is_releasing=self._lease.is_releasing,
+            lease_left=self._lease.until - now,
             has_filter=self._membership.has_filter,
             heard_ages=self._membership.peers.ages(others, now),
-            term=self._consensus.term,
+            term=self._driver.term,
         )
 
     @property
@@ -218,8 +222,8 @@ class NodeMachine:
     def start(self, now: float, wall: float) -> list[Effect]:
         """Replay the log and say whom to connect to."""
         self._now, self._wall = now, wall
-        effects = self._learn()
-        effects.extend(self._settle(self._consensus.drain()))
+        effects = self._on_state_changed()
+        effects.extend(self._process_raft_output(self._driver.drain()))
         return effects
 
     def deadline(self) -> float:
@@ -229,177 +233,206 @@ class NodeMachine:
             self._membership.deadline(),
             self._executor_at,
             self._coordinator.deadline(),
-            self._fences.deadline(),
-            self._desk.deadline(),
+            self._fencing.deadline(),
+            self._proposer.deadline(),
             self._dampening.deadline(),
         ):
             if each is not None and each < due:
                 due = each
         return due
 
-    def handle(self, what: Input, now: float, wall: float) -> list[Effect]:
+    def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
         """Take in one thing that happened; return all that must be done, in order."""
         self._now, self._wall = now, wall
-        self._ticker.pass_quiet(now)
-        effects = self._take(what)
+        self._ticker.run_quiet_ticks(now)
+        effects = self._dispatch(event)
         is_done = False
         while not is_done:
-            if self._consensus.has_ready:  # First: who was deposed asks for nothing.
-                effects.extend(self._settle(self._consensus.drain()))
-            effects.extend(self._desk.press(now))
-            is_done = not self._consensus.has_ready
-        if self._consensus.leader:
+            if self._driver.has_ready:  # First: who was deposed asks for nothing.
+                effects.extend(self._process_raft_output(self._driver.drain()))
+            effects.extend(self._proposer.flush(now))
+            is_done = not self._driver.has_ready
+        if self._driver.leader:
             self._leader_at = now
-        self._stopwatch.begin(self._consensus.saves, now)
+        self._write_timer.begin(self._driver.last_write_id, now)
         return effects
 
-    def _take(self, what: Input) -> list[Effect]:
+    def _dispatch(self, event: Input) -> list[Effect]:
         # The routing table: one line an input, no opinions.
-        match what:
+        match event:
             case Tick():
                 return self._tick()
-            case Several(inputs):
-                return [effect for each in inputs for effect in self._take(each)]
+            case Batch(inputs):
+                return [effect for each in inputs for effect in self._dispatch(each)]
             case RaftReceived(sender=sender, message=message):
                 # Nobody speaks for others; and what is for a member of this name
                 # that was removed is not for the one that came in its place.
                 is_for_us = message.to == self.settings.raft_id
-                if is_for_us and self._directory.recognises(message.sender, sender):
-                    return hear(self._consensus, message, self.state)
+                if is_for_us and self._address_book.verify_sender(
+                    message.sender, sender
+                ):
+                    return step_unless_rolled_back(self._driver, message, self.state)
                 return []
             case LinkReceived(sender=sender, message=message):
                 out = self._membership.receive(sender, message, self._now)
                 told = isinstance(message, RenewAck)
-                return [*sending(out), *(self._prolong() if told else ())]
-            case Persisted(ticket=ticket):
-                self._stopwatch.end(ticket)
-                return self._settle(self._consensus.persisted(ticket))
+                return [*link_effects(out), *(self._renew_lease() if told else ())]
+            case Persisted(correlation_id=correlation_id):
+                self._write_timer.end(correlation_id)
+                return self._process_raft_output(self._driver.persisted(correlation_id))
             case PersistFailed(reason=reason):
-                self._consensus.hand_over()
-                last = self._settle(self._consensus.drain())
+                self._driver.transfer_leadership()
+                last = self._process_raft_output(self._driver.drain())
                 return [*last, Stop(reason=reason, restart=False)]
             case RunnerAttached(boot=boot):
                 self._membership.boot = boot
-                return self._execute(what)
-            case Noticed() if self._tenure.is_over(self._now):
+                return self._feed_executor(event)
+            case Noticed() if self._lease.is_over(self._now):
                 return []  # The guard took it: a new session comes, not a recovery.
             case AgentExited():
-                return self._execute(self._orders.dated(what))
+                return self._feed_executor(self._operations.with_corrected_time(event))
             case Noticed() | RunnerLost():
-                return self._execute(what)
+                return self._feed_executor(event)
             case GuardAttached():
-                self._membership.has_filter = what.has_filter
-                self._membership.watchdog = what.watchdog
-                self._tenure.meet(what, self.state.member(self.settings.name))
-                return self._prolong()
+                self._membership.has_filter = event.has_filter
+                self._membership.watchdog = event.watchdog
+                self._lease.on_guard_attached(
+                    event, self.state.member(self.settings.name)
+                )
+                return self._renew_lease()
             case GuardStalled():
                 # Nobody winds up the kernel's clocks: another node shall have it all.
-                self._tenure.forfeit(self._membership.session)
-                return self._prolong()
+                self._lease.forfeit(self._membership.session)
+                return self._renew_lease()
             case GuardReleased(session=session, asked=asked):
-                self._tenure.hear(session, asked)
-                return self._prolong()
-            case Planned(ticket=ticket, transition=transition):
+                self._lease.on_guard_released(session, asked)
+                return self._renew_lease()
+            case Planned(correlation_id=correlation_id, transition=transition):
                 at = self._situation()
-                return self._wish(self._coordinator.planned(ticket, transition, at))
-            case PlanFailed(ticket=ticket, fault=fault):
-                return self._wish(self._coordinator.plan_failed(ticket, fault))
+                return self._route_coordinator_effects(
+                    self._coordinator.planned(correlation_id, transition, at)
+                )
+            case PlanFailed(correlation_id=correlation_id, error=error):
+                return self._route_coordinator_effects(
+                    self._coordinator.plan_failed(correlation_id, error)
+                )
             case FenceAgentAnswered(run=run, answer=answer):
                 at = self._situation()
-                asker = self._survival if self._survival.is_trying else self._fences
-                return [*self._grant(asker.answered(run, answer, at)), *self._outlive()]
+                asker = self._takeover if self._takeover.is_active else self._fencing
+                return [
+                    *self._route_fencing_effects(
+                        asker.on_agent_result(run, answer, at)
+                    ),
+                    *self._run_two_node_takeover(),
+                ]
             case FenceAgentsDescribed(traits=traits):
-                self._fences.describe(traits)
-                self._survival.describe(traits)
-                return self._fence()
-            case Asked():
-                return self._ask(what)
-            case AskedAlone() | AskedLead() | AskedRelease():
-                return self._obey(what)
+                self._fencing.set_traits(traits)
+                self._takeover.set_traits(traits)
+                return self._run_fencing()
+            case ClientRequest():
+                return self._handle_client_request(event)
+            case RecoveryRequested() | LeadershipRequested() | ReleaseRequested():
+                return self._handle_local_request(event)
             case _:
-                assert_never(what)
+                assert_never(event)
 
     def _tick(self) -> list[Effect]:
-        self._ticker.pass_all(self._now)
-        effects = [*self._blame_disk(), *self._consensus.save_commit()]
-        if self.settings.is_witness and self._consensus.is_leader:
+        self._ticker.run_due_ticks(self._now)
+        effects = [*self._check_slow_disk(), *self._driver.save_commit()]
+        if self.settings.is_witness and self._driver.is_leader:
             # It may have to lead for a moment: when only it has the newest entries.
-            self._consensus.hand_over()
-        self._membership.saved = self._consensus.saved
-        effects.extend(sending(self._membership.tick(self._now)))
-        effects.extend(self._prolong())
+            self._driver.transfer_leadership()
+        self._membership.saved = self._driver.saved
+        effects.extend(link_effects(self._membership.tick(self._now)))
+        effects.extend(self._renew_lease())
         if self._executor_at is not None and self._executor_at <= self._now:
-            effects.extend(self._execute(Wake()))
-        self._consensus.reconcile()
-        self._consensus.chase_snapshots(self._now)
+            effects.extend(self._feed_executor(Wake()))
+        self._driver.reconcile_voters()
+        self._driver.retry_snapshots(self._now)
         if self._coordinator.is_in_charge:
-            effects.extend(self._wish(self._coordinator.tick(self._situation())))
-            effects.extend(self._fence())
+            effects.extend(
+                self._route_coordinator_effects(
+                    self._coordinator.tick(self._situation())
+                )
+            )
+            effects.extend(self._run_fencing())
         else:
-            effects.extend(self._outlive())
-        for rested in self._dampening.due(self._now):
-            self._desk.report(rested, self._now)
+            effects.extend(self._run_two_node_takeover())
+        for rested in self._dampening.pop_due(self._now):
+            self._proposer.submit_report(rested, self._now)
         return effects
 
-    def _ask(self, asked: Asked) -> list[Effect]:
+    def _handle_client_request(self, asked: ClientRequest) -> list[Effect]:
         """Propose what a user wants; attributes that shall rest first are held."""
-        command, ticket = asked.command, asked.ticket
-        if refused := too_few_after(command, self._situation()):
-            return [Answer(ticket=ticket, reply=refused)]
+        command, correlation_id = asked.command, asked.correlation_id
+        if refused := check_quorum_after(command, self._situation()):
+            return [Respond(correlation_id=correlation_id, reply=refused)]
         if isinstance(command, SetAttributes):
-            at_once = self._dampening.take(command, self.state, self._now)
+            at_once = self._dampening.submit(command, self.state, self._now)
             if at_once is None:
-                return [Answer(ticket=ticket, reply=Accepted(index=self.state.index))]
+                return [
+                    Respond(
+                        correlation_id=correlation_id,
+                        reply=Accepted(index=self.state.index),
+                    )
+                ]
             command = at_once
-        if isinstance(command, Release) and not self._consensus.leader:
-            word = self._survival.vouch(command)
-            return [*self._outlive(), Answer(ticket=ticket, reply=word)]
-        return self._desk.ask(replace(asked, command=command), self._now)
+        if isinstance(command, Release) and not self._driver.leader:
+            word = self._takeover.confirm_off(command)
+            return [
+                *self._run_two_node_takeover(),
+                Respond(correlation_id=correlation_id, reply=word),
+            ]
+        return self._proposer.submit_request(replace(asked, command=command), self._now)
 
-    def _blame_disk(self) -> list[Effect]:
+    def _check_slow_disk(self) -> list[Effect]:
         """Say that our disk is slow; one that has saved more shall lead."""
-        takes = self._stopwatch.complaint(self._now)
+        takes = self._write_timer.poll_slow_write(self._now)
         if takes is None:
             return []
         text = f"a save has been under way for {takes:.1f} s"
-        if self._consensus.hand_over(beyond=self._consensus.saved_to):
+        if self._driver.transfer_leadership(beyond=self._driver.saved_to):
             text += ": somebody with a faster disk shall lead"
-        return [Tell(note=Note(name="disk-slow", level=Level.WARNING, text=text))]
+        return [LogNote(note=Note(name="disk-slow", level=Level.WARNING, text=text))]
 
-    def _settle(self, step: Step) -> list[Effect]:
+    def _process_raft_output(self, step: RaftOutput) -> list[Effect]:
         """Take the consequences of what was committed, and of who leads now."""
-        self._membership.refuse(self._ledger.evicted(), self._consensus.saved_to)
+        self._membership.refuse(self._state_machine.evicted(), self._driver.saved_to)
         effects = list(step.effects)
-        if self.state is not self._learnt:  # By entries, or by a snapshot.
-            effects.extend(self._learn())
+        if self.state is not self._seen_state:  # By entries, or by a snapshot.
+            effects.extend(self._on_state_changed())
         if step.has_restored:
-            self._orders.adopt()
+            self._operations.resync()
         for applied in step.applied:
             is_news = applied.after.index > self._replay_to
-            effects.extend(self._desk.answer(applied, is_news=is_news))
-            if applied.is_copy:
+            effects.extend(self._proposer.on_applied(applied, is_news=is_news))
+            if applied.is_duplicate:
                 continue
-            self._orders.note(applied.command)
+            self._operations.on_command(applied.command)
             if isinstance(applied.command, EndFencing) and applied.command.proves:
                 # It was switched off just now: its last words count for nothing.
-                self._membership.peers.forget_voice(applied.command.target)
+                self._membership.peers.mark_fenced(applied.command.target)
             wanted = self._coordinator.applied(applied.command, self._situation())
-            effects.extend(self._wish(wanted))
-        effects.extend(self._follow_leader())
+            effects.extend(self._route_coordinator_effects(wanted))
+        effects.extend(self._track_leadership())
         if step.applied:
-            effects.extend(self._fence())
+            effects.extend(self._run_fencing())
         if self.state.index >= self._replay_to:
-            effects.extend(self._carry_out())
+            effects.extend(self._dispatch_operations())
         return effects
 
-    def _learn(self) -> list[Effect]:
+    def _on_state_changed(self) -> list[Effect]:
         """Let everybody see the new state."""
-        self._learnt = self.state
-        self._membership.view(self.state.members)
-        self._directory.learn(self.state.members)
-        return [*self._prolong(), *self._connect(), *self._describe()]
+        self._seen_state = self.state
+        self._membership.set_members(self.state.members)
+        self._address_book.update(self.state.members)
+        return [
+            *self._renew_lease(),
+            *self._update_connections(),
+            *self._describe_fence_agents(),
+        ]
 
-    def _describe(self) -> list[Effect]:
+    def _describe_fence_agents(self) -> list[Effect]:
         """Have the fence agents asked what they can do before it matters."""
         devices = self.state.configuration.devices
         agents = frozenset(each.agent for each in devices)
@@ -408,66 +441,68 @@ class NodeMachine:
         self._fence_agents = agents
         return [DescribeFenceAgents(agents=agents)]
 
-    def _connect(self) -> list[Effect]:
-        wanted = {m.raft_id for m in self.state.members} | self._consensus.electorate
+    def _update_connections(self) -> list[Effect]:
+        wanted = {m.raft_id for m in self.state.members} | self._driver.member_ids
         if not self.state.members:
             wanted |= set(self.settings.seeds)
-        peers = self._directory.addresses(wanted)
+        peers = self._address_book.addresses(wanted)
         if peers == self._peers:
             return []
         self._peers = peers
         return [Connect(peers=peers)]
 
-    def _carry_out(self) -> list[Effect]:
+    def _dispatch_operations(self) -> list[Effect]:
         """Give the executor what the log ordered for this node and still stands."""
-        lease = self._tenure.may_begin(self._now)
-        ready = self._orders.ready(self.state, lease_valid=lease)
-        return [effect for each in ready for effect in self._execute(each)]
+        lease = self._lease.may_start(self._now)
+        ready = self._operations.take_ready(self.state, lease_valid=lease)
+        return [effect for each in ready for effect in self._feed_executor(each)]
 
-    def _follow_leader(self) -> list[Effect]:
-        term = self._consensus.term if self._consensus.is_leader else 0
-        if term == self._leading:
+    def _track_leadership(self) -> list[Effect]:
+        term = self._driver.term if self._driver.is_leader else 0
+        if term == self._leader_term:
             return []
-        self._leading = term
-        self._desk.drop_duties()
+        self._leader_term = term
+        self._proposer.drop_coordinator_commands()
         if not term:
             self._coordinator.follow()
-            self._fences.follow()
+            self._fencing.step_down()
             return []
         if self.settings.is_witness:
             return []
-        return self._wish(self._coordinator.lead(term, self._wall))
+        return self._route_coordinator_effects(self._coordinator.lead(term, self._wall))
 
-    def _prolong(self) -> list[Effect]:
+    def _renew_lease(self) -> list[Effect]:
         """Renew the own lease by what was acknowledged; start what waited for it."""
         effects: list[Effect] = []
-        effects.extend(recollect(self._consensus, self._membership, self.state))
+        effects.extend(verify_log(self._driver, self._membership, self.state))
         effects.extend(
-            self._tenure.renew(
-                self._membership, self._consensus.voters, self.state, self._now
+            self._lease.renew(
+                self._membership, self._driver.voters, self.state, self._now
             )
         )
-        self._membership.forfeited = self._tenure.forfeited
-        self._membership.released = self._tenure.released
-        if self._orders.are_waiting and self._tenure.may_begin(self._now):
-            effects.extend(self._carry_out())
+        self._membership.forfeited = self._lease.forfeited
+        self._membership.released = self._lease.released
+        if self._operations.is_waiting_for_lease and self._lease.may_start(self._now):
+            effects.extend(self._dispatch_operations())
         return effects
 
-    def _obey(self, what: AskedAlone | AskedLead | AskedRelease) -> list[Effect]:
+    def _handle_local_request(
+        self, event: RecoveryRequested | LeadershipRequested | ReleaseRequested
+    ) -> list[Effect]:
         """Do what a person wants of this node and not of the log."""
-        if isinstance(what, AskedAlone):
-            return self._go_alone(what)
-        if isinstance(what, AskedLead):
-            self._consensus.take_lead()
+        if isinstance(event, RecoveryRequested):
+            return self._recover_alone(event)
+        if isinstance(event, LeadershipRequested):
+            self._driver.request_leadership()
             return []
-        self._consensus.hand_over()
-        self._tenure.forfeit(self._membership.session)
-        return self._prolong()
+        self._driver.transfer_leadership()
+        self._lease.forfeit(self._membership.session)
+        return self._renew_lease()
 
-    def _execute(self, what: ExecutorInput) -> list[Effect]:
-        return self._do(self._executor.handle(what, self._now))
+    def _feed_executor(self, event: ExecutorInput) -> list[Effect]:
+        return self._route_executor_effects(self._executor.handle(event, self._now))
 
-    def _do(self, done: list[deeds.Effect]) -> list[Effect]:
+    def _route_executor_effects(self, done: list[deeds.Effect]) -> list[Effect]:
         """Translate what the executor wants; it has just been heard."""
         self._executor_at = self._executor.deadline()
         effects: list[Effect] = []
@@ -477,14 +512,18 @@ class NodeMachine:
                     pass  # The next session begins with a probe.
                 case deeds.Report(result=result):
                     # Without a run of an agent nobody has looked at the wall clock.
-                    at = result.finished_wall or self._orders.date(self._wall)
+                    at = result.finished_wall or self._operations.correct_wall_time(
+                        self._wall
+                    )
                     result = replace(result, finished_wall=at)
                     if self.state.format < FORMAT_2:
                         result = replace(result, evidence=None, evidence_detail="")
                     result = fail_unleased_address(self.state, result)
-                    self._desk.record(result, self._now, self._executor.under_way)
+                    self._proposer.submit_result(
+                        result, self._now, self._executor.under_way
+                    )
                 case deeds.LogNote(note=note):
-                    effects.append(Tell(note=note))
+                    effects.append(LogNote(note=note))
                 case deeds.RunAgent():
                     effects.append(self._bind_to_lease(each))
                 case _:
@@ -497,8 +536,8 @@ class NodeMachine:
             result.operation == "monitor"
             and (bool(result.interval) or result.operation_id.endswith(f"@{NOTICED}"))
             and result.is_failure
-            and self._tenure.is_over(self._now)
-            and self._tenure.is_leased(result.instance)
+            and self._lease.is_over(self._now)
+            and self._lease.is_leased(result.instance)
         )
 
     def _bind_to_lease(self, run: deeds.RunAgent) -> deeds.RunAgent:
@@ -507,66 +546,79 @@ class NodeMachine:
             session = {"CLUSTERD_SESSION": str(self._membership.session)}
             return replace(
                 run,
-                not_after=self._tenure.order(),
+                not_after=self._lease.reserve_start_deadline(),
                 environment={**run.environment, **session},
             )
-        if run.action == "monitor" and self._tenure.is_suspended(run.instance):
+        if run.action == "monitor" and self._lease.is_suspended(run.instance):
             return replace(run, leased=False, inspect=False)
         return run
 
-    def _wish(self, wanted: list[wishes.Effect]) -> list[Effect]:
+    def _route_coordinator_effects(self, wanted: list[wishes.Effect]) -> list[Effect]:
         effects: list[Effect] = []
         for each in wanted:
             match each:
                 case wishes.Propose(command=command):
-                    self._desk.duty(command, self._now)
+                    self._proposer.submit_coordinator_command(command, self._now)
                 case wishes.Plan():
                     request = RequestPlan(
-                        ticket=each.correlation_id,
+                        correlation_id=each.correlation_id,
                         state=each.state,
                         transition=each.transition,
                     )
                     effects.append(request)
                 case wishes.LogNote(note=note):
-                    effects.append(Tell(note=note))
+                    effects.append(LogNote(note=note))
         return effects
 
-    def _fence(self) -> list[Effect]:
+    def _run_fencing(self) -> list[Effect]:
         """Go on with the fencings the log wants, if this node coordinates."""
         if not self._coordinator.is_in_charge:
             return []
         doomed = [m.name for m in self.state.members if self.state.fencing_of(m.name)]
         if doomed == [self.settings.name]:
-            self._consensus.hand_over()  # Nobody is the judge of his own end.
-        return self._grant(self._fences.look(self._situation(), self._leading))
+            self._driver.transfer_leadership()  # Nobody is the judge of his own end.
+        return self._route_fencing_effects(
+            self._fencing.reconcile(self._situation(), self._leader_term)
+        )
 
-    def _outlive(self) -> list[Effect]:
+    def _run_two_node_takeover(self) -> list[Effect]:
         """Of two nodes: fence the one that is gone, and go on without it."""
-        effects = self._grant(self._survival.look(self._situation()))
-        outcome = self._survival.outcome
+        effects = self._route_fencing_effects(
+            self._takeover.reconcile(self._situation())
+        )
+        outcome = self._takeover.outcome
         if outcome is not None:
-            effects.extend(self._settle(self._consensus.go_alone(outcome)))
+            effects.extend(
+                self._process_raft_output(self._driver.force_single_voter(outcome))
+            )
         return effects
 
-    def _go_alone(self, asked: AskedAlone) -> list[Effect]:
+    def _recover_alone(self, asked: RecoveryRequested) -> list[Effect]:
         """Be the whole cluster, with all that this node has of the log."""
-        if self._consensus.leader:
-            return [Answer(ticket=asked.ticket, reply=NOT_ALONE)]
-        newest, name = self._consensus.newest(), self.settings.name
+        if self._driver.leader:
+            return [Respond(correlation_id=asked.correlation_id, reply=HAS_QUORUM)]
+        newest, name = self._driver.preview_log(), self.settings.name
         state = without_others(newest, name, asked.author, self._wall)
-        answer = Answer(ticket=asked.ticket, reply=Accepted(index=state.index))
-        return [*self._settle(self._consensus.go_alone(state)), answer]
+        answer = Respond(
+            correlation_id=asked.correlation_id, reply=Accepted(index=state.index)
+        )
+        return [
+            *self._process_raft_output(self._driver.force_single_voter(state)),
+            answer,
+        ]
 
-    def _grant(self, wanted: Iterator[fences.Wish]) -> list[Effect]:
+    def _route_fencing_effects(
+        self, wanted: Iterator[fencing.FencingOutput]
+    ) -> list[Effect]:
         effects: list[Effect] = []
         for each in wanted:
             match each:
                 case CallFenceAgent() | KillFenceAgent():
                     effects.append(each)
                 case Note():
-                    effects.append(Tell(note=each))
+                    effects.append(LogNote(note=each))
                 case _:
-                    self._desk.duty(each, self._now)
+                    self._proposer.submit_coordinator_command(each, self._now)
         return effects
 
     def _situation(self) -> Context:
@@ -574,9 +626,9 @@ class NodeMachine:
             node=self.settings.name,
             state=self.state,
             membership=self._membership,
-            voters=self._consensus.voters,
+            voters=self._driver.voters,
             timing=self.settings.timing,
             now=self._now,
             wall=self._wall,
-            awaiting_unfencing=self._fences.shut_out(self.state),
+            awaiting_unfencing=self._fencing.awaiting_unfencing(self.state),
         )

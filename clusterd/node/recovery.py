@@ -10,11 +10,11 @@ from clusterd.state.command import Command, Evict, Proposal, Release, RemoveMemb
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused
 
-UNKNOWN_MEMBERS = 100
+RAFT_ID_GAP = 100
 """How many may have joined, and got a number, that this node never heard of."""
-UNKNOWN_TERMS = 1000
+TERM_GAP = 1000
 """How many elections they may have held without it."""
-NOT_ALONE = Refused(why=Refusal.NOT_SAFE, text="a majority is there, and decides")
+HAS_QUORUM = Refused(why=Refusal.NOT_SAFE, text="a majority is there, and decides")
 
 
 def without_others(
@@ -26,13 +26,13 @@ def without_others(
     for member in state.members:
         if member.name == node:
             continue
-        for command in _farewell(member, author, wall):
+        for command in _removal_commands(member, author, wall):
             proposal = Proposal(request="", command=command)
             state, _ = apply(state, state.index + 1, proposal)
-    return replace(state, next_raft_id=state.next_raft_id + UNKNOWN_MEMBERS)
+    return replace(state, next_raft_id=state.next_raft_id + RAFT_ID_GAP)
 
 
-def _farewell(member: Member, author: str, wall: float) -> Iterator[Command]:
+def _removal_commands(member: Member, author: str, wall: float) -> Iterator[Command]:
     name, session = member.name, member.session
     if member.state is MemberState.ONLINE:
         yield Evict(node=name, session=session, reason="gone for good", wall=wall)

@@ -6,7 +6,7 @@ from enum import Enum
 from clusterd.raft.entry import NOBODY
 from clusterd.raft.message import TRANSFER_CONTEXT, Message, MessageKind
 from clusterd.raft.quorum import VoteResult
-from clusterd.raft.replica import ProposalDropped, Replica, Role
+from clusterd.raft.replica import ProposalDroppedError, Replica, Role
 from clusterd.raft.replication import broadcast_append
 
 
@@ -22,14 +22,14 @@ class Campaign(Enum):
     TRANSFER = "transfer"
 
 
-def answer_kind(vote: MessageKind) -> MessageKind:
+def response_kind(vote: MessageKind) -> MessageKind:
     """Return the kind that answers a kind of vote."""
     if vote is MessageKind.PRE_VOTE:
         return MessageKind.PRE_VOTE_RESP
     return MessageKind.VOTE_RESP
 
 
-def rise(replica: Replica) -> None:
+def start_election(replica: Replica) -> None:
     """Campaign because the election timeout has passed."""
     pre_vote = replica.config.pre_vote
     try_campaign(replica, Campaign.PRE_ELECTION if pre_vote else Campaign.ELECTION)
@@ -54,7 +54,7 @@ def _campaign(replica: Replica, campaign: Campaign) -> None:
     for voter in replica.peers.voters():
         if voter == replica.id:
             # Counted only when our own disk has it, like everybody's vote.
-            replica.send(Message(kind=answer_kind(kind), to=voter, term=term))
+            replica.send(Message(kind=response_kind(kind), to=voter, term=term))
             continue
         request = Message(
             kind=kind,
@@ -80,7 +80,7 @@ def on_vote(replica: Replica, message: Message) -> None:
         or is_free
         or (is_pre_vote and message.term > replica.term)
     )
-    kind = answer_kind(message.kind)
+    kind = response_kind(message.kind)
     if may_vote and replica.log.is_up_to_date(message.log_term, message.index):
         # The term of the request: a pre-vote is granted for a term to come.
         replica.send(Message(kind=kind, to=message.sender, term=message.term))
@@ -88,8 +88,8 @@ def on_vote(replica: Replica, message: Message) -> None:
             replica.election_elapsed = 0
             replica.vote = message.sender
         return
-    refusal = Message(kind=kind, to=message.sender, term=replica.term, reject=True)
-    replica.send(refusal)
+    rejection = Message(kind=kind, to=message.sender, term=replica.term, reject=True)
+    replica.send(rejection)
 
 
 def on_pre_vote_response(replica: Replica, message: Message) -> None:
@@ -122,7 +122,9 @@ def on_vote_response(replica: Replica, message: Message) -> None:
 
 def on_proposal(_replica: Replica, _message: Message) -> None:
     """Raise ProposalDropped: there is no leader."""
-    raise ProposalDropped("an election is under way; try again when there is a leader")
+    raise ProposalDroppedError(
+        "an election is under way; try again when there is a leader"
+    )
 
 
 RULES: Mapping[MessageKind, Callable[[Replica, Message], None]] = {

@@ -10,8 +10,8 @@ from clusterd.raft.candidate import Campaign, try_campaign
 from clusterd.raft.entry import NOBODY, Snapshot
 from clusterd.raft.message import Message, MessageKind
 from clusterd.raft.read_only import ReadState
-from clusterd.raft.replica import ProposalDropped, Replica, Role
-from clusterd.raft.snapshot import take_snapshot
+from clusterd.raft.replica import ProposalDroppedError, Replica, Role
+from clusterd.raft.snapshot import install_snapshot
 
 Rule = Callable[[Replica, Message], None]
 
@@ -19,24 +19,24 @@ Rule = Callable[[Replica, Message], None]
 def on_append(replica: Replica, message: Message) -> None:
     """Take entries, or say where the logs may agree."""
     log = replica.log
-    answer = Message(kind=MessageKind.APP_RESP, to=message.sender)
+    response = Message(kind=MessageKind.APP_RESP, to=message.sender)
     if message.index < log.committed:
-        replica.send(replace(answer, index=log.committed))
+        replica.send(replace(response, index=log.committed))
         return
-    if log.accept((message.log_term, message.index), message.entries):
+    if log.maybe_append((message.log_term, message.index), message.entries):
         last = message.index + len(message.entries)
         before = log.committed
         # Only what this message proved to be the leader's may be committed.
         log.commit_to(min(message.commit, last))
         is_news = log.committed > before and not message.entries
-        if replica.config.answers_commits or not is_news:
-            replica.send(replace(answer, index=last))
+        if replica.config.acks_commit_updates or not is_news:
+            replica.send(replace(response, index=last))
         return
     hint = min(message.index, log.last_index)
-    hint, hint_term = log.agreement(hint, message.log_term)
+    hint, hint_term = log.find_conflict_by_term(hint, message.log_term)
     replica.send(
         replace(
-            answer,
+            response,
             index=message.index,
             reject=True,
             reject_hint=hint,
@@ -48,21 +48,21 @@ def on_append(replica: Replica, message: Message) -> None:
 def on_heartbeat(replica: Replica, message: Message) -> None:
     """Learn the commit index and answer."""
     replica.log.commit_to(message.commit)
-    answer = Message(
+    response = Message(
         kind=MessageKind.HEARTBEAT_RESP, to=message.sender, context=message.context
     )
-    replica.send(answer)
+    replica.send(response)
 
 
 def on_snapshot(replica: Replica, message: Message) -> None:
     """Take a snapshot in place of the log, if it says more."""
     log = replica.log
-    is_taken = take_snapshot(replica, message.snapshot or Snapshot())
+    is_taken = install_snapshot(replica, message.snapshot or Snapshot())
     index = log.last_index if is_taken else log.committed
     replica.send(Message(kind=MessageKind.APP_RESP, to=message.sender, index=index))
 
 
-def _heard_leader(rule: Rule) -> Rule:
+def _from_leader(rule: Rule) -> Rule:
     def obey(replica: Replica, message: Message) -> None:
         if replica.role is not Role.FOLLOWER:
             replica.become_follower(message.term, message.sender)
@@ -79,13 +79,13 @@ def on_proposal(replica: Replica, message: Message) -> None:
     Raises ProposalDropped if none is known or forwarding is off.
     """
     if replica.leader == NOBODY:
-        raise ProposalDropped("no leader is known")
+        raise ProposalDroppedError("no leader is known")
     if not replica.config.forward_proposals:
-        raise ProposalDropped(f"not the leader; that is {replica.leader}")
+        raise ProposalDroppedError(f"not the leader; that is {replica.leader}")
     _forward(replica, message)
 
 
-def on_for_leader(replica: Replica, message: Message) -> None:
+def forward_to_leader(replica: Replica, message: Message) -> None:
     """Forward to the leader; without one it is lost, as on the network."""
     if replica.leader != NOBODY:
         _forward(replica, message)
@@ -118,19 +118,19 @@ def on_forget_leader(replica: Replica, _message: Message) -> None:
         replica.leader = NOBODY
 
 
-LEADER_SPEAKS: Mapping[MessageKind, Rule] = {
-    MessageKind.APP: _heard_leader(on_append),
-    MessageKind.HEARTBEAT: _heard_leader(on_heartbeat),
-    MessageKind.SNAP: _heard_leader(on_snapshot),
+LEADER_MESSAGE_RULES: Mapping[MessageKind, Rule] = {
+    MessageKind.APP: _from_leader(on_append),
+    MessageKind.HEARTBEAT: _from_leader(on_heartbeat),
+    MessageKind.SNAP: _from_leader(on_snapshot),
 }
 """What only the leader of the term says; it ends every candidacy."""
 
 RULES: Mapping[MessageKind, Rule] = {
-    **LEADER_SPEAKS,
+    **LEADER_MESSAGE_RULES,
     MessageKind.PROP: on_proposal,
-    MessageKind.READ_INDEX: on_for_leader,
+    MessageKind.READ_INDEX: forward_to_leader,
     MessageKind.READ_INDEX_RESP: on_read_index_response,
-    MessageKind.TRANSFER_LEADER: on_for_leader,
+    MessageKind.TRANSFER_LEADER: forward_to_leader,
     MessageKind.TIMEOUT_NOW: on_timeout_now,
     MessageKind.FORGET_LEADER: on_forget_leader,
 }

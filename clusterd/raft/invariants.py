@@ -13,12 +13,12 @@ from clusterd.raft.replica import Role
 from clusterd.raft.status import Status
 
 
-class InvariantViolated(AssertionError):
+class RaftInvariantError(AssertionError):
     """The group did what no group may ever do."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _Promise:
+class _Commit:
     """An entry that was committed, and the term in which that was first seen."""
 
     entry: Entry
@@ -32,7 +32,7 @@ class Invariants:
         self._leaders: dict[int, int] = {}  # term -> node
         self._known: dict[tuple[int, int], tuple[Entry, int]] = {}
         """(term, index) -> the entry and the term of the one before it."""
-        self._promises: dict[int, _Promise] = {}  # index -> entry
+        self._commits: dict[int, _Commit] = {}  # index -> entry
         self._checked_leaders: dict[int, int] = {}  # node -> term
         self._checked_commits: dict[int, int] = {}  # node -> index
 
@@ -43,8 +43,8 @@ class Invariants:
             self._one_leader_per_term(status)
             self._logs_match(machine, status)
         for machine, status in views:
-            for promise in self._same_commits(machine, status):
-                self._leaders_have(promise, views)
+            for commit in self._same_commits(machine, status):
+                self._leaders_have(commit, views)
         for machine, status in views:
             self._new_leader_has_all(machine, status)
 
@@ -58,7 +58,7 @@ class Invariants:
             return
         other = self._leaders.setdefault(status.term, status.id)
         if other != status.id:
-            raise InvariantViolated(
+            raise RaftInvariantError(
                 f"election safety: {other} and {status.id} both lead term {status.term}"
             )
 
@@ -73,52 +73,50 @@ class Invariants:
             name, fact = (entry.term, entry.index), (entry, before.term)
             known = self._known.setdefault(name, fact)
             if known != fact:
-                raise InvariantViolated(
+                raise RaftInvariantError(
                     f"log matching: {status.id} has {entry} after term {before.term},"
                     f" another has {known[0]} after term {known[1]}"
                 )
             if known is not fact:
                 return
 
-    def _same_commits(self, machine: RaftMachine, status: Status) -> Iterable[_Promise]:
+    def _same_commits(self, machine: RaftMachine, status: Status) -> Iterable[_Commit]:
         """Compare what was newly committed; return what nobody had before."""
         first = self._checked_commits.get(status.id, 0) + 1
         self._checked_commits[status.id] = status.commit
         for entry in machine.entries(first, status.commit):
-            promise = self._promises.get(entry.index)
-            if promise is None:
-                promise = _Promise(entry=entry, term=status.term)
-                self._promises[entry.index] = promise
-                yield promise
-            elif promise.entry != entry:
-                raise InvariantViolated(
+            commit = self._commits.get(entry.index)
+            if commit is None:
+                commit = _Commit(entry=entry, term=status.term)
+                self._commits[entry.index] = commit
+                yield commit
+            elif commit.entry != entry:
+                raise RaftInvariantError(
                     f"state machine safety: {status.id} committed {entry}, another"
-                    f" {promise.entry}"
+                    f" {commit.entry}"
                 )
 
     def _leaders_have(
-        self, promise: _Promise, views: Iterable[tuple[RaftMachine, Status]]
+        self, commit: _Commit, views: Iterable[tuple[RaftMachine, Status]]
     ) -> None:
         for machine, status in views:
-            if status.role is Role.LEADER and status.term > promise.term:
-                _leader_has(promise, machine, status)
+            if status.role is Role.LEADER and status.term > commit.term:
+                _leader_has(commit, machine, status)
 
     def _new_leader_has_all(self, machine: RaftMachine, status: Status) -> None:
         is_checked = self._checked_leaders.get(status.id) == status.term
         if status.role is not Role.LEADER or is_checked:
             return
         self._checked_leaders[status.id] = status.term
-        for promise in self._promises.values():
-            if promise.term < status.term:
-                _leader_has(promise, machine, status)
+        for commit in self._commits.values():
+            if commit.term < status.term:
+                _leader_has(commit, machine, status)
 
 
-def _leader_has(promise: _Promise, machine: RaftMachine, status: Status) -> None:
-    index = promise.entry.index
-    if index >= status.first_index and machine.entries(index, index) != (
-        promise.entry,
-    ):
-        raise InvariantViolated(
+def _leader_has(commit: _Commit, machine: RaftMachine, status: Status) -> None:
+    index = commit.entry.index
+    if index >= status.first_index and machine.entries(index, index) != (commit.entry,):
+        raise RaftInvariantError(
             f"leader completeness: {status.id} leads term {status.term} without"
-            f" {promise.entry}, committed in term {promise.term}"
+            f" {commit.entry}, committed in term {commit.term}"
         )

@@ -2,19 +2,19 @@
 
 from collections.abc import Callable, Mapping
 
+from clusterd.raft.conf_change import ConfChange, MalformedConfChangeError
 from clusterd.raft.entry import NOBODY, Entry, EntryKind
 from clusterd.raft.message import Message, MessageKind
 from clusterd.raft.progress import Progress, ProgressState
 from clusterd.raft.quorum import VoteResult
 from clusterd.raft.read_only import PendingRead, ReadState
-from clusterd.raft.replica import ProposalDropped, Replica
+from clusterd.raft.replica import ProposalDroppedError, Replica
 from clusterd.raft.replication import (
     broadcast_append,
     broadcast_heartbeat,
     broadcast_new,
     send_append,
 )
-from clusterd.raft.voters import ConfChange, MalformedChange
 
 PeerRule = Callable[[Replica, Message, Progress], None]
 
@@ -28,7 +28,7 @@ def on_check_quorum(replica: Replica, _message: Message) -> None:
     """Step down if a majority was silent since the last check."""
     if not replica.peers.is_quorum_active():
         replica.become_follower(replica.term, NOBODY)
-    replica.peers.expect_signs_of_life(replica.id)
+    replica.peers.reset_activity(replica.id)
 
 
 def on_proposal(replica: Replica, message: Message) -> None:
@@ -39,17 +39,23 @@ def on_proposal(replica: Replica, message: Message) -> None:
     """
     assert message.entries, "a proposal proposes something"
     if replica.peers.get(replica.id) is None:
-        raise ProposalDropped("this node was removed from the group")
+        raise ProposalDroppedError("this node was removed from the group")
     if replica.transfer_to != NOBODY:
-        raise ProposalDropped(f"leadership is being handed to {replica.transfer_to}")
+        raise ProposalDroppedError(
+            f"leadership is being handed to {replica.transfer_to}"
+        )
     before = replica.pending_change
-    if not replica.append(_admit_changes(replica, message.entries)):
+    if not replica.append(_filter_conf_changes(replica, message.entries)):
         replica.pending_change = before
-        raise ProposalDropped("too many uncommitted bytes; wait for earlier proposals")
+        raise ProposalDroppedError(
+            "too many uncommitted bytes; wait for earlier proposals"
+        )
     broadcast_append(replica)
 
 
-def _admit_changes(replica: Replica, entries: tuple[Entry, ...]) -> tuple[Entry, ...]:
+def _filter_conf_changes(
+    replica: Replica, entries: tuple[Entry, ...]
+) -> tuple[Entry, ...]:
     """Empty the voter changes that must not follow now; they keep their place."""
     admitted = []
     for index, entry in enumerate(entries, start=replica.log.last_index + 1):
@@ -68,7 +74,7 @@ def _may_change(replica: Replica, entry: Entry) -> bool:
         return False  # One at a time.
     try:
         change = ConfChange.from_bytes(entry.data)
-    except MalformedChange:
+    except MalformedConfChangeError:
         return False  # From a node of another version.
     return change.leaves_joint == replica.peers.is_joint
 
@@ -76,7 +82,7 @@ def _may_change(replica: Replica, entry: Entry) -> bool:
 def on_read_index(replica: Replica, message: Message) -> None:
     """Answer a read at once, after a proof, or when there is a first commit."""
     if replica.peers.is_singleton and replica.id in replica.peers.voters():
-        _answer_read(replica, _reader(replica, message), message.context)
+        _respond_to_read(replica, _reader(replica, message), message.context)
     elif not replica.has_committed_in_term():
         # An earlier leader may have committed more than we know of.
         replica.early_reads.append(message)
@@ -87,7 +93,7 @@ def on_read_index(replica: Replica, message: Message) -> None:
 def _begin_read(replica: Replica, message: Message) -> None:
     reader = _reader(replica, message)
     if replica.config.read_only_lease:
-        _answer_read(replica, reader, message.context)
+        _respond_to_read(replica, reader, message.context)
         return
     replica.reads.add(
         PendingRead(reader=reader, context=message.context, index=replica.log.committed)
@@ -100,17 +106,17 @@ def _reader(replica: Replica, message: Message) -> int:
     return message.sender or replica.id
 
 
-def _answer_read(
+def _respond_to_read(
     replica: Replica, reader: int, context: bytes, index: int | None = None
 ) -> None:
     index = replica.log.committed if index is None else index
     if reader == replica.id:
         replica.read_states.append(ReadState(index=index, context=context))
         return
-    answer = Message(
+    response = Message(
         kind=MessageKind.READ_INDEX_RESP, to=reader, index=index, context=context
     )
-    replica.send(answer)
+    replica.send(response)
 
 
 def on_append_response(replica: Replica, message: Message, progress: Progress) -> None:
@@ -122,7 +128,7 @@ def on_append_response(replica: Replica, message: Message, progress: Progress) -
     is_found = progress.state is ProgressState.PROBE and progress.match == message.index
     if progress.acknowledge(message.index) or is_found:
         _resume_stream(replica, message.index, progress)
-        _spread_commit(replica, message.sender, progress)
+        _advance_commit(replica, message.sender, progress)
         _continue_transfer(replica, message.sender, progress)
 
 
@@ -131,8 +137,8 @@ def _on_rejection(replica: Replica, message: Message, progress: Progress) -> Non
     if message.log_term > 0:
         # The follower's log has `log_term` at the hint. Where ours has a larger
         # term they cannot agree, so whole terms are skipped in one round trip.
-        hint, _ = replica.log.agreement(hint, message.log_term)
-    if progress.step_back(message.index, hint):
+        hint, _ = replica.log.find_conflict_by_term(hint, message.log_term)
+    if progress.maybe_decrement(message.index, hint):
         if progress.state is ProgressState.REPLICATE:
             progress.become_probe()
         send_append(replica, message.sender)
@@ -152,7 +158,7 @@ def _resume_stream(replica: Replica, index: int, progress: Progress) -> None:
             progress.inflights.free_up_to(index)
 
 
-def _spread_commit(replica: Replica, sender: int, progress: Progress) -> None:
+def _advance_commit(replica: Replica, sender: int, progress: Progress) -> None:
     is_other = sender != replica.id
     if replica.commit_by_quorum():
         _begin_early_reads(replica)
@@ -188,14 +194,14 @@ def on_heartbeat_response(
     if lacks_entries or progress.state is ProgressState.PROBE:
         send_append(replica, message.sender)
     if message.context and not replica.config.read_only_lease:
-        _prove_reads(replica, message)
+        _confirm_reads(replica, message)
 
 
-def _prove_reads(replica: Replica, message: Message) -> None:
+def _confirm_reads(replica: Replica, message: Message) -> None:
     acks = replica.reads.acknowledge(message.sender, message.context)
     if replica.peers.vote_result(acks) is VoteResult.WON:
         for read in replica.reads.release(message.context):
-            _answer_read(replica, read.reader, read.context, read.index)
+            _respond_to_read(replica, read.reader, read.context, read.index)
 
 
 def on_snapshot_status(_replica: Replica, message: Message, progress: Progress) -> None:
@@ -272,7 +278,7 @@ _PEER_RULES: Mapping[MessageKind, PeerRule] = {
 }
 
 
-def _about_member(replica: Replica, message: Message) -> None:
+def _dispatch_peer_message(replica: Replica, message: Message) -> None:
     progress = replica.peers.get(message.sender)
     if progress is not None:
         _PEER_RULES[message.kind](replica, message, progress)
@@ -283,5 +289,5 @@ RULES: Mapping[MessageKind, Callable[[Replica, Message], None]] = {
     MessageKind.CHECK_QUORUM: on_check_quorum,
     MessageKind.PROP: on_proposal,
     MessageKind.READ_INDEX: on_read_index,
-    **dict.fromkeys(_PEER_RULES, _about_member),
+    **dict.fromkeys(_PEER_RULES, _dispatch_peer_message),
 }

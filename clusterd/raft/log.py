@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from clusterd.raft.entry import Entry, EntryKind, Snapshot
 
 
-def cut(entries: Sequence[Entry], max_bytes: int | None) -> tuple[Entry, ...]:
+def limit_size(entries: Sequence[Entry], max_bytes: int | None) -> tuple[Entry, ...]:
     """Return the longest start within `max_bytes` (None: no limit), at least one."""
     if max_bytes is None or len(entries) == 1:
         return tuple(entries)
@@ -34,13 +34,13 @@ class Log:
         self._entries = list(entries)
         assert not entries or entries[0].index == snapshot.index + 1, "a gap in the log"
         self.snapshot = snapshot
-        self.arriving: Snapshot | None = None
+        self.unstable_snapshot: Snapshot | None = None
         """A snapshot from the leader that is not yet known to be saved."""
-        self.is_arriving_handed = False
+        self.is_snapshot_in_progress = False
         self.committed = snapshot.index
         self.applying = snapshot.index
         self.applied = snapshot.index
-        self.unsaved = self.unsent = self.last_index + 1
+        self.unstable_from = self.unsubmitted_from = self.last_index + 1
         self.applying_bytes = 0
         """Of the entries that the caller is applying."""
 
@@ -67,7 +67,7 @@ class Log:
             return self._entries[index - self.first_index].term
         return None
 
-    def has(self, term: int, index: int) -> bool:
+    def match_term(self, term: int, index: int) -> bool:
         """Whether this very entry is in the log."""
         return self.term_at(index) == term
 
@@ -85,7 +85,7 @@ class Log:
         """Return what follows, as much as fits in `max_bytes`, at least one."""
         if first > self.last_index:
             return ()
-        return cut(self.between(first, self.last_index + 1), max_bytes)
+        return limit_size(self.between(first, self.last_index + 1), max_bytes)
 
     def append(self, entries: Sequence[Entry]) -> None:
         """Put entries behind, over any that stand in their place."""
@@ -95,23 +95,23 @@ class Log:
         assert self.committed < first <= self.last_index + 1, "committed is for ever"
         del self._entries[first - self.first_index :]
         self._entries.extend(entries)
-        self.unsaved = min(self.unsaved, first)
-        self.unsent = min(self.unsent, first)
+        self.unstable_from = min(self.unstable_from, first)
+        self.unsubmitted_from = min(self.unsubmitted_from, first)
 
-    def accept(self, prev: tuple[int, int], entries: Sequence[Entry]) -> bool:
+    def maybe_append(self, prev: tuple[int, int], entries: Sequence[Entry]) -> bool:
         """Take entries behind `prev` (term, index) from the leader, if it is here.
 
         What is here already stays: an old message must not undo a newer one.
         """
-        if not self.has(*prev):
+        if not self.match_term(*prev):
             return False
         for position, entry in enumerate(entries):
-            if not self.has(entry.term, entry.index):
+            if not self.match_term(entry.term, entry.index):
                 self.append(entries[position:])
                 break
         return True
 
-    def agreement(self, index: int, term: int) -> tuple[int, int]:
+    def find_conflict_by_term(self, index: int, term: int) -> tuple[int, int]:
         """Return the last (index, term) up to `index` whose term is at most `term`.
 
         Behind it this log cannot agree with one that has `term` at `index`. The
@@ -140,11 +140,11 @@ class Log:
         entries = self.between(first, self.committed + 1)
         return any(entry.kind is not EntryKind.NORMAL for entry in entries)
 
-    def to_save(self) -> tuple[Entry, ...]:
+    def next_unstable_entries(self) -> tuple[Entry, ...]:
         """Return the entries that the caller has not yet been told to save."""
-        return tuple(self.between(self.unsent, self.last_index + 1))
+        return tuple(self.between(self.unsubmitted_from, self.last_index + 1))
 
-    def to_apply(
+    def next_committed_entries(
         self, max_bytes: int | None, *, may_be_unsaved: bool
     ) -> tuple[Entry, ...]:
         """Return committed entries that the caller has not yet got.
@@ -155,8 +155,8 @@ class Log:
         """
         last = self.committed
         if not may_be_unsaved:
-            last = min(last, self.unsaved - 1)
-        if self.arriving is not None or self.applying >= last:
+            last = min(last, self.unstable_from - 1)
+        if self.unstable_snapshot is not None or self.applying >= last:
             return ()
         entries = self.between(self.applying + 1, last + 1)
         if max_bytes is None:
@@ -164,30 +164,30 @@ class Log:
         room = max_bytes - self.applying_bytes
         if self.applying_bytes and entries[0].size_bytes > room:
             return ()
-        return cut(entries, room)
+        return limit_size(entries, room)
 
-    def handed_to_save(self) -> None:
+    def accept_unstable(self) -> None:
         """Note that the caller got all of `to_save` and the arriving snapshot."""
-        self.unsent = self.last_index + 1
-        self.is_arriving_handed = self.arriving is not None
+        self.unsubmitted_from = self.last_index + 1
+        self.is_snapshot_in_progress = self.unstable_snapshot is not None
 
-    def handed_to_apply(self, entries: Sequence[Entry]) -> None:
+    def accept_applying(self, entries: Sequence[Entry]) -> None:
         """Note that the caller got these out of `to_apply`."""
         if entries:
             self.applying = entries[-1].index
             self.applying_bytes += sum(entry.size_bytes for entry in entries)
 
-    def saved(self, term: int, index: int) -> None:
+    def stable_to(self, term: int, index: int) -> None:
         """Note that entries up to here are on disk, unless they were replaced since."""
-        if index >= self.unsaved and self.has(term, index):
-            self.unsaved = index + 1
-            self.unsent = max(self.unsent, self.unsaved)
+        if index >= self.unstable_from and self.match_term(term, index):
+            self.unstable_from = index + 1
+            self.unsubmitted_from = max(self.unsubmitted_from, self.unstable_from)
 
-    def snapshot_saved(self, index: int) -> None:
+    def stable_snapshot_to(self, index: int) -> None:
         """Note that the arriving snapshot is on disk, unless a newer one came since."""
-        if self.arriving is not None and self.arriving.index == index:
-            self.arriving = None
-            self.is_arriving_handed = False
+        if self.unstable_snapshot is not None and self.unstable_snapshot.index == index:
+            self.unstable_snapshot = None
+            self.is_snapshot_in_progress = False
 
     def applied_to(self, index: int) -> None:
         """Note that the caller has applied everything up to `index`."""
@@ -199,10 +199,10 @@ class Log:
         """Put a snapshot from the leader in place of the whole log."""
         self._base = (snapshot.index, snapshot.term)
         self._entries.clear()
-        self.snapshot = self.arriving = snapshot
-        self.is_arriving_handed = False
+        self.snapshot = self.unstable_snapshot = snapshot
+        self.is_snapshot_in_progress = False
         self.committed = snapshot.index
-        self.unsaved = self.unsent = snapshot.index + 1
+        self.unstable_from = self.unsubmitted_from = snapshot.index + 1
 
     def compact(self, snapshot: Snapshot, drop_to: int) -> None:
         """Keep `snapshot` for those far behind; drop the entries up to `drop_to`.
@@ -210,7 +210,7 @@ class Log:
         Entries that are not yet applied or saved stay in any case.
         """
         self.snapshot = snapshot
-        last = min(drop_to, snapshot.index, self.applied, self.unsaved - 1)
+        last = min(drop_to, snapshot.index, self.applied, self.unstable_from - 1)
         if last >= self.first_index:
             term = self.term_at(last)
             assert term is not None

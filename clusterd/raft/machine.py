@@ -4,6 +4,7 @@ from collections.abc import Callable, Mapping
 from enum import Enum
 
 from clusterd.raft import candidate, follower, leader, storage
+from clusterd.raft.conf_change import ConfChange
 from clusterd.raft.entry import NOBODY, ConfState, Entry, EntryKind, Snapshot
 from clusterd.raft.message import (
     APPEND_THREAD,
@@ -16,11 +17,10 @@ from clusterd.raft.message import (
 from clusterd.raft.outbox import Outbox
 from clusterd.raft.progress import ProgressState
 from clusterd.raft.ready import Ready
-from clusterd.raft.replica import ProposalDropped, RaftConfig, Replica, Role
-from clusterd.raft.restored import Restored, restore_replica
+from clusterd.raft.replica import ProposalDroppedError, RaftConfig, Replica, Role
+from clusterd.raft.restore import Restored, restore_replica
 from clusterd.raft.snapshot import ConfHistory, make_snapshot
 from clusterd.raft.status import Status, status_of
-from clusterd.raft.voters import ConfChange
 
 __all__ = ["RaftConfig", "RaftMachine", "Restored"]
 
@@ -28,7 +28,7 @@ Rule = Callable[[Replica, Message], None]
 
 _CANDIDATE_RULES: Mapping[MessageKind, Rule] = {
     **candidate.RULES,
-    **follower.LEADER_SPEAKS,
+    **follower.LEADER_MESSAGE_RULES,
 }
 _RULES: Mapping[Role, Mapping[MessageKind, Rule]] = {
     Role.FOLLOWER: follower.RULES,
@@ -41,7 +41,7 @@ _STORAGE_RULES: Mapping[MessageKind, Rule] = {
     MessageKind.STORAGE_APPLY_RESP: storage.on_applied,
 }
 _VOTES = frozenset({MessageKind.VOTE, MessageKind.PRE_VOTE})
-_ANSWERS = frozenset(
+_RESPONSES = frozenset(
     {
         MessageKind.APP_RESP,
         MessageKind.VOTE_RESP,
@@ -53,7 +53,7 @@ _ANSWERS = frozenset(
 _THREADS = frozenset({APPEND_THREAD, APPLY_THREAD})
 
 
-class Refusal(Enum):
+class DropReason(Enum):
     """Why a message had no effect; nothing need be done about it."""
 
     LOCAL_KIND = "a node says this only to itself"
@@ -70,10 +70,10 @@ class RaftMachine:
     """
 
     def __init__(
-        self, config: RaftConfig, restored: Restored, dice: Callable[[int], int]
+        self, config: RaftConfig, restored: Restored, rng: Callable[[int], int]
     ) -> None:
         """Start as a follower; raises LostLog if what was saved is not whole."""
-        self._replica, self._history = restore_replica(config, restored, dice)
+        self._replica, self._history = restore_replica(config, restored, rng)
         self._outbox = Outbox.of(self._replica)
 
     def tick(self) -> None:
@@ -109,28 +109,28 @@ class RaftMachine:
         if replica.election_elapsed >= config.election_ticks:
             replica.election_elapsed = 0
             if config.check_quorum:
-                self._say(MessageKind.CHECK_QUORUM)
+                self._step_local(MessageKind.CHECK_QUORUM)
             # Whoever could not take over by now never will.
             replica.transfer_to = NOBODY
         is_due = replica.heartbeat_elapsed >= config.heartbeat_ticks
         if replica.role is Role.LEADER and is_due:
             replica.heartbeat_elapsed = 0
-            self._say(MessageKind.BEAT)
+            self._step_local(MessageKind.BEAT)
 
-    def step(self, message: Message) -> Refusal | None:
+    def step(self, message: Message) -> DropReason | None:
         """Take a message from another node; None if it was heeded or is outdated.
 
         Also the `responses` of our own storage threads, if they are addressed to us.
         """
         if message.kind in LOCAL_KINDS and message.sender not in _THREADS:
-            return Refusal.LOCAL_KIND
+            return DropReason.LOCAL_KIND
         is_member = self._replica.peers.get(message.sender) is not None
-        if message.kind in _ANSWERS and not is_member:
-            return Refusal.UNKNOWN_PEER
+        if message.kind in _RESPONSES and not is_member:
+            return DropReason.UNKNOWN_PEER
         try:
             self._step(message)
-        except ProposalDropped:
-            return Refusal.PROPOSAL_DROPPED
+        except ProposalDroppedError:
+            return DropReason.PROPOSAL_DROPPED
         return None
 
     def propose(self, *data: bytes) -> None:
@@ -175,7 +175,7 @@ class RaftMachine:
 
     def campaign(self) -> None:
         """Try to become leader now."""
-        candidate.rise(self._replica)
+        candidate.start_election(self._replica)
 
     def transfer(self, to: int) -> None:
         """Hand leadership to `to`, here or by way of the leader, if that works out."""
@@ -203,7 +203,7 @@ class RaftMachine:
 
     def forget_leader(self) -> None:
         """Forget who leads, if we follow: we know better than the lease."""
-        self._say(MessageKind.FORGET_LEADER)
+        self._step_local(MessageKind.FORGET_LEADER)
 
     def has_ready(self) -> bool:
         """Whether there is anything to do for the caller."""
@@ -224,8 +224,8 @@ class RaftMachine:
     def advance(self, ready: Ready) -> None:
         """Take the word that everything in `ready` is saved, sent and applied."""
         assert ready is self._outbox.pending, "advance with the latest ready"
-        for answer in self._outbox.own_answers():
-            self._step(answer)
+        for response in self._outbox.take_local_responses():
+            self._step(response)
 
     def compact(self, index: int, data: bytes, keep_tail: int) -> Snapshot:
         """Make a snapshot of the state `data` after `index` and shorten the log.
@@ -256,7 +256,7 @@ class RaftMachine:
         return self._replica.term
 
     @property
-    def is_in_step(self) -> bool:
+    def is_in_sync(self) -> bool:
         """Whether somebody leads, and this log has an entry of that very term."""
         replica = self._replica
         return replica.leader != NOBODY and replica.log.last_term == replica.term
@@ -287,7 +287,7 @@ class RaftMachine:
         first, end = max(first, log.first_index), min(last, log.last_index) + 1
         return tuple(log.between(first, end)) if first < end else ()
 
-    def _say(self, kind: MessageKind) -> None:
+    def _step_local(self, kind: MessageKind) -> None:
         self._step(Message(kind=kind, sender=self._replica.id))
 
     def _step(self, message: Message) -> None:
@@ -297,7 +297,7 @@ class RaftMachine:
         if message.kind in _STORAGE_RULES:
             _STORAGE_RULES[message.kind](replica, message)
         elif 0 < message.term < replica.term:
-            _answer_outdated(replica, message)
+            _respond_to_stale_term(replica, message)
         elif message.kind in _VOTES:
             candidate.on_vote(replica, message)
         else:
@@ -308,17 +308,17 @@ class RaftMachine:
     def _enter_term(self, message: Message) -> bool:
         """Go to the message's higher term, if it calls for it; False: ignore it."""
         replica = self._replica
-        if message.kind in _VOTES and _is_leased(replica, message):
+        if message.kind in _VOTES and _in_leader_lease(replica, message):
             return False
         is_granted = message.kind is MessageKind.PRE_VOTE_RESP and not message.reject
         if message.kind is MessageKind.PRE_VOTE or is_granted:
             return True  # About a term that nobody has entered yet.
-        is_leader = message.kind in follower.LEADER_SPEAKS
+        is_leader = message.kind in follower.LEADER_MESSAGE_RULES
         replica.become_follower(message.term, message.sender if is_leader else NOBODY)
         return True
 
 
-def _is_leased(replica: Replica, message: Message) -> bool:
+def _in_leader_lease(replica: Replica, message: Message) -> bool:
     """Whether a leader was heard so recently that nobody else may rise (thesis, 4.2.3).
 
     The leader itself may ask for an election.
@@ -331,7 +331,7 @@ def _is_leased(replica: Replica, message: Message) -> bool:
     )
 
 
-def _answer_outdated(replica: Replica, message: Message) -> None:
+def _respond_to_stale_term(replica: Replica, message: Message) -> None:
     """Tell those of a former term about ours where silence could last for ever."""
     config = replica.config
     if message.kind in {MessageKind.APP, MessageKind.HEARTBEAT}:
@@ -341,10 +341,10 @@ def _answer_outdated(replica: Replica, message: Message) -> None:
         if config.check_quorum or config.pre_vote:
             replica.send(Message(kind=MessageKind.APP_RESP, to=message.sender))
     elif message.kind is MessageKind.PRE_VOTE:
-        refusal = Message(
+        rejection = Message(
             kind=MessageKind.PRE_VOTE_RESP,
             to=message.sender,
             term=replica.term,
             reject=True,
         )
-        replica.send(refusal)
+        replica.send(rejection)

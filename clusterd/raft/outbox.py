@@ -16,7 +16,7 @@ class Outbox:
     soft_state: SoftState
     hard_state: HardState
     pending: Ready | None = None
-    _own_answers: tuple[Message, ...] = field(default=())
+    _local_responses: tuple[Message, ...] = field(default=())
 
     @classmethod
     def of(cls, replica: Replica) -> "Outbox":
@@ -31,8 +31,8 @@ class Outbox:
             or replica.messages
             or replica.read_states
             or replica.wants_snapshot
-            or log.unsent <= log.last_index
-            or (log.arriving is not None and not log.is_arriving_handed)
+            or log.unsubmitted_from <= log.last_index
+            or (log.unstable_snapshot is not None and not log.is_snapshot_in_progress)
             or (log.applying < log.committed and _to_apply(replica))
             or self._is_state_new(replica)
         )
@@ -53,11 +53,11 @@ class Outbox:
         if replica.config.async_storage_writes:
             messages = (*replica.messages, *storage.requests(replica, ready))
         else:
-            answers = storage.answers(replica, ready)
+            answers = storage.responses(replica, ready)
             others = (each for each in answers if each.to != replica.id)
             messages = (*replica.messages, *others)
-            self._own_answers = tuple(m for m in answers if m.to == replica.id)
-        self._told(replica, ready)
+            self._local_responses = tuple(m for m in answers if m.to == replica.id)
+        self._accept_ready(replica, ready)
         ready = replace(ready, messages=messages)
         if not replica.config.async_storage_writes:
             self.pending = ready
@@ -66,12 +66,12 @@ class Outbox:
     def _compose(self, replica: Replica) -> Ready:
         log = replica.log
         soft_state, hard_state = _soft_state(replica), replica.hard_state()
-        entries = log.to_save()
+        entries = log.next_unstable_entries()
         return Ready(
             soft_state=soft_state if soft_state != self.soft_state else None,
             hard_state=hard_state if hard_state != self.hard_state else None,
             entries=entries,
-            snapshot=None if log.is_arriving_handed else log.arriving,
+            snapshot=None if log.is_snapshot_in_progress else log.unstable_snapshot,
             committed_entries=_to_apply(replica),
             read_states=tuple(replica.read_states),
             must_sync=bool(entries)
@@ -80,19 +80,19 @@ class Outbox:
             wants_snapshot=replica.wants_snapshot,
         )
 
-    def _told(self, replica: Replica, ready: Ready) -> None:
+    def _accept_ready(self, replica: Replica, ready: Ready) -> None:
         self.soft_state = ready.soft_state or self.soft_state
         self.hard_state = ready.hard_state or self.hard_state
         replica.messages.clear()
         replica.messages_after_save.clear()
         replica.read_states.clear()
         replica.wants_snapshot = False
-        replica.log.handed_to_save()
-        replica.log.handed_to_apply(ready.committed_entries)
+        replica.log.accept_unstable()
+        replica.log.accept_applying(ready.committed_entries)
 
-    def own_answers(self) -> tuple[Message, ...]:
+    def take_local_responses(self) -> tuple[Message, ...]:
         """Return what we may tell ourselves now that all of `pending` is done."""
-        answers, self._own_answers = self._own_answers, ()
+        answers, self._local_responses = self._local_responses, ()
         self.pending = None
         return answers
 
@@ -103,6 +103,6 @@ def _soft_state(replica: Replica) -> SoftState:
 
 def _to_apply(replica: Replica) -> tuple[Entry, ...]:
     config = replica.config
-    return replica.log.to_apply(
+    return replica.log.next_committed_entries(
         config.max_committed_bytes, may_be_unsaved=not config.async_storage_writes
     )

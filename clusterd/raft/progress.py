@@ -135,7 +135,7 @@ class Progress:
         self.is_flow_paused = False
         return True
 
-    def step_back(self, rejected: int, hint: int) -> bool:
+    def maybe_decrement(self, rejected: int, hint: int) -> bool:
         """Take a rejection of the append behind `rejected`; return whether it is news.
 
         `hint` is the follower's guess of the last place where the logs agree.

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Mapping
 from enum import Enum
 
-EVERYTHING = 2**64 - 1
+MAX_INDEX = 2**64 - 1
 """What an empty majority has committed, so that it never holds back its twin."""
 
 
@@ -21,7 +21,7 @@ def majority_committed(voters: Collection[int], acked: Mapping[int, int]) -> int
     A voter missing from `acked` has nothing.
     """
     if not voters:
-        return EVERYTHING
+        return MAX_INDEX
     indexes = sorted(acked.get(voter, 0) for voter in voters)
     return indexes[len(indexes) - (len(indexes) // 2 + 1)]
 

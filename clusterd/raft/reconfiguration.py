@@ -8,20 +8,20 @@ import copy
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 
+from clusterd.raft.conf_change import Change, ChangeKind, ConfChange
 from clusterd.raft.entry import NOBODY, ConfState
 from clusterd.raft.progress import Progress
-from clusterd.raft.voters import Change, ChangeKind, ConfChange
 
-Newcomer = Callable[[bool], Progress]
+ProgressFactory = Callable[[bool], Progress]
 """Makes the progress of a node that was not tracked; the argument: is it a learner."""
 
 
-class InvalidChange(ValueError):
+class InvalidConfChangeError(ValueError):
     """The change cannot follow on the present configuration, which stays."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Electorate:
+class TrackerConfig:
     """Who votes and who listens, with what is known of each."""
 
     conf_state: ConfState
@@ -31,24 +31,24 @@ class Electorate:
 class _Draft:
     """An electorate in the making."""
 
-    def __init__(self, electorate: Electorate, newcomer: Newcomer) -> None:
-        conf_state = electorate.conf_state
+    def __init__(self, config: TrackerConfig, new_progress: ProgressFactory) -> None:
+        conf_state = config.conf_state
         self.incoming = set(conf_state.voters)
         self.outgoing = set(conf_state.voters_outgoing)
         self.learners = set(conf_state.learners)
         self.learners_next = set(conf_state.learners_next)
         # Copies, because a change that fails halfway must leave no trace.
         self.progress = {
-            node: copy.copy(progress) for node, progress in electorate.progress.items()
+            node: copy.copy(progress) for node, progress in config.progress.items()
         }
-        self._newcomer = newcomer
+        self._newcomer = new_progress
 
     def apply(self, changes: Iterable[Change]) -> None:
         for change in changes:
             if change.node != NOBODY:
                 self._apply_one(change.kind, change.node)
         if not self.incoming:
-            raise InvalidChange("removed all voters")
+            raise InvalidConfChangeError("removed all voters")
 
     def _apply_one(self, kind: ChangeKind, node: int) -> None:
         match kind:
@@ -102,13 +102,13 @@ class _Draft:
             del self.progress[node]
         self.outgoing.clear()
 
-    def finish(self, *, auto_leave: bool = False) -> Electorate:
+    def finish(self, *, auto_leave: bool = False) -> TrackerConfig:
         voters = self.incoming | self.outgoing
         assert not self.learners & voters, "nobody is voter and learner at once"
         assert self.learners_next <= self.outgoing, "only outgoing voters wait"
         assert self.outgoing or not auto_leave, "only a joint configuration is left"
         assert set(self.progress) == voters | self.learners, "each member is tracked"
-        return Electorate(
+        return TrackerConfig(
             conf_state=ConfState(
                 voters=tuple(sorted(self.incoming)),
                 learners=tuple(sorted(self.learners)),
@@ -121,76 +121,80 @@ class _Draft:
 
 
 def simple(
-    electorate: Electorate, changes: Iterable[Change], newcomer: Newcomer
-) -> Electorate:
+    config: TrackerConfig, changes: Iterable[Change], new_progress: ProgressFactory
+) -> TrackerConfig:
     """Change at most one voter, in one step: old and new majorities overlap.
 
     Raises InvalidChange.
     """
-    if electorate.conf_state.voters_outgoing:
-        raise InvalidChange("can't apply simple config change in joint config")
-    draft = _Draft(electorate, newcomer)
+    if config.conf_state.voters_outgoing:
+        raise InvalidConfChangeError("can't apply simple config change in joint config")
+    draft = _Draft(config, new_progress)
     draft.apply(changes)
-    if len(draft.incoming.symmetric_difference(electorate.conf_state.voters)) > 1:
-        raise InvalidChange("more than one voter changed without entering joint config")
+    if len(draft.incoming.symmetric_difference(config.conf_state.voters)) > 1:
+        raise InvalidConfChangeError(
+            "more than one voter changed without entering joint config"
+        )
     return draft.finish()
 
 
 def enter_joint(
-    electorate: Electorate,
+    config: TrackerConfig,
     changes: Iterable[Change],
-    newcomer: Newcomer,
+    new_progress: ProgressFactory,
     *,
     auto_leave: bool,
-) -> Electorate:
+) -> TrackerConfig:
     """Change any number of voters; until the end both majorities are needed.
 
     Raises InvalidChange.
     """
-    if electorate.conf_state.voters_outgoing:
-        raise InvalidChange("config is already joint")
-    if not electorate.conf_state.voters:
-        raise InvalidChange("can't make a zero-voter config joint")
-    draft = _Draft(electorate, newcomer)
+    if config.conf_state.voters_outgoing:
+        raise InvalidConfChangeError("config is already joint")
+    if not config.conf_state.voters:
+        raise InvalidConfChangeError("can't make a zero-voter config joint")
+    draft = _Draft(config, new_progress)
     draft.outgoing = set(draft.incoming)
     draft.apply(changes)
     return draft.finish(auto_leave=auto_leave)
 
 
-def leave_joint(electorate: Electorate, newcomer: Newcomer) -> Electorate:
+def leave_joint(config: TrackerConfig, new_progress: ProgressFactory) -> TrackerConfig:
     """Drop the old majority.
 
     Raises InvalidChange if there is none.
     """
-    if not electorate.conf_state.voters_outgoing:
-        raise InvalidChange("can't leave a non-joint config")
-    draft = _Draft(electorate, newcomer)
+    if not config.conf_state.voters_outgoing:
+        raise InvalidConfChangeError("can't leave a non-joint config")
+    draft = _Draft(config, new_progress)
     draft.leave_joint()
     return draft.finish()
 
 
 def change(
-    electorate: Electorate, wanted: ConfChange, newcomer: Newcomer
-) -> Electorate:
+    config: TrackerConfig, wanted: ConfChange, new_progress: ProgressFactory
+) -> TrackerConfig:
     """Carry out a change from the log.
 
     Raises InvalidChange.
     """
     if wanted.leaves_joint:
-        return leave_joint(electorate, newcomer)
+        return leave_joint(config, new_progress)
     if wanted.enters_joint:
         return enter_joint(
-            electorate, wanted.changes, newcomer, auto_leave=wanted.auto_leave
+            config, wanted.changes, new_progress, auto_leave=wanted.auto_leave
         )
-    return simple(electorate, wanted.changes, newcomer)
+    return simple(config, wanted.changes, new_progress)
 
 
-def restore(conf_state: ConfState, newcomer: Newcomer) -> Electorate:
+def restore(conf_state: ConfState, new_progress: ProgressFactory) -> TrackerConfig:
     """Build the electorate that a snapshot names."""
     learners = {*conf_state.learners, *conf_state.learners_next}
     voters = {*conf_state.voters, *conf_state.voters_outgoing}
     members = {node: node in conf_state.learners for node in learners | voters}
-    return Electorate(
+    return TrackerConfig(
         conf_state=conf_state,
-        progress={node: newcomer(is_learner) for node, is_learner in members.items()},
+        progress={
+            node: new_progress(is_learner) for node, is_learner in members.items()
+        },
     )

@@ -11,8 +11,8 @@ from enum import Enum
 from clusterd.raft.entry import NOBODY, Entry, HardState
 from clusterd.raft.log import Log
 from clusterd.raft.message import Message, MessageKind
-from clusterd.raft.peers import Peers, Window
 from clusterd.raft.read_only import ReadQueue, ReadState
+from clusterd.raft.tracker import InflightLimits, ProgressTracker
 
 
 class Role(Enum):
@@ -24,7 +24,7 @@ class Role(Enum):
     LEADER = "Leader"
 
 
-class ProposalDropped(Exception):
+class ProposalDroppedError(Exception):
     """Nothing was put in the log: there is no leader, or it cannot take this now."""
 
 
@@ -48,7 +48,7 @@ class RaftConfig:
     read_only_lease: bool = False
     forward_proposals: bool = True
     validate_changes: bool = True
-    answers_commits: bool = True
+    acks_commit_updates: bool = True
     """Whether a follower answers an append that brought nothing but a commit index. Its
     leader learns nothing by that, unless an earlier answer was lost: then the next
     heartbeat leads to another append."""
@@ -103,14 +103,16 @@ class Replica:
     """One node's view of the group: its role, term, log and peers."""
 
     def __init__(
-        self, config: RaftConfig, hard: HardState, log: Log, dice: Callable[[int], int]
+        self, config: RaftConfig, hard: HardState, log: Log, rng: Callable[[int], int]
     ) -> None:
         self.config = config
         self.id = config.id
         self.log = log
-        self._dice = dice
-        window = Window(count=config.max_inflight, size_bytes=config.max_inflight_bytes)
-        self.peers = Peers(window, log.snapshot.conf_state, log.last_index)
+        self._rng = rng
+        window = InflightLimits(
+            count=config.max_inflight, size_bytes=config.max_inflight_bytes
+        )
+        self.peers = ProgressTracker(window, log.snapshot.conf_state, log.last_index)
         self.term = hard.term
         self.vote = hard.vote
         self.role = Role.FOLLOWER
@@ -137,7 +139,11 @@ class Replica:
     def is_promotable(self) -> bool:
         """Whether this node may campaign."""
         own = self.peers.get(self.id)
-        return own is not None and not own.is_learner and self.log.arriving is None
+        return (
+            own is not None
+            and not own.is_learner
+            and self.log.unstable_snapshot is None
+        )
 
     def hard_state(self) -> HardState:
         """Return what a crash must not take away."""
@@ -186,7 +192,7 @@ class Replica:
         self.election_elapsed = 0
         self.heartbeat_elapsed = 0
         ticks = self.config.election_ticks
-        self.election_timeout = ticks + self._dice(ticks)
+        self.election_timeout = ticks + self._rng(ticks)
         self.transfer_to = NOBODY
         self.peers.reset(self.id, self.log.last_index)
         self.pending_change = 0
@@ -239,7 +245,7 @@ class Replica:
     def commit_by_quorum(self) -> bool:
         """Commit what is on enough disks, if of the present term (paper, 5.4.2)."""
         index = self.peers.committed()
-        if index <= self.log.committed or not self.log.has(self.term, index):
+        if index <= self.log.committed or not self.log.match_term(self.term, index):
             return False
         self.log.commit_to(index)
         return True

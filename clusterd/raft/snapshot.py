@@ -7,7 +7,7 @@ from clusterd.raft.log import Log
 from clusterd.raft.replica import Replica
 
 
-def take_snapshot(replica: Replica, snapshot: Snapshot) -> bool:
+def install_snapshot(replica: Replica, snapshot: Snapshot) -> bool:
     """Put a snapshot in place of log and electorate; False if it says nothing new."""
     log = replica.log
     if snapshot.index <= log.committed:
@@ -15,7 +15,7 @@ def take_snapshot(replica: Replica, snapshot: Snapshot) -> bool:
     if replica.id not in snapshot.conf_state.members():
         # Meant for somebody else: taking it would make us forget the group.
         return False
-    if log.has(snapshot.term, snapshot.index):
+    if log.match_term(snapshot.term, snapshot.index):
         # The log is longer and agrees: it only did not know it was committed.
         log.commit_to(snapshot.index)
         return False

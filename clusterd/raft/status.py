@@ -42,12 +42,14 @@ class Status:
     transfer_to: int
     progress: Mapping[int, PeerStatus]
 
-    def hears(self, peer: int) -> bool:
+    def is_recently_active(self, peer: int) -> bool:
         """Tell whether a leader has heard that member lately."""
         known = self.progress.get(peer)
         return known is not None and (known.recent_active or known.was_active)
 
-    def heir(self, among: Container[int], beyond: float = -1.0) -> int | None:
+    def best_transferee(
+        self, among: Container[int], beyond: float = -1.0
+    ) -> int | None:
         """Return the voter `among` these that a leader should make way for.
 
         It was heard lately, and has most of the log: more than up to the index
@@ -58,7 +60,7 @@ class Status:
             for peer, progress in self.progress.items()
             if peer in among
             and peer != self.id
-            and self.hears(peer)
+            and self.is_recently_active(peer)
             and not progress.is_learner
             and progress.match > beyond
         }

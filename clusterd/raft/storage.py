@@ -15,7 +15,7 @@ from clusterd.raft.ready import Ready
 from clusterd.raft.replica import Replica, Role
 
 
-def answers(replica: Replica, ready: Ready) -> tuple[Message, ...]:
+def responses(replica: Replica, ready: Ready) -> tuple[Message, ...]:
     """Return what may be said, to others and to oneself, once `ready` is done."""
     if not ready.committed_entries:
         return _after_save(replica, ready)
@@ -54,7 +54,7 @@ def requests(replica: Replica, ready: Ready) -> Iterator[Message]:
 
 def _after_save(replica: Replica, ready: Ready) -> tuple[Message, ...]:
     log = replica.log
-    has_unsaved = log.unsaved <= log.last_index
+    has_unsaved = log.unstable_from <= log.last_index
     if not has_unsaved and ready.snapshot is None:
         return tuple(replica.messages_after_save)
     saved = Message(
@@ -85,9 +85,9 @@ def on_saved(replica: Replica, message: Message) -> None:
     since, while the disk is about to write what stood there between.
     """
     if message.index and message.term == replica.term:
-        replica.log.saved(message.log_term, message.index)
+        replica.log.stable_to(message.log_term, message.index)
     if message.snapshot is not None:
-        replica.log.snapshot_saved(message.snapshot.index)
+        replica.log.stable_snapshot_to(message.snapshot.index)
         _applied_to(replica, message.snapshot.index)
 
 

@@ -15,11 +15,11 @@ from multiprocessing import get_context
 from pathlib import Path
 
 from clusterd.sim.mutants import MUTANTS
-from clusterd.sim.play import play, product_of, scenario_of
-from clusterd.sim.run import Verdict
+from clusterd.sim.run import RunResult
+from clusterd.sim.seeds import product_of, run_seed, scenario_of
 from clusterd.sim.shrink import shrink
 
-EXIT_BROKEN = 1
+EXIT_VIOLATION = 1
 TEXT_SHOWN = 140
 HISTORY = 300.0
 """Simulated seconds of a history, the unit in which speed is told."""
@@ -39,56 +39,58 @@ def main(words: list[str] | None = None) -> int:
     if options.shrink is not None:
         return _shrink(options)
     if options.story is not None:
-        verdict = play(options.nodes, "", options.story)
-        _say("\n".join(verdict.lines))
-        _say(_line(verdict))
-        return EXIT_BROKEN if verdict.broken else 0
+        result = run_seed(options.nodes, "", options.story)
+        _print("\n".join(result.lines))
+        _print(_summary_line(result))
+        return EXIT_VIOLATION if result.violation else 0
     return _try_seeds(options)
 
 
 def _shrink(options: argparse.Namespace) -> int:
     """Tell the shortest story of a seed that breaks a law."""
     product = product_of(options.mutant)
-    verdict = shrink(scenario_of(options.nodes, product, options.shrink), product)
-    _say("\n".join(verdict.lines))
-    _say(_line(verdict))
-    return EXIT_BROKEN if verdict.broken else 0
+    result = shrink(scenario_of(options.nodes, product, options.shrink), product)
+    _print("\n".join(result.lines))
+    _print(_summary_line(result))
+    return EXIT_VIOLATION if result.violation else 0
 
 
 def _try_seeds(options: argparse.Namespace) -> int:
     started, cpu = time.monotonic(), _processor_time()
-    failed: list[Verdict] = []
-    done = simulated = happenings = 0.0
+    failed: list[RunResult] = []
+    done = simulated = events = 0.0
     slowest = 0.0
-    for verdict in _verdicts(options, ""):
+    for result in _run_seeds(options, ""):
         done += 1
-        simulated += verdict.simulated
-        happenings += verdict.happenings
-        slowest = max(slowest, verdict.settled_in)
-        if verdict.broken is not None:
-            failed.append(verdict)
-            _say(_line(verdict))
+        simulated += result.simulated
+        events += result.events
+        slowest = max(slowest, result.converged_in)
+        if result.violation is not None:
+            failed.append(result)
+            _print(_summary_line(result))
         elif options.verbose:
-            _say(_line(verdict))
-        if options.keep is not None and verdict.broken is not None:
-            _keep(options.keep, verdict)
+            _print(_summary_line(result))
+        if options.keep is not None and result.violation is not None:
+            _keep(options.keep, result)
     took = max(time.monotonic() - started, 1e-9)
     worked = max(_processor_time() - cpu, 1e-9)
     if failed:
         first = failed[0]
-        _say(f"\nthe end of the story of seed {first.seed}:")
-        _say("\n".join(first.lines[-LINES_SHOWN:]))
-    laws = Counter(each.broken.law for each in failed if each.broken)
-    told = ", ".join(f"{law} {count}" for law, count in sorted(laws.items()))
-    _say(
+        _print(f"\nthe end of the story of seed {first.seed}:")
+        _print("\n".join(first.lines[-LINES_SHOWN:]))
+    invariants = Counter(each.violation.invariant for each in failed if each.violation)
+    told = ", ".join(
+        f"{invariant} {count}" for invariant, count in sorted(invariants.items())
+    )
+    _print(
         f"{done:.0f} seeds, {len(failed)} broken{f' ({told})' if told else ''};"
         f" {60 * done / took:.0f} seeds/min, {simulated / took:.0f} simulated hours an"
         f" hour; of one core: {60 * done / worked:.0f} seeds/min,"
         f" {simulated / worked / HISTORY * 60:.0f} histories of {HISTORY / 60:.0f}"
-        f" simulated minutes/min, {happenings / worked:.0f} happenings/s;"
+        f" simulated minutes/min, {events / worked:.0f} happenings/s;"
         f" slowest to rest {slowest:.0f} s"
     )
-    return EXIT_BROKEN if failed else 0
+    return EXIT_VIOLATION if failed else 0
 
 
 def _processor_time() -> float:
@@ -101,31 +103,31 @@ def _try_mutants(options: argparse.Namespace) -> int:
     """Show that each deliberate bug is convicted."""
     missed = 0
     names = [options.mutant] if options.mutant else list(MUTANTS)
-    _say(f"{'deliberate bug':<26} {'seeds':>5}  law it broke")
+    _print(f"{'deliberate bug':<26} {'seeds':>5}  law it broke")
     for name in names:
         tried = 0
         caught = None
-        for verdict in _verdicts(options, name):
+        for result in _run_seeds(options, name):
             tried += 1
-            if verdict.broken is not None:
-                caught = verdict
+            if result.violation is not None:
+                caught = result
                 break
         missed += caught is None
-        broken = caught.broken if caught else None
-        how = f"{broken.law}: {broken.text}" if broken else "NOT CAUGHT"
-        _say(f"{name:<26} {tried:>5}  {how[:TEXT_SHOWN]}")
-    _say(f"{len(names) - missed} of {len(names)} deliberate bugs caught")
-    return EXIT_BROKEN if missed else 0
+        violation = caught.violation if caught else None
+        how = f"{violation.invariant}: {violation.text}" if violation else "NOT CAUGHT"
+        _print(f"{name:<26} {tried:>5}  {how[:TEXT_SHOWN]}")
+    _print(f"{len(names) - missed} of {len(names)} deliberate bugs caught")
+    return EXIT_VIOLATION if missed else 0
 
 
-def _verdicts(options: argparse.Namespace, mutant: str) -> Iterator[Verdict]:
+def _run_seeds(options: argparse.Namespace, mutant: str) -> Iterator[RunResult]:
     seeds: Iterable[int] = options.seeds or (MUTANT_SEEDS if mutant else range(50))
     product = product_of(mutant)
     if (needs := product.needs) is not None:
         seeds = (e for e in seeds if needs(scenario_of(options.nodes, product, e)))
-    judge = partial(play, options.nodes, mutant)
+    evaluate = partial(run_seed, options.nodes, mutant)
     if options.jobs == 1:
-        yield from map(judge, seeds)
+        yield from map(evaluate, seeds)
         return
     # Forked, its workers are our children, whose time is ours (`_processor_time`).
     pool = ProcessPoolExecutor(options.jobs, mp_context=get_context("fork"))
@@ -134,36 +136,38 @@ def _verdicts(options: argparse.Namespace, mutant: str) -> Iterator[Verdict]:
         # that nobody waits for a long one.
         left = iter(seeds)
         ahead = deque(
-            pool.submit(judge, seed)
+            pool.submit(evaluate, seed)
             for seed in itertools.islice(left, SEEDS_AHEAD * options.jobs)
         )
         while ahead:
             yield ahead.popleft().result()
-            ahead.extend(pool.submit(judge, seed) for seed in itertools.islice(left, 1))
+            ahead.extend(
+                pool.submit(evaluate, seed) for seed in itertools.islice(left, 1)
+            )
     finally:
         pool.shutdown(cancel_futures=True)
 
 
-def _say(text: str) -> None:
+def _print(text: str) -> None:
     sys.stdout.write(f"{text}\n")
     sys.stdout.flush()
 
 
-def _line(verdict: Verdict) -> str:
-    broken = verdict.broken
-    how = f"{broken.law}: {broken.text}" if broken else "ok"
+def _summary_line(result: RunResult) -> str:
+    violation = result.violation
+    how = f"{violation.invariant}: {violation.text}" if violation else "ok"
     return (
-        f"seed {verdict.seed}: {how} [{verdict.simulated:.0f} s, at rest after"
-        f" {verdict.settled_in:.0f} s, {verdict.faults} faults,"
-        f" {verdict.acknowledged} of {verdict.asked} acknowledged,"
-        f" {verdict.entries} entries, {verdict.fingerprint[:12]}]"
+        f"seed {result.seed}: {how} [{result.simulated:.0f} s, at rest after"
+        f" {result.converged_in:.0f} s, {result.faults} faults,"
+        f" {result.acknowledged} of {result.requests} acknowledged,"
+        f" {result.entries} entries, {result.fingerprint[:12]}]"
     )
 
 
-def _keep(folder: Path, verdict: Verdict) -> None:
-    folder.mkdir(parents=True, exist_ok=True)
-    text = "\n".join([*verdict.lines, _line(verdict), ""])
-    (folder / f"seed-{verdict.seed}.txt").write_text(text, encoding="utf-8")
+def _keep(directory: Path, result: RunResult) -> None:
+    directory.mkdir(parents=True, exist_ok=True)
+    text = "\n".join([*result.lines, _summary_line(result), ""])
+    (directory / f"seed-{result.seed}.txt").write_text(text, encoding="utf-8")
 
 
 def _seeds(text: str) -> range:

@@ -34,7 +34,7 @@ class KernelAddresses:
     def add(self, ip: str, until: float) -> None:
         """Bring an address up until this boot-time instant."""
         self.set_expiry(ip, until)
-        self._host.reality.appear(ResourceName(ip), self._host.node)
+        self._host.truth.appear(ResourceName(ip), self._host.node)
 
     def set_expiry(self, ip: str, until: float) -> None:
         """Change when an address expires."""
@@ -50,16 +50,16 @@ class KernelAddresses:
     def release(self, ip: str) -> None:
         """Remove an address for its agent's `stop`."""
         self._expiry.pop(ip, None)
-        self._host.reality.vanish(ResourceName(ip), self._host.node)
+        self._host.truth.vanish(ResourceName(ip), self._host.node)
 
     def _arm(self, ip: str) -> None:
         host, until = self._host, self._expiry.get(ip, PERMANENT)
         if until == PERMANENT:
             return
         bound = BOUNDS.kernel_filter if host.has_filter else BOUNDS.kernel_lifetime
-        due = host.clock.real(until + host.dice.between(0.001, bound))
+        due = host.clock.real(until + host.rng.between(0.001, bound))
         self._timers.add(ip)
-        host.after(due - host.world.now, partial(self._expire, ip))
+        host.after(due - host.loop.now, partial(self._expire, ip))
 
     def _expire(self, ip: str) -> None:
         self._timers.discard(ip)

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from enum import Enum
 
 from clusterd.model.names import NodeName, ResourceName
-from clusterd.sim.dice import SeededDice
+from clusterd.sim.rng import SeededRandom
 
 ADDRESS = "ocf:clusterd:VIP"
 """Agent type whose resource is an address the guard holds (class kernel)."""
@@ -25,10 +25,10 @@ class Kind(Enum):
     """A mounted block device, which inspection sees."""
 
 
-class Temper(Enum):
+class Behavior(Enum):
     """How an agent behaves."""
 
-    WELL = "well"
+    NORMAL = "well"
     SLOW = "slow"
     FAILING = "failing"
     """Its starts, or its monitors, fail; its stops work."""
@@ -62,39 +62,41 @@ class Script:
 class Agents:
     """Writes the scripts. Tempers are set per node and primitive by the nemesis."""
 
-    def __init__(self, dice: SeededDice) -> None:
-        self._dice = dice
-        self._tempers: dict[tuple[NodeName, ResourceName], Temper] = {}
+    def __init__(self, rng: SeededRandom) -> None:
+        self._rng = rng
+        self._behaviors: dict[tuple[NodeName, ResourceName], Behavior] = {}
 
-    def set_temper(self, node: NodeName, name: ResourceName, temper: Temper) -> None:
+    def set_behavior(
+        self, node: NodeName, name: ResourceName, behavior: Behavior
+    ) -> None:
         """Let the agent of `name` on `node` behave like this from now on."""
-        if temper is Temper.WELL:
-            self._tempers.pop((node, name), None)
+        if behavior is Behavior.NORMAL:
+            self._behaviors.pop((node, name), None)
         else:
-            self._tempers[node, name] = temper
+            self._behaviors[node, name] = behavior
 
     def script(
         self, node: NodeName, name: ResourceName, action: str, timeout: float
     ) -> Script:
         """Return what the next run of `action` will do."""
-        temper = self._tempers.get((node, name), Temper.WELL)
-        took = self._dice.between(0.004, 0.06)
+        behavior = self._behaviors.get((node, name), Behavior.NORMAL)
+        took = self._rng.between(0.004, 0.06)
         if action in ("start", "stop"):
-            took *= self._dice.between(1.0, 5.0)
-        if temper is Temper.SLOW:
-            took = self._dice.between(0.3, 0.9) * timeout
-        effect_at = took * self._dice.between(0.2, 1.0)
-        if temper is Temper.HANGING:
+            took *= self._rng.between(1.0, 5.0)
+        if behavior is Behavior.SLOW:
+            took = self._rng.between(0.3, 0.9) * timeout
+        effect_at = took * self._rng.between(0.2, 1.0)
+        if behavior is Behavior.HANGING:
             return Script(effect_at=effect_at, ends_at=None)
-        if temper is Temper.STOP_FAILING and action == "stop":
+        if behavior is Behavior.STOP_FAILING and action == "stop":
             return Script(effect_at=None, ends_at=took, fails=True)
-        if temper is Temper.STOP_HANGING and action == "stop":
+        if behavior is Behavior.STOP_HANGING and action == "stop":
             return Script(effect_at=None, ends_at=None)
-        if temper is Temper.LYING and action in ("start", "monitor"):
+        if behavior is Behavior.LYING and action in ("start", "monitor"):
             return Script(effect_at=None, ends_at=took, lies=True)
-        if temper is Temper.FAILING and action in ("start", "promote", "monitor"):
+        if behavior is Behavior.FAILING and action in ("start", "promote", "monitor"):
             # A failed start may well have brought it up.
-            leaves = action == "start" and self._dice.chance(0.3)
+            leaves = action == "start" and self._rng.chance(0.3)
             done = effect_at if leaves else None
             return Script(effect_at=done, ends_at=took, fails=True)
         return Script(effect_at=effect_at, ends_at=took)

@@ -14,8 +14,9 @@ from clusterd.model.result import ExitCode, OperationResult, Outcome
 from clusterd.node.effects import SendRaft
 from clusterd.raft.entry import Entry
 from clusterd.raft.message import MessageKind
-from clusterd.sim.excuses import Excuses
-from clusterd.sim.reality import Reality
+from clusterd.sim.exemptions import Exemptions
+from clusterd.sim.ground_truth import GroundTruth
+from clusterd.state.activity import is_active
 from clusterd.state.command import (
     Clear,
     Command,
@@ -24,20 +25,21 @@ from clusterd.state.command import (
     Release,
     RemoveMember,
 )
+from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Reply
 
-_LEADERS_SAY = frozenset({MessageKind.APP, MessageKind.HEARTBEAT, MessageKind.SNAP})
+_LEADER_MESSAGES = frozenset({MessageKind.APP, MessageKind.HEARTBEAT, MessageKind.SNAP})
 COMPARED_EVERY = 20
 """Whole states are compared at each index that this divides."""
 
 
-class LawBroken(Exception):
+class InvariantError(Exception):
     """The cluster did what it must never do. `law` is a stable word."""
 
-    def __init__(self, law: str, text: str) -> None:
-        super().__init__(f"{law}: {text}")
-        self.law = law
+    def __init__(self, invariant: str, text: str) -> None:
+        super().__init__(f"{invariant}: {text}")
+        self.invariant = invariant
         self.text = text
 
 
@@ -49,12 +51,14 @@ class OneLeader:
 
     def sent(self, node: NodeName, effect: SendRaft) -> None:
         """Look at a message before it leaves."""
-        if effect.message.kind not in _LEADERS_SAY:
+        if effect.message.kind not in _LEADER_MESSAGES:
             return
         term = effect.message.term
         other = self._leaders.setdefault(term, node)
         if other != node:
-            raise LawBroken("one-leader", f"{other} and {node} both lead term {term}")
+            raise InvariantError(
+                "one-leader", f"{other} and {node} both lead term {term}"
+            )
 
 
 class CommittedStays:
@@ -79,7 +83,7 @@ class CommittedStays:
             return True
         if known != entry:
             text = f"{node} applied {_name(entry)}, another {_name(known)} there"
-            raise LawBroken("committed-stays", text)
+            raise InvariantError("committed-stays", text)
         return False
 
     def reached(self, node: NodeName, state: Replicated) -> None:
@@ -89,7 +93,7 @@ class CommittedStays:
         other, known = self._states.setdefault(state.index, (node, state))
         if known != state:
             text = f"{node} and {other} differ after entry {state.index}"
-            raise LawBroken("same-state", text)
+            raise InvariantError("same-state", text)
 
 
 class AtMostOne:
@@ -97,30 +101,30 @@ class AtMostOne:
 
     def __init__(
         self,
-        reality: Reality,
+        truth: GroundTruth,
         exclusive: Mapping[ResourceName, ReleaseClass],
-        excuses: Excuses,
+        exemptions: Exemptions,
     ) -> None:
-        self._reality = reality
+        self._truth = truth
         self._exclusive = exclusive
-        self._excuses = excuses
+        self._exemptions = exemptions
 
     def appeared(self, name: ResourceName, node: NodeName) -> None:
         """Look at a primitive that has just become active on `node`."""
-        if name not in self._exclusive or self._excuses.cover(node, name):
+        if name not in self._exclusive or self._exemptions.covers(node, name):
             return
         others = [
             each
-            for each in self._reality.where(name)
-            if each != node and not self._excuses.cover(each, name)
+            for each in self._truth.where(name)
+            if each != node and not self._exemptions.covers(each, name)
         ]
-        if others and node in self._reality.where(name):
+        if others and node in self._truth.where(name):
             text = f"{name} came up on {node} while it is active on {', '.join(others)}"
-            raise LawBroken("at-most-one", text)
+            raise InvariantError("at-most-one", text)
 
-    def look_at(self, node: NodeName) -> None:
+    def recheck_node(self, node: NodeName) -> None:
         """Look at everything that is active on `node`: an excuse is over."""
-        for name in self._reality.on(node):
+        for name in self._truth.on(node):
             self.appeared(name, node)
 
 
@@ -140,16 +144,16 @@ class ProofBeforeStart:
     """
 
     def __init__(
-        self, exclusive: Mapping[ResourceName, ReleaseClass], excuses: Excuses
+        self, exclusive: Mapping[ResourceName, ReleaseClass], exemptions: Exemptions
     ) -> None:
         self._exclusive = exclusive
-        self._excuses = excuses
+        self._exemptions = exemptions
         self._held: dict[ResourceName, set[_Held]] = {}
         self._answered: set[str] = set()
 
     def appeared(self, name: ResourceName, node: NodeName, session: int) -> None:
         """Look at a primitive that `node` has brought up in its `session`."""
-        if name not in self._exclusive or self._excuses.cover(node, name):
+        if name not in self._exclusive or self._exemptions.covers(node, name):
             return
         held = self._held.setdefault(name, set())
         for each in sorted(held, key=lambda h: (h.node, h.session)):
@@ -158,7 +162,7 @@ class ProofBeforeStart:
                     f"{name} came up on {node}, and nothing proves that it is gone"
                     f" from session {each.session} of {each.node}"
                 )
-                raise LawBroken("proof-before-start", text)
+                raise InvariantError("proof-before-start", text)
         held.add(_Held(node, session))
 
     def committed(self, command: Command) -> None:
@@ -178,7 +182,7 @@ class ProofBeforeStart:
             case _:
                 pass
 
-    def vouched(self, state: Replicated) -> None:
+    def saved_state(self, state: Replicated) -> None:
         """Take in what a saved state says of nodes that were fenced or removed."""
         members = {each.name for each in state.members}
         held = {each.node for copies in self._held.values() for each in copies}
@@ -192,7 +196,7 @@ class ProofBeforeStart:
         is_new = bool(result.interval) or result.operation_id not in self._answered
         self._answered.add(result.operation_id)
         name = history_name(result.instance)
-        if is_new and _says_stopped(result) and name in self._held:
+        if is_new and _reports_stopped(result) and name in self._held:
             held = self._held[name]
             self._held[name] = {each for each in held if each.node != result.node}
 
@@ -201,7 +205,7 @@ class ProofBeforeStart:
     ) -> None:
         """Forget what `node` held in sessions up to this one; None: in all."""
         for name, held in self._held.items():
-            if release in (None, self._excuses.class_of(node, name)):
+            if release in (None, self._exemptions.class_of(node, name)):
                 self._held[name] = {
                     each
                     for each in held
@@ -228,7 +232,7 @@ class Acknowledged:
             return
         if self._log.entry(reply.index) is None:
             text = f"{node} acknowledged entry {reply.index}, which nobody has applied"
-            raise LawBroken("acknowledged", text)
+            raise InvariantError("acknowledged", text)
         self._answers.append((command, reply.index))
 
     def answers(self) -> list[tuple[Command, int]]:
@@ -236,7 +240,7 @@ class Acknowledged:
         return list(self._answers)
 
 
-def _says_stopped(result: OperationResult) -> bool:
+def _reports_stopped(result: OperationResult) -> bool:
     if result.outcome is not Outcome.DONE:
         return False
     if result.operation == "stop":
@@ -246,3 +250,50 @@ def _says_stopped(result: OperationResult) -> bool:
 
 def _name(entry: Entry) -> str:
     return f"({entry.term}, {entry.index}) {entry.data[:120]!r}"
+
+
+class SurvivesMaintenance:
+    """Neither guard nor teardown nor a kernel timer ends a resource in maintenance.
+
+    This holds from the first renewal that the guard serves after its daemon has learnt
+    of the maintenance, for a resource with evidence. A reset ends everything.
+    """
+
+    def __init__(self, truth: GroundTruth) -> None:
+        self._truth = truth
+        self._protected: dict[int, ResourceName] = {}
+        """By activation."""
+        self._seen: dict[NodeName, Replicated] = {}
+        self._newest = Replicated()
+
+    def renewed(self, node: NodeName, state: Replicated) -> None:
+        """Record that the guard of `node` served a lease derived from `state`."""
+        if not state.status.holds or self._seen.get(node) is state:
+            return
+        self._seen[node] = state
+        if state.index < self._newest.index:
+            return  # The maintenance may be over already.
+        for name in self._truth.on(node):
+            history = state.status.of(node, name)
+            if (
+                history is not None
+                and history.protection is not None
+                and history.protection.evidence is not None
+                and is_active(history)
+                and not history.pending
+                and is_in_maintenance(state, name)
+            ):
+                self._protected[self._truth.activation(name, node)] = name
+
+    def committed(self, state: Replicated) -> None:
+        """Follow the newest state of the log."""
+        self._newest = state
+        for activation, name in list(self._protected.items()):
+            if not is_in_maintenance(state, name):
+                del self._protected[activation]
+
+    def ending(self, node: NodeName, name: ResourceName) -> None:
+        """Check a resource that the end of a lease is about to end."""
+        if self._truth.activation(name, node) in self._protected:
+            text = f"{name} on {node} is in maintenance and was ended with the lease"
+            raise InvariantError("survives-maintenance", text)

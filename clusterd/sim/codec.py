@@ -8,7 +8,7 @@ from clusterd.state.command import Proposal
 from clusterd.state.replicated import Replicated
 from clusterd.wire import command as wire
 
-REMEMBERED = 2000
+CACHE_SIZE = 2000
 
 
 class SharedCodec:
@@ -28,7 +28,7 @@ class SharedCodec:
         known = self._proposals.get(data)
         if known is None:
             known = self._proposals[data] = wire.command_from_bytes(data)
-            if len(self._proposals) > REMEMBERED:
+            if len(self._proposals) > CACHE_SIZE:
                 del self._proposals[next(iter(self._proposals))]
         return known
 

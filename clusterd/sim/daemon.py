@@ -12,9 +12,9 @@ from clusterd.node.effects import Effect
 from clusterd.node.inputs import Input, Tick
 from clusterd.node.machine import NodeMachine
 from clusterd.sim.clocks import Clock
-from clusterd.sim.world import World
+from clusterd.sim.event_loop import EventLoop
 
-EARLY = 1e-6
+WAKE_MARGIN = 1e-6
 """Seconds to wait longer, lest rounding wakes a machine just before its time."""
 WAKES_MAX = 1000
 """Wake-ups in one second of which a daemon is taken to spin."""
@@ -22,11 +22,11 @@ BACKLOG_MAX = 5000
 """Inputs a frozen daemon has in its sockets; what comes later is lost."""
 
 
-class Spinning(Exception):
+class BusyLoopError(Exception):
     """A machine wants to be woken again and again, and nothing comes of it."""
 
 
-class Watch(Protocol):
+class StepObserver(Protocol):
     """Hears after each step what a daemon did."""
 
     def __call__(self, machine: NodeMachine, effects: list[Effect]) -> None:
@@ -40,13 +40,13 @@ class Daemon:
     def __init__(
         self,
         machine: NodeMachine,
-        world: World,
+        loop: EventLoop,
         clock: Clock,
         perform: Callable[[Effect], None],
-        watch: Watch,
+        watch: StepObserver,
     ) -> None:
         self.machine = machine
-        self._world = world
+        self._loop = loop
         self._clock = clock
         self._perform = perform
         self._watch = watch
@@ -90,19 +90,19 @@ class Daemon:
             self._queue.append(Tick())
         self._drain()
 
-    def feed(self, what: Input) -> None:
+    def feed(self, event: Input) -> None:
         """Take in one input, and all it leads to."""
         if self.is_dead or len(self._queue) >= BACKLOG_MAX:
             return
-        self._queue.append(what)
+        self._queue.append(event)
         if not self._is_busy and not self.is_paused:
             self._drain()
 
     def _drain(self) -> None:
         self._is_busy = True
         while self._queue and not self.is_dead:
-            what = self._queue.popleft()
-            self._do(self.machine.handle(what, self._now(), self._wall()))
+            event = self._queue.popleft()
+            self._do(self.machine.handle(event, self._now(), self._wall()))
         self._is_busy = False
         self._arm()
 
@@ -115,32 +115,34 @@ class Daemon:
     def _arm(self) -> None:
         if self.is_dead:
             return
-        due = self._clock.real(self.machine.deadline()) + EARLY
-        if due < self._wake_at or self._wake_at <= self._world.now:
-            self._wake_at = max(due, self._world.now + EARLY)
-            self._world.at(self._wake_at, self._wake)
+        due = self._clock.real(self.machine.deadline()) + WAKE_MARGIN
+        if due < self._wake_at or self._wake_at <= self._loop.now:
+            self._wake_at = max(due, self._loop.now + WAKE_MARGIN)
+            self._loop.at(self._wake_at, self._wake)
 
     def _wake(self) -> None:
-        if self.is_dead or self._world.now < self._wake_at:
+        if self.is_dead or self._loop.now < self._wake_at:
             return  # An earlier wake-up took the place of this one.
         self._wake_at = float("inf")
         if self.is_paused:
             return  # `resume` brings a tick.
-        if self._clock.real(self.machine.deadline()) > self._world.now:
+        if self._clock.real(self.machine.deadline()) > self._loop.now:
             self._arm()
         else:
             self._count_wake()
             self.feed(Tick())
 
     def _count_wake(self) -> None:
-        second = int(self._world.now)
+        second = int(self._loop.now)
         self._wakes = self._wakes + 1 if second == self._second else 1
         self._second = second
         if self._wakes > WAKES_MAX:
-            raise Spinning(f"{self.machine.settings.name} woke {self._wakes} times")
+            raise BusyLoopError(
+                f"{self.machine.settings.name} woke {self._wakes} times"
+            )
 
     def _now(self) -> float:
-        return self._clock.boot_time(self._world.now)
+        return self._clock.boot_time(self._loop.now)
 
     def _wall(self) -> float:
-        return self._clock.wall(self._world.now)
+        return self._clock.wall(self._loop.now)

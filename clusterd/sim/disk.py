@@ -6,12 +6,12 @@ from dataclasses import dataclass, replace
 from clusterd.node.effects import Persist
 from clusterd.raft.entry import ConfState, Entry, HardState, Snapshot
 from clusterd.raft.machine import Restored
-from clusterd.sim.dice import SeededDice
-from clusterd.sim.world import World
+from clusterd.sim.event_loop import EventLoop
+from clusterd.sim.rng import SeededRandom
 
 
 @dataclass(slots=True, kw_only=True)
-class DiskHabits:
+class DiskBehavior:
     """How long a sync takes, in seconds.
 
     `lies`: it says "synced" before it has. `tears`: a crash leaves any part of what
@@ -33,14 +33,14 @@ class Disk:
 
     def __init__(
         self,
-        world: World,
-        dice: SeededDice,
+        loop: EventLoop,
+        rng: SeededRandom,
         on_saved: Callable[[int], None],
         pace: float = 1.0,
     ) -> None:
         """Be empty; `pace`: how many times longer everything takes."""
-        self._world = world
-        self._dice = dice
+        self._loop = loop
+        self._rng = rng
         self._on_saved = on_saved
         self._hard_state = HardState()
         self._snapshot: Snapshot | None = None
@@ -48,10 +48,10 @@ class Disk:
         self._waiting: list[Persist] = []
         self._syncing: list[Persist] = []
         self._crashes = 0
-        self.habits = DiskHabits()
+        self.behavior = DiskBehavior()
         self.is_full = False
         """Nothing more can be saved."""
-        self.is_spoilt = False
+        self.is_corrupt = False
         """A record is damaged: no daemon starts from it."""
         self.on_failed: Callable[[str], None] = lambda _: None
         """Hears that a save failed."""
@@ -74,19 +74,21 @@ class Disk:
         """Queue this; it is durable some time later."""
         if self.is_full:
             crashes = self._crashes
-            self._world.after(self.habits.fastest, lambda: self._refuse(crashes))
+            self._loop.after(self.behavior.fastest, lambda: self._refuse(crashes))
             return
         self._waiting.append(persist)
-        if self.habits.lies:
-            self._world.after(0.0002, lambda: self._tell([persist], self._crashes))
+        if self.behavior.lies:
+            self._loop.after(
+                0.0002, lambda: self._acknowledge([persist], self._crashes)
+            )
         if not self._syncing:
             self._sync()
 
     def crash(self) -> None:
         """Lose what was not synced; what was under way may have made it."""
-        if self._syncing and self.habits.tears:
-            self._write([_torn(each, self._dice) for each in self._syncing])
-        elif self._syncing and self._dice.chance(0.5):
+        if self._syncing and self.behavior.tears:
+            self._write([_torn(each, self._rng) for each in self._syncing])
+        elif self._syncing and self._rng.chance(0.5):
             self._write(self._syncing)
         self._waiting, self._syncing = [], []
         self._crashes += 1
@@ -100,7 +102,7 @@ class Disk:
             entries=tuple(each for each in self._entries if each.index > after),
         )
 
-    def put_back(self, backup: Restored) -> None:
+    def restore_backup(self, backup: Restored) -> None:
         """Hold what was found here earlier, and nothing else."""
         self._hard_state = backup.hard_state
         self._snapshot = backup.snapshot
@@ -120,9 +122,11 @@ class Disk:
 
     def _sync(self) -> None:
         self._syncing, self._waiting = self._waiting, []
-        took = self._pace * self._dice.between(self.habits.fastest, self.habits.slowest)
+        took = self._pace * self._rng.between(
+            self.behavior.fastest, self.behavior.slowest
+        )
         crashes = self._crashes
-        self._world.after(took * self.slowness, lambda: self._synced(crashes))
+        self._loop.after(took * self.slowness, lambda: self._synced(crashes))
 
     def _synced(self, crashes: int) -> None:
         if crashes != self._crashes:
@@ -131,13 +135,13 @@ class Disk:
         self._write(done)
         if self._waiting:
             self._sync()
-        if not self.habits.lies:
-            self._tell(done, crashes)
+        if not self.behavior.lies:
+            self._acknowledge(done, crashes)
 
-    def _tell(self, done: list[Persist], crashes: int) -> None:
+    def _acknowledge(self, done: list[Persist], crashes: int) -> None:
         for each in done:
-            if each.ticket and crashes == self._crashes:
-                self._on_saved(each.ticket)
+            if each.correlation_id and crashes == self._crashes:
+                self._on_saved(each.correlation_id)
 
     def _write(self, saves: list[Persist]) -> None:
         for each in saves:
@@ -156,14 +160,14 @@ class Disk:
         if save.compact_to is not None:
             gone = save.compact_to
             self._entries = [each for each in self._entries if each.index > gone]
-        if save.hard_state is not None and not self.habits.forgets:
+        if save.hard_state is not None and not self.behavior.forgets:
             self._hard_state = save.hard_state
 
 
-def _torn(save: Persist, dice: SeededDice) -> Persist:
+def _torn(save: Persist, rng: SeededRandom) -> Persist:
     """Return what is left of a save if its parts are written one by one."""
-    kept = save.entries[: dice(len(save.entries) + 1)]
-    state = save.hard_state if dice.chance(0.5) else None
+    kept = save.entries[: rng(len(save.entries) + 1)]
+    state = save.hard_state if rng.chance(0.5) else None
     return replace(save, entries=kept, hard_state=state)
 
 

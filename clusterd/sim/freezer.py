@@ -16,21 +16,21 @@ class Freezer:
         """Tell whether nothing happens now."""
         return self._depth > 0
 
-    def do(self, what: Callable[[], None]) -> None:
+    def do(self, callback: Callable[[], None]) -> None:
         """Let `what` happen now, or in its turn once everything thaws."""
         if self._is_dead:
             return
         if self._depth:
-            self._deferred.append(what)
+            self._deferred.append(callback)
         else:
-            what()
+            callback()
 
-    def do_first(self, what: Callable[[], None]) -> None:
+    def do_first(self, callback: Callable[[], None]) -> None:
         """Let `what` happen now, or before everything else once it thaws."""
         if self._depth and not self._is_dead:
-            self._deferred.insert(0, what)
+            self._deferred.insert(0, callback)
         else:
-            self.do(what)
+            self.do(callback)
 
     def kill(self) -> None:
         """Let nothing happen any more, also not what was due."""

@@ -28,7 +28,7 @@ from clusterd.sim.watchdog import Watchdog
 
 LATE_MAX = 0.02
 """Seconds by which the guard's timer may fire late."""
-_UNHEARD_MAX = 16
+_MAX_UNDELIVERED = 16
 """Events kept for the next daemon, as in `guard.server`."""
 _NEVER = float("inf")
 _HEARD: JsonObject = {"event": "heard"}
@@ -113,7 +113,7 @@ class Guard:
         self._running: _Process | None = None
         self._inbox: list[tuple[Peer, Attach | Lease]] = []
         self._daemon: Peer | None = None
-        self._unheard: list[JsonObject] = []
+        self._undelivered: list[JsonObject] = []
         self._is_busy = False
         self._wake_at = _NEVER
 
@@ -130,7 +130,7 @@ class Guard:
     def start(self) -> None:
         """Start a process that continues from the state file, as `guard.main` does."""
         host, build = self._host, self._build
-        self.started_at = host.world.now
+        self.started_at = host.loop.now
         memory = self.state_file.recall()
         grip = build.grip(host, self.addresses)
         feeding = WatchdogFeeder(self.watchdog.open, host.now, memory.watchdog)
@@ -152,7 +152,7 @@ class Guard:
         if self._running is None:
             return
         self._running = self._daemon = None
-        self._inbox, self._unheard = [], []
+        self._inbox, self._undelivered = [], []
         self.state_file.kills_writer = False
         self.generation += 1
         self._host.log("the guard dies")
@@ -178,11 +178,11 @@ class Guard:
     def hold(self, name: str, session: int | None) -> bool:
         """Put an address under the lease for its agent; return whether that worked."""
         address = Address(ip=name, prefix=32, nic="sim0")
-        return self._ask(Hold(resource=name, address=address, session=session))
+        return self._request(Hold(resource=name, address=address, session=session))
 
     def release(self, name: str) -> bool:
         """Remove an address for its agent; return whether that worked."""
-        return self._ask(Release(resource=name, ip=name))
+        return self._request(Release(resource=name, ip=name))
 
     def holds(self, name: str) -> bool:
         """Return whether the guard confirms that it holds this address."""
@@ -191,7 +191,7 @@ class Guard:
             return False
         return any(each.resource == name for each in running.grip.held)
 
-    def _ask(self, request: Hold | Release) -> bool:
+    def _request(self, request: Hold | Release) -> bool:
         if not self.is_responsive:
             return False
         answer = self._step(request)
@@ -229,7 +229,7 @@ class Guard:
         switch.tick()
         feeding.tick(is_overdue=switch.is_overdue)
         switch.watchdog = feeding.timeout
-        if switch.events or self._unheard:
+        if switch.events or self._undelivered:
             self._forward_events(switch)
         return answer
 
@@ -247,11 +247,11 @@ class Guard:
                 peer.receive(_HEARD)
 
     def _forward_events(self, switch: LeaseEnforcer) -> None:
-        unheard, daemon = [*self._unheard, *switch.events], self._daemon
+        unheard, daemon = [*self._undelivered, *switch.events], self._daemon
         switch.events.clear()
         while unheard and daemon is not None and daemon.receive(unheard[0]):
             del unheard[0]
-        self._unheard = unheard[-_UNHEARD_MAX:]
+        self._undelivered = unheard[-_MAX_UNDELIVERED:]
 
     def _arm(self, running: _Process) -> None:
         host = self._host
@@ -259,11 +259,11 @@ class Guard:
         due = min(_NEVER if lease is None else lease, _NEVER if meal is None else meal)
         real = host.clock.real(due)
         if real + LATE_MAX < self._wake_at:
-            late = host.dice.between(0.0001, LATE_MAX)
-            self._wake_at = max(real, host.world.now) + late
-            host.world.at(self._wake_at, self._on_timer)
+            late = host.rng.between(0.0001, LATE_MAX)
+            self._wake_at = max(real, host.loop.now) + late
+            host.loop.at(self._wake_at, self._on_timer)
 
     def _on_timer(self) -> None:
-        if self._host.world.now >= self._wake_at:
+        if self._host.loop.now >= self._wake_at:
             self._wake_at = _NEVER
             self.process.do(self._run)

@@ -22,7 +22,7 @@ class GuardLink:
         self._host = host
         self._guard = guard
         self._daemon = daemon
-        self._patience = daemon.machine.settings.timing.lease
+        self._stall_timeout = daemon.machine.settings.timing.lease
         self._lease: HoldLease | None = None
         self._attached = -1
         """The generation of the guard that has answered."""
@@ -39,7 +39,7 @@ class GuardLink:
         """Attach to the guard as soon as both it and the daemon run."""
         if not self._is_connecting:
             self._is_connecting = True
-            delay = self._host.dice.between(0.001, CONNECT_EVERY)
+            delay = self._host.rng.between(0.001, CONNECT_EVERY)
             self._host.after(delay, self._try_to_connect)
 
     def hold_lease(self, lease: HoldLease) -> None:
@@ -48,7 +48,9 @@ class GuardLink:
         now = self._host.now()
         if self._unanswered_since is None:
             self._unanswered_since = now
-        elif now - self._unanswered_since > self._patience and not self._is_stalled:
+        elif (
+            now - self._unanswered_since > self._stall_timeout and not self._is_stalled
+        ):
             self._is_stalled = True
             self._daemon.feed(GuardStalled())
         self._flush()

@@ -6,11 +6,11 @@ from dataclasses import dataclass, field
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.sim.agents import Agents, Kind
 from clusterd.sim.clocks import Clock
-from clusterd.sim.dice import SeededDice
+from clusterd.sim.event_loop import EventLoop
 from clusterd.sim.freezer import Freezer
-from clusterd.sim.reality import Reality
+from clusterd.sim.ground_truth import GroundTruth
+from clusterd.sim.rng import SeededRandom
 from clusterd.sim.stop_records import MemoryStopRecords
-from clusterd.sim.world import World
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -18,10 +18,10 @@ class Host:
     """State that outlives daemon, guard and runner, but not a reboot."""
 
     node: NodeName
-    world: World
+    loop: EventLoop
     clock: Clock
-    dice: SeededDice
-    reality: Reality
+    rng: SeededRandom
+    truth: GroundTruth
     agents: Agents
     kinds: Mapping[ResourceName, Kind]
     has_filter: bool
@@ -39,11 +39,11 @@ class Host:
 
     def now(self) -> float:
         """Return the boot-time clock."""
-        return self.clock.boot_time(self.world.now)
+        return self.clock.boot_time(self.loop.now)
 
     def after(self, delay: float, action: Callable[[], None]) -> None:
         """Run `action` in `delay` real seconds, or when the machine resumes."""
-        self.world.after(delay, lambda: self.kernel.do(action))
+        self.loop.after(delay, lambda: self.kernel.do(action))
 
     def kind_of(self, name: ResourceName) -> Kind:
         """Return what a resource consists of."""
@@ -51,7 +51,7 @@ class Host:
 
     def is_active(self, name: ResourceName) -> bool:
         """Return whether a resource is active on this machine."""
-        return self.reality.is_active(name, self.node)
+        return self.truth.is_active(name, self.node)
 
     def has_process(self, name: ResourceName) -> bool:
         """Return whether a resource is active here and SIGKILL would end it."""

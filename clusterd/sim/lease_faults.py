@@ -4,17 +4,17 @@ from collections.abc import Sequence
 
 from clusterd.model.names import NodeName
 from clusterd.model.status import Hold, HoldKind
-from clusterd.sim.agents import Agents, Temper
+from clusterd.sim.agents import Agents, Behavior
 from clusterd.sim.clocks import WALL_EPOCH
-from clusterd.sim.computers import Computer
-from clusterd.sim.dice import SeededDice
+from clusterd.sim.computer import Computer
 from clusterd.sim.fault import Fault
 from clusterd.sim.network import Network, between
+from clusterd.sim.rng import SeededRandom
 from clusterd.sim.scenario import STOP_TIMEOUTS, Scenario
 from clusterd.sim.workload import Workload
 from clusterd.state.command import SetHold
 
-_BAD_STOPS = (Temper.SLOW, Temper.STOP_FAILING, Temper.STOP_HANGING)
+_BAD_STOPS = (Behavior.SLOW, Behavior.STOP_FAILING, Behavior.STOP_HANGING)
 
 
 class LeaseFaults:
@@ -26,14 +26,14 @@ class LeaseFaults:
         network: Network,
         victim: Computer,
         others: Sequence[NodeName],
-        dice: SeededDice,
+        rng: SeededRandom,
     ) -> None:
         self._scenario = scenario
         self._network = network
         self._victim = victim
-        self._world = victim.world
-        self._ways = between([victim.name], others)
-        self._dice = dice
+        self._loop = victim.loop
+        self._links = between([victim.name], others)
+        self._rng = rng
         self._is_cut = False
         self._is_healed = False
 
@@ -42,67 +42,67 @@ class LeaseFaults:
 
         A short cut lets the node report its release; a long one lets the wait run out.
         """
-        dice, node, scenario = self._dice, self._victim.name, self._scenario
-        lease, temper = scenario.timing.lease, dice.pick(_BAD_STOPS)
+        rng, node, scenario = self._rng, self._victim.name, self._scenario
+        lease, behavior = scenario.timing.lease, rng.pick(_BAD_STOPS)
         for name in scenario.primitives:
-            agents.set_temper(node, name, temper)
+            agents.set_behavior(node, name, behavior)
         self._cut()
-        text = f"{node} is cut off, its agents are {temper.value}"
-        if dice.chance(0.3):
-            self._world.after(dice.between(1.1, 2.0) * lease, self._mend)
+        text = f"{node} is cut off, its agents are {behavior.value}"
+        if rng.chance(0.3):
+            self._loop.after(rng.between(1.1, 2.0) * lease, self._reconnect)
             text += ", the cut is short"
-        if dice.chance(0.4):
-            self._world.after(dice.between(0.5, 1.5) * lease, self._keep_killing_guard)
+        if rng.chance(0.4):
+            self._loop.after(rng.between(0.5, 1.5) * lease, self._keep_killing_guard)
             text += ", its guard keeps dying"
 
         def heal() -> None:
             self._heal()
             for name in scenario.primitives:
-                agents.set_temper(node, name, Temper.WELL)
+                agents.set_behavior(node, name, Behavior.NORMAL)
 
         wait = 2 * lease + 2 * scenario.watchdog + 1.5 * max(STOP_TIMEOUTS)
-        return Fault(text=text, heal=heal, at_least=dice.between(0.7, 1.3) * wait)
+        return Fault(text=text, heal=heal, at_least=rng.between(0.7, 1.3) * wait)
 
     def cut_in_maintenance(self, workload: Workload) -> Fault:
         """Begin a maintenance that ends before, during or after the cut."""
-        dice, node = self._dice, self._victim.name
+        rng, node = self._rng, self._victim.name
         lease = self._scenario.timing.lease
-        wall = WALL_EPOCH + self._world.now
-        resource = dice.pick(self._scenario.movable) if dice.chance(0.5) else None
+        wall = WALL_EPOCH + self._loop.now
+        resource = rng.pick(self._scenario.movable) if rng.chance(0.5) else None
         hold = Hold(
             kind=HoldKind.MAINTENANCE,
             node=None,
             resource=resource,
             author="nemesis",
             since_wall=wall,
-            until_wall=wall + dice.between(0.5, 5.0) * lease + 2.0,
+            until_wall=wall + rng.between(0.5, 5.0) * lease + 2.0,
         )
-        workload.ask(node, SetHold(hold=hold))
-        self._world.after(dice.between(0.0, 1.5) * lease, self._cut)
+        workload.submit(node, SetHold(hold=hold))
+        self._loop.after(rng.between(0.0, 1.5) * lease, self._cut)
         return Fault(
             text=f"{node} is cut off in maintenance of {resource or 'the cluster'}",
             heal=self._heal,
-            at_least=dice.between(3.0, 7.0) * lease + 3.0,
+            at_least=rng.between(3.0, 7.0) * lease + 3.0,
         )
 
     def _keep_killing_guard(self) -> None:
         if not self._is_healed:
-            self._victim.kill_guard(mid_step=self._dice.chance(0.3))
-            pause = self._dice.between(0.3, 1.2) * self._scenario.timing.lease
-            self._world.after(pause, self._keep_killing_guard)
+            self._victim.kill_guard(mid_step=self._rng.chance(0.3))
+            pause = self._rng.between(0.3, 1.2) * self._scenario.timing.lease
+            self._loop.after(pause, self._keep_killing_guard)
 
     def _cut(self) -> None:
         if not self._is_healed:
             self._is_cut = True
-            self._network.cut(self._ways)
+            self._network.cut(self._links)
 
-    def _mend(self) -> None:
+    def _reconnect(self) -> None:
         if self._is_cut:
             self._is_cut = False
-            self._network.mend(self._ways)
+            self._network.reconnect(self._links)
 
     def _heal(self) -> None:
         self._is_healed = True
         if (guard := self._victim.guard) is not None:
             guard.state_file.kills_writer = False
-        self._mend()
+        self._reconnect()

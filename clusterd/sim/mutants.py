@@ -8,19 +8,19 @@ from clusterd.sim import mutants_guard as guard
 from clusterd.sim import mutants_node as node
 from clusterd.sim import mutants_raft as raft
 from clusterd.sim.agents import Kind
-from clusterd.sim.disk import DiskHabits
+from clusterd.sim.disk import DiskBehavior
+from clusterd.sim.environment import NodeFactory
 from clusterd.sim.guard import GuardBuild
 from clusterd.sim.run import Product
 from clusterd.sim.scenario import Focus, Scenario, Theme
-from clusterd.sim.universe import Build
 
 
-def _in_log(build: Build) -> Product:
+def _in_log(build: NodeFactory) -> Product:
     """Return a bug that seeds about the log alone show in a fraction of the time."""
     return Product(build=build, theme=Theme.LOG)
 
 
-def _in_leases(build: Build) -> Product:
+def _in_leases(build: NodeFactory) -> Product:
     """Return a bug that shows where nodes fall silent and others take over."""
     return Product(build=build, theme=Theme.LEASES)
 
@@ -60,7 +60,7 @@ def _with_watchdog(switch: type[LeaseEnforcer], kind: Kind) -> Product:
     )
 
 
-def _of_two(build: Build) -> Product:
+def _of_two(build: NodeFactory) -> Product:
     """Return a bug of a cluster that has no witness."""
     return Product(build=build, theme=Theme.LEASES, nodes=2)
 
@@ -69,7 +69,7 @@ MUTANTS: Final = {
     # Leases: holder, guard, voters, taker.
     "waits-too-short": _in_leases(node.WaitsTooShort),
     "starts-before-proof": _in_leases(node.StartsBeforeProof),
-    "prolongs-itself": _in_leases(node.ProlongsItself),
+    "prolongs-itself": _in_leases(node.DoublesLease),
     "counts-from-receipt": _in_leases(node.CountsFromReceipt),
     "acknowledges-the-evicted": Product(
         build=node.AcknowledgesTheEvicted,
@@ -80,7 +80,7 @@ MUTANTS: Final = {
     "trusts-itself": _in_leases(node.TrustsItself),
     "forgets-what-it-granted": _in_leases(node.ForgetsWhatItGranted),
     "starts-without-lease": _in_leases(node.StartsWithoutLease),
-    "tells-no-guard": _in_leases(node.TellsNoGuard),
+    "tells-no-guard": _in_leases(node.HidesResourcesFromGuard),
     "guard-never-kills": _in_guard(
         GuardBuild(host=guard.NeverKills), Kind.PROCESS, Focus.BAD_TEARDOWN
     ),
@@ -103,7 +103,7 @@ MUTANTS: Final = {
     "votes-blindly": _in_log(raft.VotesBlindly),
     "forgets-its-vote": _in_log(raft.ForgetsItsVote),
     "trusts-an-old-disk": _in_log(raft.TrustsAnOldDisk),
-    "forgets-its-term": Product(disk=DiskHabits(forgets=True), theme=Theme.LOG),
+    "forgets-its-term": Product(disk=DiskBehavior(forgets=True), theme=Theme.LOG),
     "heeds-old-terms": _in_log(raft.HeedsOldTerms),
     "elects-itself": _in_log(raft.ElectsItself),
     "commits-alone": _in_log(raft.CommitsAlone),
@@ -113,8 +113,8 @@ MUTANTS: Final = {
     "loses-members": _in_log(raft.LosesMembers),
     "sends-old-snapshots": _in_log(raft.SendsOldSnapshots),
     "speaks-before-it-saves": _in_log(raft.SpeaksBeforeItSaves),
-    "disk-lies": Product(disk=DiskHabits(slowest=0.5, lies=True)),
-    "disk-tears": Product(disk=DiskHabits(slowest=0.5, tears=True), theme=Theme.LOG),
+    "disk-lies": Product(disk=DiskBehavior(slowest=0.5, lies=True)),
+    "disk-tears": Product(disk=DiskBehavior(slowest=0.5, tears=True), theme=Theme.LOG),
     # Two nodes without a witness.
     "goes-on-with-an-old-log": _of_two(node.GoesOnWithAnOldLog),
     "goes-on-unproven": _of_two(node.GoesOnUnproven),
@@ -122,9 +122,9 @@ MUTANTS: Final = {
     "answers-too-soon": Product(build=node.AnswersTooSoon),
     "applies-twice": _in_log(raft.AppliesTwice),
     "decides-by-itself": Product(build=raft.DecidesByItself),
-    "reads-others-mail": _in_log(node.ReadsOthersMail),
+    "reads-others-mail": _in_log(node.IgnoresRecipientId),
     "never-admits": Product(build=node.NeverAdmits),
-    "loses-patience": Product(build=node.LosesPatience),
+    "loses-patience": Product(build=node.EvictsTooEarly),
     "fences-the-wrong-node": Product(
         build=node.FencesTheWrongNode, theme=Theme.LEASES, nodes=5
     ),

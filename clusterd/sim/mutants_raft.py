@@ -7,16 +7,16 @@ from clusterd.model.random_source import RandomSource
 from clusterd.node.codec import Codec
 from clusterd.node.effects import Effect, Persist, SendRaft
 from clusterd.node.inputs import Input, Persisted, RaftReceived
-from clusterd.node.ledger import Applied, Ledger
 from clusterd.node.machine import NodeMachine
 from clusterd.node.settings import NodeSettings
+from clusterd.node.state_machine import Applied, StateMachine
 from clusterd.raft.entry import ConfState, Entry, Snapshot
 from clusterd.raft.log import Log
 from clusterd.raft.machine import Restored
 from clusterd.raft.message import MessageKind
-from clusterd.raft.peers import Peers
 from clusterd.raft.quorum import VoteResult
 from clusterd.raft.replica import Replica
+from clusterd.raft.tracker import ProgressTracker
 from clusterd.state.command import Proposal
 from clusterd.state.replicated import Replicated
 
@@ -26,21 +26,21 @@ _FAR = 1 << 40
 class VotesBlindly(NodeMachine):
     """A voter does not look whether the candidate's log is as long as its own."""
 
-    def handle(self, what: Input, now: float, wall: float) -> list[Effect]:
+    def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
         """Let every candidate look well-read."""
         votes = (MessageKind.VOTE, MessageKind.PRE_VOTE)
-        if isinstance(what, RaftReceived) and what.message.kind in votes:
-            message = replace(what.message, index=_FAR, log_term=_FAR)
-            what = replace(what, message=message)
-        return super().handle(what, now, wall)
+        if isinstance(event, RaftReceived) and event.message.kind in votes:
+            message = replace(event.message, index=_FAR, log_term=_FAR)
+            event = replace(event, message=message)
+        return super().handle(event, now, wall)
 
 
 class ForgetsItsVote(NodeMachine):
     """The term is saved, but not for whom this node voted in it."""
 
-    def handle(self, what: Input, now: float, wall: float) -> list[Effect]:
+    def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
         """Take the vote out of every save."""
-        return [_without_vote(each) for each in super().handle(what, now, wall)]
+        return [_without_vote(each) for each in super().handle(event, now, wall)]
 
 
 def _without_vote(effect: Effect) -> Effect:
@@ -52,13 +52,13 @@ def _without_vote(effect: Effect) -> Effect:
 class HeedsOldTerms(NodeMachine):
     """What a deposed leader says is taken for the word of the present one."""
 
-    def handle(self, what: Input, now: float, wall: float) -> list[Effect]:
+    def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
         """Lift every message of a leader to the present term."""
         said = (MessageKind.APP, MessageKind.HEARTBEAT)
-        if isinstance(what, RaftReceived) and what.message.kind in said:
-            term = max(what.message.term, self._consensus.term)
-            what = replace(what, message=replace(what.message, term=term))
-        return super().handle(what, now, wall)
+        if isinstance(event, RaftReceived) and event.message.kind in said:
+            term = max(event.message.term, self._driver.term)
+            event = replace(event, message=replace(event.message, term=term))
+        return super().handle(event, now, wall)
 
 
 class TrustsAnOldDisk(NodeMachine):
@@ -66,28 +66,34 @@ class TrustsAnOldDisk(NodeMachine):
 
     def start(self, now: float, wall: float) -> list[Effect]:
         """See NodeMachine."""
-        self._consensus.is_trusted = True
+        self._driver.is_log_verified = True
         return super().start(now, wall)
 
 
 class SpeaksBeforeItSaves(NodeMachine):
     """Votes and acknowledgements leave before the disk has what they promise."""
 
-    def handle(self, what: Input, now: float, wall: float) -> list[Effect]:
+    def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
         """Take every save for done."""
-        effects = super().handle(what, now, wall)
-        tickets = [e.ticket for e in effects if isinstance(e, Persist) and e.ticket]
-        for ticket in tickets:
-            effects.extend(self.handle(Persisted(ticket=ticket), now, wall))
+        effects = super().handle(event, now, wall)
+        tickets = [
+            e.correlation_id
+            for e in effects
+            if isinstance(e, Persist) and e.correlation_id
+        ]
+        for correlation_id in tickets:
+            effects.extend(
+                self.handle(Persisted(correlation_id=correlation_id), now, wall)
+            )
         return effects
 
 
 class LosesMembers(NodeMachine):
     """A snapshot does not say who votes, but for the node that made it."""
 
-    def handle(self, what: Input, now: float, wall: float) -> list[Effect]:
+    def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
         """Take everybody else out of every snapshot."""
-        return [self._alone(each) for each in super().handle(what, now, wall)]
+        return [self._alone(each) for each in super().handle(event, now, wall)]
 
     def _alone(self, effect: Effect) -> Effect:
         if isinstance(effect, Persist) and effect.snapshot is not None:
@@ -100,9 +106,9 @@ class LosesMembers(NodeMachine):
 class SendsOldSnapshots(NodeMachine):
     """A snapshot goes out with the state of another moment than it says."""
 
-    def handle(self, what: Input, now: float, wall: float) -> list[Effect]:
+    def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
         """Move the index of every snapshot that is sent."""
-        return [_moved(each) for each in super().handle(what, now, wall)]
+        return [_moved(each) for each in super().handle(event, now, wall)]
 
 
 def _moved(effect: Effect) -> Effect:
@@ -121,11 +127,11 @@ class _Tampered(NodeMachine):
         settings: NodeSettings,
         codec: Codec,
         restored: Restored,
-        dice: RandomSource,
+        rng: RandomSource,
         now: float,
     ) -> None:
-        super().__init__(settings, codec, restored, dice, now)
-        self._tamper(self._consensus._raft._replica)  # noqa: SLF001  # Sabotage.
+        super().__init__(settings, codec, restored, rng, now)
+        self._tamper(self._driver._raft._replica)  # noqa: SLF001  # Sabotage.
 
     def _tamper(self, replica: Replica) -> None:
         """Break something."""
@@ -152,19 +158,19 @@ class CommitsOldTerms(_Tampered):
         settings: NodeSettings,
         codec: Codec,
         restored: Restored,
-        dice: RandomSource,
+        rng: RandomSource,
         now: float,
     ) -> None:
         one_by_one = replace(settings, append_bytes=1)
-        super().__init__(one_by_one, codec, restored, dice, now)
+        super().__init__(one_by_one, codec, restored, rng, now)
 
     def _tamper(self, replica: Replica) -> None:
         replica.__class__ = _CommitsOldTerms
 
 
-class _CommitsAlone(Peers):
+class _CommitsAlone(ProgressTracker):
     def committed(self) -> int:
-        return max(peer.match for peer in self._electorate.progress.values())
+        return max(peer.match for peer in self._config.progress.values())
 
 
 class CommitsAlone(_Tampered):
@@ -174,7 +180,7 @@ class CommitsAlone(_Tampered):
         replica.peers.__class__ = _CommitsAlone
 
 
-class _ElectsItself(Peers):
+class _ElectsItself(ProgressTracker):
     def count_vote(self, node: int, *, granted: bool) -> VoteResult:
         super().count_vote(node, granted=granted)
         return VoteResult.WON
@@ -188,11 +194,11 @@ class ElectsItself(_Tampered):
 
 
 class _AppendsBlindly(Log):
-    def accept(self, prev: tuple[int, int], entries: Sequence[Entry]) -> bool:
+    def maybe_append(self, prev: tuple[int, int], entries: Sequence[Entry]) -> bool:
         is_here = self.committed <= prev[1] <= self.last_index
-        return super().accept((self.term_at(prev[1]) or 0, prev[1]), entries) and (
-            is_here
-        )
+        return super().maybe_append(
+            (self.term_at(prev[1]) or 0, prev[1]), entries
+        ) and (is_here)
 
 
 class AppendsBlindly(_Tampered):
@@ -203,8 +209,8 @@ class AppendsBlindly(_Tampered):
 
 
 class _KeepsConflicts(Log):
-    def accept(self, prev: tuple[int, int], entries: Sequence[Entry]) -> bool:
-        if not self.has(*prev):
+    def maybe_append(self, prev: tuple[int, int], entries: Sequence[Entry]) -> bool:
+        if not self.match_term(*prev):
             return False
         new = [each for each in entries if each.index > self.last_index]
         self.append(new)
@@ -218,7 +224,7 @@ class KeepsConflicts(_Tampered):
         replica.log.__class__ = _KeepsConflicts
 
 
-class _ForgetsRequests(Ledger):
+class _ForgetsRequests(StateMachine):
     def apply(self, entry: Entry) -> Applied | None:
         self.state = replace(self.state, done=(), named=())
         return super().apply(entry)
@@ -232,11 +238,11 @@ class AppliesTwice(NodeMachine):
         settings: NodeSettings,
         codec: Codec,
         restored: Restored,
-        dice: RandomSource,
+        rng: RandomSource,
         now: float,
     ) -> None:
-        super().__init__(settings, codec, restored, dice, now)
-        self._ledger.__class__ = _ForgetsRequests
+        super().__init__(settings, codec, restored, rng, now)
+        self._state_machine.__class__ = _ForgetsRequests
 
 
 class DecidesByItself(NodeMachine):
@@ -247,11 +253,11 @@ class DecidesByItself(NodeMachine):
         settings: NodeSettings,
         codec: Codec,
         restored: Restored,
-        dice: RandomSource,
+        rng: RandomSource,
         now: float,
     ) -> None:
         misread = _Misreading(codec, settings.raft_id)
-        super().__init__(settings, misread, restored, dice, now)
+        super().__init__(settings, misread, restored, rng, now)
 
 
 class _Misreading:

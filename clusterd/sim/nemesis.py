@@ -4,35 +4,40 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from clusterd.model.names import NodeName
-from clusterd.sim.agents import Agents, Temper
-from clusterd.sim.computers import Computer
-from clusterd.sim.coups import Coups, restart, restart_often
+from clusterd.sim.agents import Agents, Behavior
+from clusterd.sim.computer import Computer
 from clusterd.sim.daemon import Daemon
-from clusterd.sim.dice import SeededDice
-from clusterd.sim.disks import full_disk, slow_disk
+from clusterd.sim.election_faults import LeaderFaults, restart, restart_often
+from clusterd.sim.event_loop import EventLoop
 from clusterd.sim.fault import Fault
-from clusterd.sim.freezes import freeze_guard, freeze_machine, freeze_runner
+from clusterd.sim.fault_sequences import FaultSequences
+from clusterd.sim.host_faults import (
+    freeze_guard,
+    freeze_machine,
+    freeze_runner,
+    full_disk,
+    slow_disk,
+)
 from clusterd.sim.lease_faults import LeaseFaults
-from clusterd.sim.network import Network, Weather, between
+from clusterd.sim.network import Conditions, Network, between
+from clusterd.sim.node_replacement import NodeReplacement
+from clusterd.sim.partition_faults import PartitionFaults
+from clusterd.sim.rng import SeededRandom
 from clusterd.sim.scenario import Focus, Scenario, Theme
-from clusterd.sim.series import Series
-from clusterd.sim.silences import Silences
-from clusterd.sim.story import Story
-from clusterd.sim.swaps import Swaps
+from clusterd.sim.trace import Trace
 from clusterd.sim.workload import Workload
-from clusterd.sim.world import World
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Targets:
     """What the nemesis can lay hands on."""
 
-    world: World
+    loop: EventLoop
     network: Network
     agents: Agents
     computers: dict[NodeName, Computer]
-    story: Story
-    swaps: Swaps
+    trace: Trace
+    replacement: NodeReplacement
     workload: Workload
 
 
@@ -42,8 +47,8 @@ class Nemesis:
     def __init__(self, scenario: Scenario, targets: Targets) -> None:
         self._scenario = scenario
         self._targets = targets
-        self._beat = SeededDice(scenario.seed, "nemesis")
-        self._dice = self._beat
+        self._schedule_rng = SeededRandom(scenario.seed, "nemesis")
+        self._rng = self._schedule_rng
         """Each fault has its own: leaving one out leaves the others as they are."""
         self._open: dict[int, Fault] = {}
         self._count = 0
@@ -62,7 +67,7 @@ class Nemesis:
 
     def begin(self) -> None:
         """Plan the first fault."""
-        self._targets.world.after(self._beat.between(*self._pause), self._strike)
+        self._targets.loop.after(self._schedule_rng.between(*self._pause), self._inject)
 
     def end(self) -> None:
         """Heal everything; nothing goes wrong from here on."""
@@ -74,59 +79,59 @@ class Nemesis:
                 computer.boot()
             computer.start_daemon()
 
-    def _strike(self) -> None:
+    def _inject(self) -> None:
         if self._is_over:
             return
         if len(self._targets.computers) > 1:  # A founder may still be alone.
-            for _ in range(1 + self._beat.chance(0.25)):
+            for _ in range(1 + self._schedule_rng.chance(0.25)):
                 self._begin_one()
-        self._targets.swaps.back_up()
-        self._targets.world.after(self._beat.between(*self._pause), self._strike)
+        self._targets.replacement.back_up()
+        self._targets.loop.after(self._schedule_rng.between(*self._pause), self._inject)
 
     def _begin_one(self) -> None:
         if self._scenario.focus is not None and self._open:
             return
         self._count += 1
         number = self._count
-        if number in self._scenario.left_out.faults:
+        if number in self._scenario.omitted.faults:
             return
-        self._dice = SeededDice(self._scenario.seed, f"nemesis-{number}")
+        self._rng = SeededRandom(self._scenario.seed, f"nemesis-{number}")
         fault = self._draw()
         self._open[number] = fault
-        self._tell(fault.text)
+        self._log(fault.text)
         # As many short ones as long ones: what matters happens near the lease.
         shortest, longest = self._length
-        length = shortest * (longest / shortest) ** self._dice.between(0.0, 1.0)
+        length = shortest * (longest / shortest) ** self._rng.between(0.0, 1.0)
         length = max(length, fault.at_least)
-        self._targets.world.after(length, lambda: self._heal(number))
+        self._targets.loop.after(length, lambda: self._heal(number))
 
     def _heal(self, number: int) -> None:
         fault = self._open.pop(number, None)
         if fault is not None:
-            self._tell(f"healed: {fault.text}")
+            self._log(f"healed: {fault.text}")
             fault.heal()
 
-    def _tell(self, text: str) -> None:
-        self._targets.story.tell(self._targets.world.now, "", f"*** {text}")
+    def _log(self, text: str) -> None:
+        self._targets.trace.add(self._targets.loop.now, "", f"*** {text}")
 
     def _focused(self, focus: Focus) -> Fault:
         targets, scenario = self._targets, self._scenario
         if focus is Focus.STUCK_DISK:
-            series = Series(
-                targets.world, targets.network, targets.computers, scenario.timing
+            series = FaultSequences(
+                targets.loop, targets.network, targets.computers, scenario.timing
             )
-            return series.stuck_disk(*self._holder_and_others(), self._dice)
+            return series.stuck_disk(*self._holder_and_others(), self._rng)
         computers = list(targets.computers.values())
-        where = computers[0].reality.where(self._dice.pick(scenario.apps))
+        where = computers[0].truth.where(self._rng.pick(scenario.apps))
         victim = targets.computers[where[0]] if where else self._victim()
         others = [each.name for each in computers if each is not victim]
-        faults = LeaseFaults(scenario, targets.network, victim, others, self._dice)
+        faults = LeaseFaults(scenario, targets.network, victim, others, self._rng)
         return faults.bad_teardown(targets.agents)
 
     def _draw(self) -> Fault:
         if self._scenario.focus is not None:
             return self._focused(self._scenario.focus)
-        if self._scenario.theme is Theme.LEASES and self._dice.chance(0.5):
+        if self._scenario.theme is Theme.LEASES and self._rng.chance(0.5):
             aimed = (
                 self._silence,
                 self._series,
@@ -136,12 +141,12 @@ class Nemesis:
                 self._bad_teardown,
                 self._cut_in_maintenance,
             )
-            return self._dice.pick(aimed)()
+            return self._rng.pick(aimed)()
         kinds: list[tuple[int, Callable[[], Fault]]] = [
             (8, self._isolate),
             (4, self._split),
             (6, self._one_way),
-            (4, self._storm),
+            (4, self._degrade_network),
             (8, self._freeze),
             (8, self._crash),
             (3, self._restart),
@@ -152,7 +157,7 @@ class Nemesis:
             (8, self._silence),
             (4, self._starve),
             (5, self._freeze_machine),
-            (16 if self._scenario.theme is Theme.LOG else 4, self._coups),
+            (16 if self._scenario.theme is Theme.LOG else 4, self._leader_faults),
             (3, self._lose),
             (2, self._leave),
         ]
@@ -170,23 +175,23 @@ class Nemesis:
                 (6, self._bad_teardown),
                 (4, self._cut_in_maintenance),
             ]
-        return self._dice.weighted(kinds)()
+        return self._rng.weighted(kinds)()
 
     def _victim(self) -> Computer:
         """Return a machine: often one that holds something, or leads."""
         computers = list(self._targets.computers.values())
-        if self._dice.chance(0.4):
+        if self._rng.chance(0.4):
             for each in computers:
                 if _coordinates(each):
                     return each
-        return self._dice.pick(computers)
+        return self._rng.pick(computers)
 
     # The network.
 
-    def _cut(self, text: str, ways: list[tuple[NodeName, NodeName]]) -> Fault:
+    def _cut(self, text: str, links: list[tuple[NodeName, NodeName]]) -> Fault:
         network = self._targets.network
-        network.cut(ways)
-        return Fault(text=text, heal=lambda: network.mend(ways))
+        network.cut(links)
+        return Fault(text=text, heal=lambda: network.reconnect(links))
 
     def _isolate(self) -> Fault:
         one = self._victim().name
@@ -195,7 +200,7 @@ class Nemesis:
 
     def _split(self) -> Fault:
         names = list(self._targets.computers)
-        some = sorted(self._dice.some(names, 1 + self._dice(len(names))))
+        some = sorted(self._rng.sample(names, 1 + self._rng(len(names))))
         others = [each for each in names if each not in some]
         text = f"split: {' '.join(some)} | {' '.join(others)}"
         return self._cut(text, between(some, others))
@@ -203,9 +208,9 @@ class Nemesis:
     def _one_way(self) -> Fault:
         one = self._victim().name
         others = [each for each in self._targets.computers if each != one]
-        if self._dice.chance(0.4):
-            others = [self._dice.pick(others)]
-        if self._dice.chance(0.5):
+        if self._rng.chance(0.4):
+            others = [self._rng.pick(others)]
+        if self._rng.chance(0.5):
             text = f"nothing passes from {one} to {' '.join(others)}"
             return self._cut(text, [(one, each) for each in others])
         text = f"nothing passes from {' '.join(others)} to {one}"
@@ -217,9 +222,9 @@ class Nemesis:
         others = [each for each in self._targets.computers if each != bridge.name]
         pairs = [(a, b) for a in others for b in others if a != b]
         cut = self._cut(f"only {bridge.name} hears everybody", pairs)
-        if self._dice.chance(0.5):
+        if self._rng.chance(0.5):
             return cut
-        calm = restart_often(bridge, self._dice, 0.5 * self._scenario.timing.loss)
+        calm = restart_often(bridge, self._rng, 0.5 * self._scenario.timing.loss)
 
         def heal() -> None:
             calm()
@@ -227,27 +232,29 @@ class Nemesis:
 
         return Fault(text=f"{cut.text}, and starts often", heal=heal)
 
-    def _coups(self) -> Fault:
+    def _leader_faults(self) -> Fault:
         targets, loss = self._targets, self._scenario.timing.loss
-        return Coups(
-            targets.world, targets.network, targets.computers, self._dice, loss
+        return LeaderFaults(
+            targets.loop, targets.network, targets.computers, self._rng, loss
         ).begin()
 
     def _silence(self) -> Fault:
-        network, dice = self._targets.network, self._dice
-        silences = Silences(self._targets.world, network, self._scenario.timing.lease)
-        kind = dice.pick((silences.late, silences.by_degrees))
-        return kind(*self._holder_and_others(), dice)
+        network, rng = self._targets.network, self._rng
+        silences = PartitionFaults(
+            self._targets.loop, network, self._scenario.timing.lease
+        )
+        kind = rng.pick((silences.delay_then_cut, silences.cut_gradually))
+        return kind(*self._holder_and_others(), rng)
 
     def _series(self) -> Fault:
-        targets, dice = self._targets, self._dice
-        series = Series(
-            targets.world, targets.network, targets.computers, self._scenario.timing
+        targets, rng = self._targets, self._rng
+        series = FaultSequences(
+            targets.loop, targets.network, targets.computers, self._scenario.timing
         )
-        if dice.chance(0.6 if len(targets.computers) == 2 else 0.1):
-            return series.turns(dice)
-        kind = dice.pick((series.stuck_disk, series.stuck_guard))
-        return kind(*self._holder_and_others(), dice)
+        if rng.chance(0.6 if len(targets.computers) == 2 else 0.1):
+            return series.rolling_power_loss(rng)
+        kind = rng.pick((series.stuck_disk, series.stuck_guard))
+        return kind(*self._holder_and_others(), rng)
 
     def _bad_teardown(self) -> Fault:
         return self._lease_faults().bad_teardown(self._targets.agents)
@@ -258,7 +265,7 @@ class Nemesis:
     def _lease_faults(self) -> LeaseFaults:
         one, others = self._holder_and_others()
         network, victim = self._targets.network, self._targets.computers[one]
-        return LeaseFaults(self._scenario, network, victim, others, self._dice)
+        return LeaseFaults(self._scenario, network, victim, others, self._rng)
 
     def _holder_and_others(self) -> tuple[NodeName, list[NodeName]]:
         """Return who has something exclusive, and the others, the coordinator first."""
@@ -267,31 +274,31 @@ class Nemesis:
         holders = [
             name
             for name, each in computers.items()
-            if name != leader and not exclusive.keys().isdisjoint(each.reality.on(name))
+            if name != leader and not exclusive.keys().isdisjoint(each.truth.on(name))
         ]
-        one = self._dice.pick(holders or list(computers))
+        one = self._rng.pick(holders or list(computers))
         others = [each for each in computers if each != one]
         return one, sorted(others, key=lambda each: each != leader)
 
-    def _storm(self) -> Fault:
-        network, dice = self._targets.network, self._dice
+    def _degrade_network(self) -> Fault:
+        network, rng = self._targets.network, self._rng
         loss = self._scenario.timing.loss
-        weather = Weather(
-            delay_max=dice.between(network.fair.delay_max, 0.2 * loss),
-            loss=dice.pick((0.0, 0.05, 0.2)),
-            duplication=dice.pick((0.0, 0.1)),
-            spike=dice.pick((0.0, 0.05)),
+        conditions = Conditions(
+            delay_max=rng.between(network.normal.delay_max, 0.2 * loss),
+            loss=rng.pick((0.0, 0.05, 0.2)),
+            duplication=rng.pick((0.0, 0.1)),
+            spike=rng.pick((0.0, 0.05)),
             spike_max=2 * loss,
         )
-        network.weather = weather
+        network.conditions = conditions
 
         def calm() -> None:
-            if network.weather is weather:
-                network.weather = network.fair
+            if network.conditions is conditions:
+                network.conditions = network.normal
 
         text = (
-            f"bad network: up to {weather.delay_max:.3f} s, loss {weather.loss},"
-            f" doubles {weather.duplication}, spikes {weather.spike}"
+            f"bad network: up to {conditions.delay_max:.3f} s, loss {conditions.loss},"
+            f" doubles {conditions.duplication}, spikes {conditions.spike}"
         )
         return Fault(text=text, heal=calm)
 
@@ -310,7 +317,7 @@ class Nemesis:
 
     def _starve(self) -> Fault:
         """Let a daemon run only now and then: others need the processor."""
-        victim, dice, world = self._victim(), self._dice, self._targets.world
+        victim, rng, loop = self._victim(), self._rng, self._targets.loop
         longest = 0.5 * self._scenario.timing.loss
         starves = [True]
 
@@ -318,11 +325,11 @@ class Nemesis:
             if starves[0] and victim.daemon is not None:
                 daemon = victim.daemon
                 daemon.pause()
-                world.after(dice.between(0.0, longest), lambda: go_on(daemon))
+                loop.after(rng.between(0.0, longest), lambda: go_on(daemon))
 
         def go_on(daemon: Daemon) -> None:
-            daemon.resume(timer_first=dice.chance(0.5))
-            world.after(dice.between(0.0, 0.1 * longest), stop)
+            daemon.resume(timer_first=rng.chance(0.5))
+            loop.after(rng.between(0.0, 0.1 * longest), stop)
 
         def heal() -> None:
             starves[0] = False
@@ -337,7 +344,7 @@ class Nemesis:
 
     def _guard_dies(self) -> Fault:
         victim = self._victim()
-        guard, mid_step = victim.guard, self._dice.chance(0.5)
+        guard, mid_step = victim.guard, self._rng.chance(0.5)
         victim.kill_guard(mid_step=mid_step)
 
         def heal() -> None:
@@ -373,23 +380,23 @@ class Nemesis:
         return Fault(text="power cut of all", heal=lambda: _boot(victims))
 
     def _slow_disk(self) -> Fault:
-        return slow_disk(self._victim(), self._dice)
+        return slow_disk(self._victim(), self._rng)
 
     def _full_disk(self) -> Fault:
         return full_disk(self._victim())
 
     def _restart(self) -> Fault:
-        return restart(self._victim(), self._targets.computers, self._dice)
+        return restart(self._victim(), self._targets.computers, self._rng)
 
     # Machines that are swapped.
 
     def _lose(self) -> Fault:
-        text = self._targets.swaps.replace(self._victim().name, self._dice)
+        text = self._targets.replacement.replace(self._victim().name, self._rng)
         return Fault(text=text, heal=_nothing)
 
     def _leave(self) -> Fault:
         victim = self._victim()
-        leaves = self._targets.swaps.leave(victim.name)
+        leaves = self._targets.replacement.leave(victim.name)
         text = f"{victim.name} leaves for good" if leaves else "nobody leaves"
         return Fault(text=text, heal=_nothing)
 
@@ -400,7 +407,7 @@ class Nemesis:
 
     def _clock_step(self) -> Fault:
         victim = self._victim()
-        step = self._dice.pick((-3600.0, -5.0, 5.0, 3600.0))
+        step = self._rng.pick((-3600.0, -5.0, 5.0, 3600.0))
         victim.clock.wall_error += step
         text = f"wall clock of {victim.name} set by {step:+g} s"
 
@@ -413,21 +420,21 @@ class Nemesis:
 
     def _service_dies(self) -> Fault:
         victim = self._victim()
-        name = self._dice.pick(self._scenario.primitives)
+        name = self._rng.pick(self._scenario.primitives)
         victim.kill_service(name)
         return Fault(text=f"{name} on {victim.name} dies", heal=_nothing)
 
     def _bad_agent(self) -> Fault:
         node = self._victim().name
-        name = self._dice.pick(self._scenario.primitives)
-        temper = self._dice.pick(
-            tuple(each for each in Temper if each is not Temper.WELL)
+        name = self._rng.pick(self._scenario.primitives)
+        behavior = self._rng.pick(
+            tuple(each for each in Behavior if each is not Behavior.NORMAL)
         )
         agents = self._targets.agents
-        agents.set_temper(node, name, temper)
+        agents.set_behavior(node, name, behavior)
         return Fault(
-            text=f"agent of {name} on {node} is {temper.value}",
-            heal=lambda: agents.set_temper(node, name, Temper.WELL),
+            text=f"agent of {name} on {node} is {behavior.value}",
+            heal=lambda: agents.set_behavior(node, name, Behavior.NORMAL),
         )
 
 

@@ -9,15 +9,15 @@ from clusterd.membership.heartbeat import RenewAck
 from clusterd.model.names import NodeName
 from clusterd.node.inputs import Input, LinkReceived, RaftReceived
 from clusterd.raft.message import MessageKind
-from clusterd.sim.dice import SeededDice
-from clusterd.sim.world import World
+from clusterd.sim.event_loop import EventLoop
+from clusterd.sim.rng import SeededRandom
 
-Way: TypeAlias = tuple[NodeName, NodeName]
+Link: TypeAlias = tuple[NodeName, NodeName]
 """From a sender to a receiver."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Weather:
+class Conditions:
     """How good the network is: delays in seconds, the rest as probabilities."""
 
     delay_min: float = 0.0002
@@ -34,104 +34,104 @@ class Network:
 
     def __init__(
         self,
-        world: World,
-        dice: SeededDice,
+        loop: EventLoop,
+        rng: SeededRandom,
         deliver: Callable[[NodeName, Input], None],
         pace: float = 1.0,
     ) -> None:
         """Begin in fair weather; `pace`: how many times longer a way takes."""
-        self._world = world
-        self._dice = dice
+        self._loop = loop
+        self._rng = rng
         self._deliver = deliver
-        self._cuts: Counter[Way] = Counter()
-        self._dry: Counter[Way] = Counter()
-        self._lags: dict[Way, float] = {}
-        self._lives: dict[Way, str] = {}
+        self._cuts: Counter[Link] = Counter()
+        self._blocked: Counter[Link] = Counter()
+        self._lags: dict[Link, float] = {}
+        self._instances: dict[Link, str] = {}
         """The newest daemon that was heard on each way."""
-        self._last_words: dict[tuple[Way, MessageKind], RaftReceived] = {}
-        self.fair = Weather(delay_min=0.0002 * pace, delay_max=0.002 * pace)
-        self.weather = self.fair
+        self._last_messages: dict[tuple[Link, MessageKind], RaftReceived] = {}
+        self.normal = Conditions(delay_min=0.0002 * pace, delay_max=0.002 * pace)
+        self.conditions = self.normal
 
-    def send(self, sender: NodeName, to: NodeName, what: Input) -> None:
+    def send(self, sender: NodeName, to: NodeName, event: Input) -> None:
         """Carry `what`, unless it gets lost."""
-        if isinstance(what, RaftReceived):
-            self._last_words[(sender, to), what.message.kind] = what
-        if self._cuts.get((sender, to)) or self._dry.get((sender, to)):
+        if isinstance(event, RaftReceived):
+            self._last_messages[(sender, to), event.message.kind] = event
+        if self._cuts.get((sender, to)) or self._blocked.get((sender, to)):
             return
-        weather = self.weather
-        if weather.loss and self._dice.chance(weather.loss):
+        conditions = self.conditions
+        if conditions.loss and self._rng.chance(conditions.loss):
             return
-        self._carry(sender, to, what)
-        if weather.duplication and self._dice.chance(weather.duplication):
-            self._carry(sender, to, what)
+        self._transmit(sender, to, event)
+        if conditions.duplication and self._rng.chance(conditions.duplication):
+            self._transmit(sender, to, event)
 
-    def has_way_back(self, sender: NodeName, to: NodeName) -> bool:
+    def has_reverse_connection(self, sender: NodeName, to: NodeName) -> bool:
         """Tell whether `to` has dialled `sender`, so that an answer finds it."""
-        return any(way == (to, sender) for way, _ in self._last_words)
+        return any(link == (to, sender) for link, _ in self._last_messages)
 
-    def repeat_last_words(self, to: NodeName) -> None:
+    def replay_last_messages(self, to: NodeName) -> None:
         """Let `to` hear once more what the others told its log last, of each kind.
 
         As from a queue that a sender kept for a machine of that name.
         """
-        for (way, _), what in self._last_words.items():
-            if way[1] == to:
-                self._carry(*way, what)
+        for (link, _), event in self._last_messages.items():
+            if link[1] == to:
+                self._transmit(*link, event)
 
-    def cut(self, ways: Iterable[Way]) -> None:
+    def cut(self, links: Iterable[Link]) -> None:
         """Let nothing pass on these ways until they are mended."""
-        self._cuts.update(ways)
+        self._cuts.update(links)
 
-    def mend(self, ways: Iterable[Way]) -> None:
+    def reconnect(self, links: Iterable[Link]) -> None:
         """Undo one cut of each of these ways."""
-        self._cuts.subtract(ways)
+        self._cuts.subtract(links)
 
-    def dry_up(self, ways: Iterable[Way]) -> None:
+    def block_sending(self, links: Iterable[Link]) -> None:
         """Let nothing more in; what is under way still arrives, as from a buffer."""
-        self._dry.update(ways)
+        self._blocked.update(links)
 
-    def refill(self, ways: Iterable[Way]) -> None:
+    def unblock_sending(self, links: Iterable[Link]) -> None:
         """Undo one `dry_up` of each of these ways."""
-        self._dry.subtract(ways)
+        self._blocked.subtract(links)
 
-    def lag(self, ways: Iterable[Way], seconds: float) -> None:
+    def lag(self, links: Iterable[Link], seconds: float) -> None:
         """Let everything on these ways take so much longer; 0 ends that."""
-        for way in ways:
+        for link in links:
             if seconds:
-                self._lags[way] = seconds
+                self._lags[link] = seconds
             else:
-                self._lags.pop(way, None)
+                self._lags.pop(link, None)
 
-    def _carry(self, sender: NodeName, to: NodeName, what: Input) -> None:
-        weather = self.weather
-        delay = self._dice.between(weather.delay_min, weather.delay_max)
+    def _transmit(self, sender: NodeName, to: NodeName, event: Input) -> None:
+        conditions = self.conditions
+        delay = self._rng.between(conditions.delay_min, conditions.delay_max)
         delay += self._lags.get((sender, to), 0.0)
-        if weather.spike and self._dice.chance(weather.spike):
-            delay += self._dice.between(0.0, weather.spike_max)
+        if conditions.spike and self._rng.chance(conditions.spike):
+            delay += self._rng.between(0.0, conditions.spike_max)
 
         def arrive() -> None:
             # What was under way when the cable was cut is lost as well.
             is_cut = self._cuts.get((sender, to))
-            if not is_cut and not self._is_outlived(sender, to, what):
-                self._deliver(to, what)
+            if not is_cut and not self._is_from_old_daemon(sender, to, event):
+                self._deliver(to, event)
 
-        self._world.after(delay, arrive)
+        self._loop.after(delay, arrive)
 
-    def _is_outlived(self, sender: NodeName, to: NodeName, what: Input) -> bool:
+    def _is_from_old_daemon(self, sender: NodeName, to: NodeName, event: Input) -> bool:
         """Tell whether `to` has heard a later daemon already; as in `net.guests`."""
-        if not isinstance(what, LinkReceived) or isinstance(what.message, RenewAck):
+        if not isinstance(event, LinkReceived) or isinstance(event.message, RenewAck):
             return False
-        life = what.message.instance
-        if self._lives.get((sender, to)) == life:
+        life = event.message.instance
+        if self._instances.get((sender, to)) == life:
             return False
         lives = [*map(int, life.split("."))]
-        if lives < [*map(int, self._lives.get((sender, to), "0").split("."))]:
+        if lives < [*map(int, self._instances.get((sender, to), "0").split("."))]:
             return True
-        self._lives[sender, to] = life
+        self._instances[sender, to] = life
         return False
 
 
-def between(some: Iterable[NodeName], others: Iterable[NodeName]) -> list[Way]:
+def between(some: Iterable[NodeName], others: Iterable[NodeName]) -> list[Link]:
     """Return all ways between two groups, in both directions."""
     pairs = [(a, b) for a in some for b in others]
     return [*pairs, *((b, a) for a, b in pairs)]

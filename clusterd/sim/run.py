@@ -12,76 +12,75 @@ from clusterd.node.inputs import Input
 from clusterd.node.machine import NodeMachine
 from clusterd.node.settings import NodeSettings
 from clusterd.sim.agents import Agents
-from clusterd.sim.ballots import Ballots
-from clusterd.sim.calm import disturb
-from clusterd.sim.checkers import LawBroken
+from clusterd.sim.bootstrap import founder_settings, initial_state, joiner_settings
+from clusterd.sim.checker_set import CheckerSet
+from clusterd.sim.checkers import InvariantError
 from clusterd.sim.codec import SharedCodec
-from clusterd.sim.computers import Computer
-from clusterd.sim.court import Court
-from clusterd.sim.dice import SeededDice
-from clusterd.sim.disk import DiskHabits
-from clusterd.sim.founding import (
-    first_state,
-    founder_settings,
-    joiner_settings,
+from clusterd.sim.computer import Computer
+from clusterd.sim.convergence import (
+    check_daemon_restart,
+    check_end,
+    convergence_problems,
 )
+from clusterd.sim.disk import DiskBehavior
+from clusterd.sim.environment import Environment, NodeFactory
+from clusterd.sim.event_loop import EventLoop
+from clusterd.sim.eviction_checker import EvictionChecker
+from clusterd.sim.ground_truth import GroundTruth
 from clusterd.sim.guard import REAL_GUARD, GuardBuild
-from clusterd.sim.losses import NeedlessLoss
 from clusterd.sim.nemesis import Nemesis, Targets
 from clusterd.sim.network import Network
-from clusterd.sim.power import Power
-from clusterd.sim.reality import Reality
-from clusterd.sim.rest import check_end, unrest
+from clusterd.sim.node_replacement import NodeReplacement
+from clusterd.sim.power_switch import PowerSwitch
+from clusterd.sim.rng import SeededRandom
 from clusterd.sim.scenario import STOP_TIMEOUTS, Focus, Scenario, Theme
-from clusterd.sim.story import Story
-from clusterd.sim.swaps import Swaps
-from clusterd.sim.universe import Build, Universe
+from clusterd.sim.trace import Trace
+from clusterd.sim.vote_changes import VoteChanges
 from clusterd.sim.workload import Workload
-from clusterd.sim.world import World
 from clusterd.state.replicated import Replicated
 
-LOOK_EVERY = 1.0
+POLL_INTERVAL = 1.0
 """Seconds between two looks whether the cluster has come to rest."""
 AGENTS_DONE = max(STOP_TIMEOUTS) + 1.0
 """Seconds, more than any limit of an operation."""
-TIDY_EVERY = 15.0
+CLEANUP_INTERVAL = 15.0
 """Seconds after which the operator tidies up once more while it has not, and has been
 answered: where all is slow, questions upon questions would be all there is to do."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Broken:
+class Violation:
     """A law that was broken, and how."""
 
-    law: str
+    invariant: str
     text: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Verdict:
+class RunResult:
     """What came of a seed. `broken` None: nothing wrong. Times in seconds."""
 
     seed: int
-    broken: Broken | None
+    violation: Violation | None
     fingerprint: str
     lines: tuple[str, ...]
     simulated: float
-    settled_in: float
+    converged_in: float
     """From the end of all faults to rest."""
     faults: int
-    wishes: int
-    asked: int
+    user_actions: int
+    requests: int
     acknowledged: int
     entries: int
-    happenings: int
+    events: int
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Product:
     """What is put on trial: the product, or one with a deliberate bug."""
 
-    build: Build = NodeMachine
-    disk: DiskHabits | None = None
+    build: NodeFactory = NodeMachine
+    disk: DiskBehavior | None = None
     guard: GuardBuild = REAL_GUARD
     nodes: int = 0
     """In how large a cluster its bug can show; 0: in any."""
@@ -98,115 +97,123 @@ class Run:
     def __init__(self, scenario: Scenario, product: Product) -> None:
         self._scenario = scenario
         self._product = product
-        self._story = Story()
-        self._world = World()
-        self._reality = Reality()
+        self._trace = Trace()
+        self._loop = EventLoop()
+        self._truth = GroundTruth()
         self._codec = SharedCodec()
-        losses = NeedlessLoss(self._world, scenario.timing)
-        self._court = Court(
-            self._reality, scenario.exclusive, scenario.writers, self._codec, losses
+        losses = EvictionChecker(self._loop, scenario.timing)
+        self._checkers = CheckerSet(
+            self._truth,
+            scenario.exclusive,
+            scenario.promoted_roles,
+            self._codec,
+            losses,
         )
         self._computers: dict[NodeName, Computer] = {}
         self._network = Network(
-            self._world,
-            SeededDice(scenario.seed, "network"),
+            self._loop,
+            SeededRandom(scenario.seed, "network"),
             self._deliver,
             scenario.pace,
         )
-        self._agents = Agents(SeededDice(scenario.seed, "agents"))
-        dice = SeededDice(scenario.seed, "power")
-        self._power = Power(self._world, dice, self._computers, self._story)
+        self._agents = Agents(SeededRandom(scenario.seed, "agents"))
+        rng = SeededRandom(scenario.seed, "power")
+        self._power = PowerSwitch(self._loop, rng, self._computers, self._trace)
         self._workload = Workload(
-            scenario, self._world, self._computers, self._story, self._court.answered
+            scenario, self._loop, self._computers, self._trace, self._checkers.answered
         )
-        self._swaps = Swaps(
-            self._world,
+        self._replacement = NodeReplacement(
+            self._loop,
             self._computers,
             self._workload,
-            self._story,
+            self._trace,
             self._install,
             scenario.witness,
         )
-        self._workload.on_removed = self._swaps.removed
-        self._swaps.applied = lambda: self._court.log.last
-        self._ballots = Ballots(scenario, self._world, self._workload, self._swaps)
+        self._workload.on_removed = self._replacement.removed
+        self._replacement.applied = lambda: self._checkers.log.last
+        self._vote_changes = VoteChanges(
+            scenario, self._loop, self._workload, self._replacement
+        )
         targets = Targets(
-            swaps=self._swaps,
+            replacement=self._replacement,
             workload=self._workload,
-            world=self._world,
+            loop=self._loop,
             network=self._network,
             agents=self._agents,
             computers=self._computers,
-            story=self._story,
+            trace=self._trace,
         )
         self._nemesis = Nemesis(scenario, targets)
-        self._settled_in = 0.0
+        self._converged_in = 0.0
         self._machines_made = 0
 
-    def verdict(self) -> Verdict:
+    def execute(self) -> RunResult:
         """Play the run to its end and judge it."""
-        broken = None
+        violation = None
         try:
-            self._play()
-        except LawBroken as fault:
-            broken = Broken(law=fault.law, text=fault.text)
-        except Exception as fault:  # noqa: BLE001  # A bug of the product.
-            where = traceback.extract_tb(fault.__traceback__)[-1]
-            text = f"{fault!r} in {where.name}, line {where.lineno} of {where.filename}"
-            broken = Broken(law="no-exception", text=text)
-        if broken is not None:
-            self._tell(f"!!! {broken.law}: {broken.text}")
-        return Verdict(
+            self._simulate()
+        except InvariantError as error:
+            violation = Violation(invariant=error.invariant, text=error.text)
+        except Exception as error:  # noqa: BLE001  # A bug of the product.
+            where = traceback.extract_tb(error.__traceback__)[-1]
+            text = f"{error!r} in {where.name}, line {where.lineno} of {where.filename}"
+            violation = Violation(invariant="no-exception", text=text)
+        if violation is not None:
+            self._log(f"!!! {violation.invariant}: {violation.text}")
+        return RunResult(
             seed=self._scenario.seed,
-            broken=broken,
-            fingerprint=self._story.fingerprint,
-            lines=tuple(self._story.lines()),
-            simulated=self._world.now,
-            settled_in=self._settled_in,
+            violation=violation,
+            fingerprint=self._trace.fingerprint,
+            lines=tuple(self._trace.lines()),
+            simulated=self._loop.now,
+            converged_in=self._converged_in,
             faults=self._nemesis.count,
-            wishes=self._workload.wishes,
-            asked=self._workload.count,
-            acknowledged=self._court.acknowledged.count,
-            entries=self._court.log.last,
-            happenings=self._world.count,
+            user_actions=self._workload.user_actions,
+            requests=self._workload.count,
+            acknowledged=self._checkers.acknowledged.count,
+            entries=self._checkers.log.last,
+            events=self._loop.count,
         )
 
-    def _play(self) -> None:
-        self._tell(f"seed {self._scenario.seed}: {_words(self._scenario)}")
-        self._found()
+    def _simulate(self) -> None:
+        self._log(f"seed {self._scenario.seed}: {_describe(self._scenario)}")
+        self._bootstrap()
         self._workload.begin()
         self._nemesis.begin()
-        self._ballots.begin()
-        self._world.run(self._scenario.activity)
+        self._vote_changes.begin()
+        self._loop.run(self._scenario.activity)
         self._nemesis.end()
-        self._ballots.end()
+        self._vote_changes.end()
         self._workload.end()
-        self._swaps.mend(self._scenario.nodes)
-        self._tell("all is healed; the cluster shall come to rest")
-        self._rest()
-        self._workload.hush()
+        self._replacement.rejoin_missing(self._scenario.nodes)
+        self._log("all is healed; the cluster shall come to rest")
+        self._await_convergence()
+        self._workload.stop_retrying()
         # A monitor that began to hang before all was healed is still to fail, and a
         # node may still have to say that its lease has ended.
-        self._world.run(self._world.now + AGENTS_DONE + self._scenario.timing.loss)
-        self._rest()
+        self._loop.run(self._loop.now + AGENTS_DONE + self._scenario.timing.loss)
+        self._await_convergence()
         states = [each.state for each in self._machines().values()]
         if not any(state.status.holds for state in states):
             # What ends by itself would move something, and rightly.
-            disturb(
+            check_daemon_restart(
                 self._scenario,
-                self._world,
+                self._loop,
                 self._computers,
-                self._reality,
-                self._court,
+                self._truth,
+                self._checkers,
             )
-            self._rest()
+            self._await_convergence()
         machines = self._machines()
-        check_end(machines, self._court.log, self._court.acknowledged, self._codec)
-        self._workload.register.check()
+        check_end(
+            machines, self._checkers.log, self._checkers.acknowledged, self._codec
+        )
+        self._workload.config_history.check()
 
-    def _found(self) -> None:
+    def _bootstrap(self) -> None:
         scenario = self._scenario
-        state = first_state(scenario)
+        state = initial_state(scenario)
         data = self._codec.state_to_bytes(state)
         voters = tuple(member.raft_id for member in state.members)
         for member in state.members:
@@ -215,85 +222,87 @@ class Run:
         for computer in list(self._computers.values()):
             computer.boot()
         for place, node in enumerate(scenario.nodes[scenario.founders :]):
-            begin = functools.partial(self._swaps.join, node)
-            self._world.after(2.0 + 3.0 * place, begin)
+            begin = functools.partial(self._replacement.join, node)
+            self._loop.after(2.0 + 3.0 * place, begin)
 
     def _install(self, node: NodeName, raft_id: int, state: Replicated) -> None:
         """Set up a machine that was just let in."""
         settings = joiner_settings(self._scenario, node, raft_id, state.members)
         self._new(settings).boot()
-        self._network.repeat_last_words(node)
+        self._network.replay_last_messages(node)
 
     def _new(self, settings: NodeSettings) -> Computer:
         scenario = self._scenario
-        universe = Universe(
+        env = Environment(
             seed=scenario.seed,
             pace=scenario.pace,
-            world=self._world,
+            loop=self._loop,
             network=self._network,
-            reality=self._reality,
+            truth=self._truth,
             agents=self._agents,
             power=self._power,
-            story=self._story,
+            trace=self._trace,
             codec=self._codec,
             build=self._product.build,
             guard=self._product.guard,
             kinds=scenario.kinds,
             watchdog=scenario.watchdog,
-            judge=self._court,
+            observer=self._checkers,
             on_answer=self._workload.answered,
         )
         self._machines_made += 1
         computer = Computer(
-            universe,
+            env,
             settings,
             has_filter=scenario.has_filter,
             serial=self._machines_made,
         )
         if self._product.disk is not None:
-            computer.disk.habits = self._product.disk
+            computer.disk.behavior = self._product.disk
         self._computers[settings.name] = computer
         return computer
 
-    def _rest(self) -> None:
+    def _await_convergence(self) -> None:
         """Wait until the cluster is at rest. Raises LawBroken after its patience."""
-        began = self._world.now
-        next_tidy = began + TIDY_EVERY
+        began = self._loop.now
+        next_tidy = began + CLEANUP_INTERVAL
         while True:
-            self._world.run(self._world.now + LOOK_EVERY)
+            self._loop.run(self._loop.now + POLL_INTERVAL)
             computers = self._computers.items()
-            walls = {n: each.clock.wall(self._world.now) for n, each in computers}
+            walls = {n: each.clock.wall(self._loop.now) for n, each in computers}
             found = (
-                self._swaps.unrest()
-                or self._workload.unrest()
-                or unrest(self._scenario, self._machines(), self._reality, walls)
+                self._replacement.unfinished()
+                or self._workload.unfinished()
+                or convergence_problems(
+                    self._scenario, self._machines(), self._truth, walls
+                )
             )
-            took = self._world.now - began
-            self._settled_in = max(self._settled_in, took)
+            took = self._loop.now - began
+            self._converged_in = max(self._converged_in, took)
             if not found:
-                self._tell(f"at rest after {took:.0f} s")
+                self._log(f"at rest after {took:.0f} s")
                 return
-            if took >= self._scenario.patience:
-                raise LawBroken("comes-to-rest", "; ".join(found))
-            if self._world.now >= next_tidy and not self._workload.unrest():
-                next_tidy = self._world.now + TIDY_EVERY
+            if took >= self._scenario.convergence_timeout:
+                raise InvariantError("comes-to-rest", "; ".join(found))
+            if self._loop.now >= next_tidy and not self._workload.unfinished():
+                next_tidy = self._loop.now + CLEANUP_INTERVAL
                 self._workload.end()
-                self._swaps.mend(self._scenario.nodes)
+                self._replacement.rejoin_missing(self._scenario.nodes)
 
     def _machines(self) -> dict[NodeName, NodeMachine]:
         pairs = ((name, each.machine) for name, each in self._computers.items())
         return {name: machine for name, machine in pairs if machine is not None}
 
-    def _deliver(self, to: NodeName, what: Input) -> None:
+    def _deliver(self, to: NodeName, event: Input) -> None:
         computer = self._computers.get(to)
         if computer is not None:
-            computer.feed(what)
+            computer.feed(event)
 
-    def _tell(self, text: str) -> None:
-        self._story.tell(self._world.now, "", text)
+    def _log(self, text: str) -> None:
+        self._trace.add(self._loop.now, "", text)
 
 
-def _words(scenario: Scenario) -> str:
+def _describe(scenario: Scenario) -> str:
     return (
         f"{scenario.theme.value}, {len(scenario.nodes)} nodes"
         f"{', one a witness' if scenario.witness else ''}"
@@ -306,10 +315,10 @@ def _words(scenario: Scenario) -> str:
     )
 
 
-def try_seed(scenario: Scenario, product: Product | None = None) -> Verdict:
+def run_scenario(scenario: Scenario, product: Product | None = None) -> RunResult:
     """Play one scenario and return the verdict."""
     with _collecting_later():
-        return Run(scenario, product or Product()).verdict()
+        return Run(scenario, product or Product()).execute()
 
 
 @contextmanager

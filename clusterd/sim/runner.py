@@ -17,13 +17,13 @@ from clusterd.model.result import ExitCode
 from clusterd.node.inputs import Input
 from clusterd.sim.agents import Kind
 from clusterd.sim.freezer import Freezer
+from clusterd.sim.ground_truth import promoted_role
 from clusterd.sim.guard import Guard
 from clusterd.sim.host import Host
-from clusterd.sim.reality import writer
 
 FORK = 0.001
 """Seconds from the order to the agent's first instruction."""
-NOTICING = 0.003
+EXIT_NOTICE_DELAY = 0.003
 """Seconds from a death to the news of it."""
 KILLED = 9
 _RUNNING = (ExitCode.SUCCESS.value, ExitCode.PROMOTED.value)
@@ -39,7 +39,7 @@ _EVIDENCE = {
 class Run:
     """One execution of an agent. `result` None: it runs."""
 
-    order: RunAgent
+    request: RunAgent
     begun: float
     result: AgentExited | None = None
     is_dead: bool = False
@@ -52,7 +52,7 @@ class Runner:
 
     host: Host
     guard: Guard
-    tell: Callable[[Input], None]
+    notify: Callable[[Input], None]
     """Tell the daemon, if it runs."""
     boot: str
     runs: dict[str, Run] = field(default_factory=dict)
@@ -76,27 +76,27 @@ class Runner:
         )
         return [hello, *finished]
 
-    def run(self, order: RunAgent) -> None:
+    def run(self, request: RunAgent) -> None:
         """Run an agent, or repeat the answer of a run that is known."""
-        self.process.do(lambda: self._run(order))
+        self.process.do(lambda: self._run(request))
 
-    def _run(self, order: RunAgent) -> None:
-        known = self.runs.get(order.run)
+    def _run(self, request: RunAgent) -> None:
+        known = self.runs.get(request.run)
         if known is not None:
             if known.result is not None:
-                self.tell(known.result)
+                self.notify(known.result)
             return
-        name = history_name(order.instance)
-        if order.leased:
-            self.host.records.before_run(order)
-        if order.forced:
+        name = history_name(request.instance)
+        if request.leased:
+            self.host.records.before_run(request)
+        if request.forced:
             self.kill_agents(name)
             if self.host.has_process(name):
                 self.vanish(name)
-        run = Run(order=order, begun=self.host.world.now + FORK)
-        self.runs[order.run] = run
-        if order.action in ("start", "stop"):
-            self.unwatch(order.instance)
+        run = Run(request=request, begun=self.host.loop.now + FORK)
+        self.runs[request.run] = run
+        if request.action in ("start", "stop"):
+            self.unwatch(request.instance)
         self._plan(run)
 
     def kill(self, name: str) -> None:
@@ -126,7 +126,7 @@ class Runner:
             for run in self.runs.values()
             if run.result is None
             and not run.is_dead
-            and history_name(run.order.instance) == name
+            and history_name(run.request.instance) == name
         ]
         for run in victims:
             run.is_dead = True
@@ -136,73 +136,75 @@ class Runner:
     def vanish(self, name: ResourceName) -> None:
         """Let a resource be gone without an agent's doing."""
         host = self.host
-        if host.reality.vanish(name, host.node) and name in self.watched:
+        if host.truth.vanish(name, host.node) and name in self.watched:
             instance = self.watched[name]
             news = Noticed(instance=instance, what="it is gone")
-            host.world.after(NOTICING, lambda: self.process.do(lambda: self.tell(news)))
+            host.loop.after(
+                EXIT_NOTICE_DELAY, lambda: self.process.do(lambda: self.notify(news))
+            )
 
     def _plan(self, run: Run) -> None:
-        host, order = self.host, run.order
-        name = history_name(order.instance)
-        script = host.agents.script(host.node, name, order.action, order.timeout)
+        host, request = self.host, run.request
+        name = history_name(request.instance)
+        script = host.agents.script(host.node, name, request.action, request.timeout)
         status = [1 if script.fails else 0]
 
         def act() -> None:
             if run.result is None and self._is_mine(run) and not run.is_dead:
-                status[0] = max(status[0], self._act(order, name))
+                status[0] = max(status[0], self._act(request, name))
 
         def leave() -> None:
             if run.is_dead or run.result is not None or not self._is_mine(run):
                 return
-            seen = self._last_look(order, name, status[0])
+            seen = self._final_status(request, name, status[0])
             is_lie = script.lies and seen != ExitCode.PROMOTED.value
             self._end(run, status=0 if is_lie else seen)
 
-        world = host.world
+        loop = host.loop
         begun = host.clock.boot_time(run.begun)
-        if order.not_after is not None and begun >= order.not_after:
-            world.at(run.begun, lambda: self._end(run, too_late=True))
+        if request.not_after is not None and begun >= request.not_after:
+            loop.at(run.begun, lambda: self._end(run, too_late=True))
             return
-        if script.effect_at is not None and order.action != "monitor":
-            world.at(run.begun + script.effect_at, lambda: host.kernel.do(act))
-        if script.ends_at is not None and script.ends_at < order.timeout:
-            world.at(run.begun + script.ends_at, lambda: host.kernel.do(leave))
+        if script.effect_at is not None and request.action != "monitor":
+            loop.at(run.begun + script.effect_at, lambda: host.kernel.do(act))
+        if script.ends_at is not None and script.ends_at < request.timeout:
+            loop.at(run.begun + script.ends_at, lambda: host.kernel.do(leave))
         else:
-            limit = run.begun + order.timeout
-            world.at(limit, lambda: self._end(run, timed_out=True))
+            limit = run.begun + request.timeout
+            loop.at(limit, lambda: self._end(run, timed_out=True))
 
     def _is_mine(self, run: Run) -> bool:
-        return self.runs.get(run.order.run) is run
+        return self.runs.get(run.request.run) is run
 
-    def _act(self, order: RunAgent, name: ResourceName) -> int:
+    def _act(self, request: RunAgent, name: ResourceName) -> int:
         """Do what the agent is for; return its exit code."""
         host = self.host
-        if order.leased and host.kind_of(name) is Kind.ADDRESS:
-            if order.action == "start":
-                return 0 if self.guard.hold(name, _session(order)) else 1
-            if order.action == "stop":
+        if request.leased and host.kind_of(name) is Kind.ADDRESS:
+            if request.action == "start":
+                return 0 if self.guard.hold(name, _session(request)) else 1
+            if request.action == "stop":
                 return 0 if self.guard.release(name) else 1
-        if order.action == "start":
-            host.reality.appear(name, host.node)
-        elif order.action == "stop":
-            host.reality.vanish(name, host.node)
-        elif order.action == "promote":
-            if not host.reality.is_active(name, host.node):
+        if request.action == "start":
+            host.truth.appear(name, host.node)
+        elif request.action == "stop":
+            host.truth.vanish(name, host.node)
+        elif request.action == "promote":
+            if not host.truth.is_active(name, host.node):
                 return 1
-            host.reality.appear(writer(name), host.node)
-        elif order.action == "demote":
-            host.reality.vanish(writer(name), host.node)
+            host.truth.appear(promoted_role(name), host.node)
+        elif request.action == "demote":
+            host.truth.vanish(promoted_role(name), host.node)
         return 0
 
-    def _last_look(self, order: RunAgent, name: ResourceName, status: int) -> int:
-        if order.action != "monitor" or status:
+    def _final_status(self, request: RunAgent, name: ResourceName, status: int) -> int:
+        if request.action != "monitor" or status:
             return status
-        reality, node = self.host.reality, self.host.node
-        if order.leased and self.guard.addresses.is_permanent(name):
-            self.guard.hold(name, _session(order))  # The agent ignores a refusal.
-        if reality.is_active(writer(name), node):
+        truth, node = self.host.truth, self.host.node
+        if request.leased and self.guard.addresses.is_permanent(name):
+            self.guard.hold(name, _session(request))  # The agent ignores a refusal.
+        if truth.is_active(promoted_role(name), node):
             return ExitCode.PROMOTED.value
-        return 0 if reality.is_active(name, node) else ExitCode.NOT_RUNNING.value
+        return 0 if truth.is_active(name, node) else ExitCode.NOT_RUNNING.value
 
     def _inspect(self, name: ResourceName) -> Release:
         """Return the evidence for a resource that its agent reports as running."""
@@ -233,11 +235,11 @@ class Runner:
         host = self.host
         if run.result is not None or not self._is_mine(run):
             return
-        order, real = run.order, host.world.now
-        name = history_name(order.instance)
-        is_inspected = order.inspect and status in _RUNNING
+        request, real = run.request, host.loop.now
+        name = history_name(request.instance)
+        is_inspected = request.inspect and status in _RUNNING
         run.result = AgentExited(
-            run=run.order.run,
+            run=run.request.run,
             status=status,
             signal=signal,
             timed_out=timed_out,
@@ -246,14 +248,14 @@ class Runner:
             wall=host.clock.wall(real),
             evidence=self._inspect(name) if is_inspected else None,
         )
-        if order.leased:
-            host.records.after_run(order, run.result)
+        if request.leased:
+            host.records.after_run(request, run.result)
         is_watchable = host.kind_of(name) in (Kind.ADDRESS, Kind.PROCESS)
-        if order.watch and status == 0 and is_watchable:
-            self.watched[name] = order.instance
-        self.tell(run.result)
+        if request.watch and status == 0 and is_watchable:
+            self.watched[name] = request.instance
+        self.notify(run.result)
 
 
-def _session(order: RunAgent) -> int | None:
-    session = order.environment.get("CLUSTERD_SESSION")
+def _session(request: RunAgent) -> int | None:
+    session = request.environment.get("CLUSTERD_SESSION")
     return None if session is None else int(session)

@@ -22,10 +22,17 @@ from clusterd.model.resource import (
 from clusterd.model.score import INFINITY
 from clusterd.safety.timing import DEFAULT, FAST, FASTEST, SLOW, Timing
 from clusterd.sim.agents import ADDRESS, SERVICE, Kind
-from clusterd.sim.database import DB, DBS, MONITORS, databases, follower, tastes
-from clusterd.sim.dice import SeededDice
-from clusterd.sim.power import switch
-from clusterd.sim.reality import writer
+from clusterd.sim.ground_truth import promoted_role
+from clusterd.sim.power_switch import switch
+from clusterd.sim.promotable_clone import (
+    DB,
+    DBS,
+    MONITORS,
+    draw_database,
+    promotion_preferences,
+    with_promoted,
+)
+from clusterd.sim.rng import SeededRandom
 from clusterd.state.formats import FORMAT, FORMAT_2
 
 
@@ -72,10 +79,10 @@ SLOWEST = Timing(name="slowest", heartbeat=4.0, loss=32.0, lease=48.0)
 """No profile, but what others choose where machines are moved while they run."""
 _ACTIVITY = {Theme.SERVICES: 100.0, Theme.LEASES: 100.0, Theme.LOG: 60.0}
 """Loss times: about as many heartbeats at any pace."""
-FENCING_PATIENCE = 150.0
+FENCING_ALLOWANCE = 150.0
 """Seconds more where there is a switch: the fourth fencing of one node within an hour
 is held back for 80, and its agent may hang as long as it is let."""
-WITNESSED = 3
+MIN_NODES_FOR_WITNESS = 3
 """Nodes of which one may be a witness: with fewer, one would be left to run all."""
 VIP = ResourceName("vip")
 PROXY = ResourceName("proxy")
@@ -84,14 +91,14 @@ APPS = tuple(ResourceName(f"app{number}") for number in (1, 2, 3))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Cuts:
+class Omissions:
     """What is left out of a seed to tell its story shorter, by number from 1 on."""
 
     faults: frozenset[int] = frozenset()
-    wishes: frozenset[int] = frozenset()
+    user_actions: frozenset[int] = frozenset()
 
 
-NOTHING_LEFT_OUT = Cuts()
+NO_OMISSIONS = Omissions()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -110,7 +117,7 @@ class Scenario:
     timing: Timing
     has_filter: bool
     activity: float
-    patience: float
+    convergence_timeout: float
     apps: tuple[ResourceName, ...]
     kinds: Mapping[ResourceName, Kind]
     """Of the address and the apps; everything else is a process."""
@@ -129,7 +136,7 @@ class Scenario:
     witness: NodeName | None = None
     """The node that only votes."""
     focus: Focus | None = None
-    left_out: Cuts = NOTHING_LEFT_OUT
+    omitted: Omissions = NO_OMISSIONS
 
     @property
     def hosts(self) -> tuple[NodeName, ...]:
@@ -152,12 +159,12 @@ class Scenario:
         return {each: _NEEDED_CLASS[self.kinds[each]] for each in names}
 
     @property
-    def writers(self) -> dict[ResourceName, Release]:
+    def promoted_roles(self) -> dict[ResourceName, Release]:
         """The roles that only one copy may have."""
         if not self.has_database:
             return {}
         is_leased = self.policy is NoQuorumPolicy.STOP
-        return {writer(DB): Release.PROCESS if is_leased else Release.FENCE}
+        return {promoted_role(DB): Release.PROCESS if is_leased else Release.FENCE}
 
     @property
     def primitives(self) -> tuple[ResourceName, ...]:
@@ -178,37 +185,37 @@ class Scenario:
 
 def draw(seed: int, nodes: int, theme: Theme | None = None) -> Scenario:
     """Return the scenario of a seed; without a `theme` it draws that too."""
-    dice = SeededDice(seed, "scenario")
-    drawn = dice.weighted(((2, Theme.SERVICES), (1, Theme.LEASES), (1, Theme.LOG)))
+    rng = SeededRandom(seed, "scenario")
+    drawn = rng.weighted(((2, Theme.SERVICES), (1, Theme.LEASES), (1, Theme.LOG)))
     theme = theme or drawn
-    timing = dice.weighted(
+    timing = rng.weighted(
         ((2, FASTEST), (4, FAST), (3, DEFAULT), (2, SLOW), (2, SLOWEST))
     )
-    if dice.chance(0.2):
+    if rng.chance(0.2):
         timing = replace(timing, name=f"{timing.name},drift=0.05", drift=0.05)
     names = tuple(NodeName(f"n{number}") for number in range(1, nodes + 1))
-    has_switch = SeededDice(seed, "fencing").chance(0.4)
-    has_watchdog = theme is not Theme.LOG and SeededDice(seed, "watchdog").chance(0.4)
-    log_format = FORMAT - 1 if SeededDice(seed, "format").chance(0.15) else FORMAT
-    votes = SeededDice(seed, "witness")
-    has_witness = nodes >= WITNESSED and votes.chance(0.2)
+    has_switch = SeededRandom(seed, "fencing").chance(0.4)
+    has_watchdog = theme is not Theme.LOG and SeededRandom(seed, "watchdog").chance(0.4)
+    log_format = FORMAT - 1 if SeededRandom(seed, "format").chance(0.15) else FORMAT
+    votes = SeededRandom(seed, "witness")
+    has_witness = nodes >= MIN_NODES_FOR_WITNESS and votes.chance(0.2)
     return Scenario(
         seed=seed,
         theme=theme,
         nodes=names,
-        founders=1 if dice.chance(0.15) else nodes,
+        founders=1 if rng.chance(0.15) else nodes,
         timing=timing,
-        has_filter=dice.chance(0.7),
+        has_filter=rng.chance(0.7),
         activity=_ACTIVITY[theme] * timing.loss,
-        patience=60.0 + 20.0 * timing.loss + has_switch * FENCING_PATIENCE,
-        apps=APPS[: 1 + dice(len(APPS))] if theme is not Theme.LOG else (),
-        kinds=_draw_kinds(SeededDice(seed, "kinds"), log_format),
-        snapshot_every=dice.pick((60, 150, 1000)),
-        append_bytes=dice.pick((1, 1000, 1 << 20)),
+        convergence_timeout=60.0 + 20.0 * timing.loss + has_switch * FENCING_ALLOWANCE,
+        apps=APPS[: 1 + rng(len(APPS))] if theme is not Theme.LOG else (),
+        kinds=_draw_kinds(SeededRandom(seed, "kinds"), log_format),
+        snapshot_every=rng.pick((60, 150, 1000)),
+        append_bytes=rng.pick((1, 1000, 1 << 20)),
         has_switch=has_switch,
         has_database=theme is Theme.SERVICES
-        and SeededDice(seed, "database").chance(0.4),
-        policy=SeededDice(seed, "quorum").weighted(
+        and SeededRandom(seed, "database").chance(0.4),
+        policy=SeededRandom(seed, "quorum").weighted(
             (
                 (6, NoQuorumPolicy.STOP),
                 (2, NoQuorumPolicy.FREEZE),
@@ -221,58 +228,58 @@ def draw(seed: int, nodes: int, theme: Theme | None = None) -> Scenario:
     )
 
 
-def _draw_kinds(dice: SeededDice, log_format: int) -> dict[ResourceName, Kind]:
+def _draw_kinds(rng: SeededRandom, log_format: int) -> dict[ResourceName, Kind]:
     routes = 4 if log_format >= FORMAT_2 else 0  # Format 1 takes them for processes.
     weights = ((6, Kind.PROCESS), (routes, Kind.ROUTE), (1, Kind.MOUNT))
-    return {VIP: Kind.ADDRESS} | {name: dice.weighted(weights) for name in APPS}
+    return {VIP: Kind.ADDRESS} | {name: rng.weighted(weights) for name in APPS}
 
 
 def configuration(
-    scenario: Scenario, dice: SeededDice, log_format: int
+    scenario: Scenario, rng: SeededRandom, log_format: int
 ) -> Configuration:
     """Return a configuration for this format in which everything can run somewhere."""
     if scenario.theme is Theme.LOG:
         return Configuration(cluster_name="sim")
     has_proxies = scenario.theme is Theme.SERVICES
-    together = has_proxies and dice.chance(0.7)
+    together = has_proxies and rng.chance(0.7)
     pace = scenario.pace
-    resources: list[Resource] = [_exclusive(VIP, scenario, dice, log_format)]
+    resources: list[Resource] = [_exclusive(VIP, scenario, rng, log_format)]
     if has_proxies:
-        resources.append(_proxies(dice, pace))
+        resources.append(_proxies(rng, pace))
     resources.extend(
-        _exclusive(name, scenario, dice, log_format) for name in scenario.apps
+        _exclusive(name, scenario, rng, log_format) for name in scenario.apps
     )
     if scenario.has_switch:
         resources.append(switch())
     constraints: list[Constraint] = []
     if together:
         constraints.append(_colocation(VIP, PROXIES, INFINITY))
-    if together and dice.chance(0.5):
-        constraints.append(_order(PROXIES, VIP, dice))
+    if together and rng.chance(0.5):
+        constraints.append(_order(PROXIES, VIP, rng))
     constraints.extend(
-        _preference(name, dice.pick(scenario.nodes), dice)
+        _preference(name, rng.pick(scenario.nodes), rng)
         for name in scenario.apps
-        if dice.chance(0.3)
+        if rng.chance(0.3)
     )
-    if len(scenario.apps) > 1 and dice.chance(0.4):
+    if len(scenario.apps) > 1 and rng.chance(0.4):
         first, then = scenario.apps[0], scenario.apps[1]
-        constraints.append(_order(first, then, dice))
-        if dice.chance(0.5):
+        constraints.append(_order(first, then, rng))
+        if rng.chance(0.5):
             constraints.append(_colocation(then, first, INFINITY))
     if scenario.has_database:
-        resources.append(databases(dice, pace))
-        constraints.extend(tastes(scenario.nodes, dice))
-        if dice.chance(0.5):
-            constraints.extend(follower(scenario.apps[0]))
+        resources.append(draw_database(rng, pace))
+        constraints.extend(promotion_preferences(scenario.nodes, rng))
+        if rng.chance(0.5):
+            constraints.extend(with_promoted(scenario.apps[0]))
     return Configuration(
         cluster_name="sim",
         properties=Properties(
-            start_failure_is_fatal=dice.chance(0.5), no_quorum_policy=scenario.policy
+            start_failure_is_fatal=rng.chance(0.5), no_quorum_policy=scenario.policy
         ),
         resource_defaults=Meta(
-            stickiness=dice.pick((0, 1, 100)),
+            stickiness=rng.pick((0, 1, 100)),
             migration_threshold=3,
-            failure_timeout=dice.pick((5.0, 30.0, 600.0)),
+            failure_timeout=rng.pick((5.0, 30.0, 600.0)),
         ),
         resources=tuple(resources),
         constraints=tuple(constraints),
@@ -293,17 +300,17 @@ def with_role(
 
 
 def with_new_protection(
-    wanted: Configuration, scenario: Scenario, dice: SeededDice, log_format: int
+    wanted: Configuration, scenario: Scenario, rng: SeededRandom, log_format: int
 ) -> Configuration:
     """Return the configuration with another `release:` or stop timeout for one app."""
-    name = dice.pick(scenario.apps)
+    name = rng.pick(scenario.apps)
 
     def change(app: Primitive) -> Primitive:
-        if dice.chance(0.5):
-            release = _draw_release(scenario.kinds[name], dice, log_format)
+        if rng.chance(0.5):
+            release = _draw_release(scenario.kinds[name], rng, log_format)
             return replace(app, meta=replace(app.meta, release=release))
         others = [each for each in app.operations if each.name != "stop"]
-        return replace(app, operations=(*others, _draw_stop(dice)))
+        return replace(app, operations=(*others, _draw_stop(rng)))
 
     changed = [
         change(each) if isinstance(each, Primitive) and each.name == name else each
@@ -312,8 +319,8 @@ def with_new_protection(
     return replace(wanted, resources=tuple(changed))
 
 
-def _draw_release(kind: Kind, dice: SeededDice, log_format: int) -> Release | None:
-    release = dice.weighted(_SETTINGS[kind])
+def _draw_release(kind: Kind, rng: SeededRandom, log_format: int) -> Release | None:
+    release = rng.weighted(_SETTINGS[kind])
     if log_format >= FORMAT_2:
         return release
     if kind is Kind.MOUNT:
@@ -321,41 +328,41 @@ def _draw_release(kind: Kind, dice: SeededDice, log_format: int) -> Release | No
     return None if release is Release.STOP else release
 
 
-def _draw_stop(dice: SeededDice) -> OperationSpec:
-    return OperationSpec(name="stop", timeout=dice.pick(STOP_TIMEOUTS))
+def _draw_stop(rng: SeededRandom) -> OperationSpec:
+    return OperationSpec(name="stop", timeout=rng.pick(STOP_TIMEOUTS))
 
 
 def _primitive(
-    name: ResourceName, agent: str, meta: Meta, dice: SeededDice, pace: float
+    name: ResourceName, agent: str, meta: Meta, rng: SeededRandom, pace: float
 ) -> Primitive:
     monitor = OperationSpec(
-        name="monitor", interval=round(dice.pick(MONITORS) * pace), timeout=3.0
+        name="monitor", interval=round(rng.pick(MONITORS) * pace), timeout=3.0
     )
     return Primitive(
         name=name,
         agent=AgentName.parse(agent),
-        params={"mark": str(dice(3))},
+        params={"mark": str(rng(3))},
         operations=(
             OperationSpec(name="start", timeout=4.0),
-            _draw_stop(dice),
+            _draw_stop(rng),
             monitor,
         ),
         meta=meta,
     )
 
 
-def _proxies(dice: SeededDice, pace: float) -> Clone:
-    child = _primitive(PROXY, SERVICE, Meta(on_doubt=OnDoubt.KEEP), dice, pace)
+def _proxies(rng: SeededRandom, pace: float) -> Clone:
+    child = _primitive(PROXY, SERVICE, Meta(on_doubt=OnDoubt.KEEP), rng, pace)
     return Clone(name=PROXIES, child=child, interleave=True)
 
 
 def _exclusive(
-    name: ResourceName, scenario: Scenario, dice: SeededDice, log_format: int
+    name: ResourceName, scenario: Scenario, rng: SeededRandom, log_format: int
 ) -> Primitive:
     kind = scenario.kinds[name]
-    meta = Meta(release=_draw_release(kind, dice, log_format))
+    meta = Meta(release=_draw_release(kind, rng, log_format))
     agent = ADDRESS if kind is Kind.ADDRESS else SERVICE
-    return _primitive(name, agent, meta, dice, scenario.pace)
+    return _primitive(name, agent, meta, rng, scenario.pace)
 
 
 def _colocation(name: ResourceName, other: ResourceName, score: int) -> Colocation:
@@ -367,19 +374,19 @@ def _colocation(name: ResourceName, other: ResourceName, score: int) -> Colocati
     )
 
 
-def _order(first: ResourceName, then: ResourceName, dice: SeededDice) -> Order:
+def _order(first: ResourceName, then: ResourceName, rng: SeededRandom) -> Order:
     return Order(
         name=ConstraintName(f"{first}-then-{then}"),
         first=first,
         then=then,
-        kind=dice.pick((OrderKind.MANDATORY, OrderKind.OPTIONAL)),
+        kind=rng.pick((OrderKind.MANDATORY, OrderKind.OPTIONAL)),
     )
 
 
-def _preference(name: ResourceName, node: NodeName, dice: SeededDice) -> Location:
+def _preference(name: ResourceName, node: NodeName, rng: SeededRandom) -> Location:
     return Location(
         name=ConstraintName(f"{name}-likes-{node}"),
         resource=name,
         node=node,
-        score=dice.pick((50, 200, INFINITY)),
+        score=rng.pick((50, 200, INFINITY)),
     )

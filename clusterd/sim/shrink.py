@@ -7,29 +7,31 @@ and the others remain. What is tried is kept if the same law is still broken.
 from collections.abc import Callable
 from dataclasses import replace
 
-from clusterd.sim.run import Product, Verdict, try_seed
-from clusterd.sim.scenario import Cuts, Scenario
+from clusterd.sim.run import Product, RunResult, run_scenario
+from clusterd.sim.scenario import Omissions, Scenario
 
 TRIES_MAX = 120
-Judge = Callable[[Scenario], Verdict]
+Evaluate = Callable[[Scenario], RunResult]
 
 
-def shrink(scenario: Scenario, product: Product | None = None) -> Verdict:
+def shrink(scenario: Scenario, product: Product | None = None) -> RunResult:
     """Return the shortest story found of a seed that breaks a law."""
-    return shrink_by(lambda each: try_seed(each, product), scenario)
+    return shrink_by(lambda each: run_scenario(each, product), scenario)
 
 
-def shrink_by(judge: Judge, scenario: Scenario, tries: int = TRIES_MAX) -> Verdict:
+def shrink_by(
+    evaluate: Evaluate, scenario: Scenario, tries: int = TRIES_MAX
+) -> RunResult:
     """Return the verdict on the shortest variant of `scenario` that `judge` convicts.
 
     If it does not convict the scenario itself, return that verdict.
     """
-    best = judge(scenario)
-    if best.broken is None:
+    best = evaluate(scenario)
+    if best.violation is None:
         return best
-    law = best.broken.law
+    invariant = best.violation.invariant
     # Nothing after the crime matters; what ends earlier is played faster.
-    faults, wishes = range(1, best.faults + 1), range(1, best.wishes + 1)
+    faults, wishes = range(1, best.faults + 1), range(1, best.user_actions + 1)
     todo = [*(("fault", each) for each in faults), *(("wish", w) for w in wishes)]
     size = max(1, len(todo) // 2)
     while todo and tries > 0:
@@ -38,10 +40,12 @@ def shrink_by(judge: Judge, scenario: Scenario, tries: int = TRIES_MAX) -> Verdi
             chunk = todo[start : start + size]
             tries -= 1
             shorter = _without(scenario, chunk)
-            verdict = judge(shorter) if tries >= 0 else best
-            is_same = verdict.broken is not None and verdict.broken.law == law
+            result = evaluate(shorter) if tries >= 0 else best
+            is_same = (
+                result.violation is not None and result.violation.invariant == invariant
+            )
             if is_same and tries >= 0:
-                scenario, best = shorter, verdict
+                scenario, best = shorter, result
             else:
                 kept.extend(chunk)
         if size == 1 and len(kept) == len(todo):
@@ -51,8 +55,10 @@ def shrink_by(judge: Judge, scenario: Scenario, tries: int = TRIES_MAX) -> Verdi
 
 
 def _without(scenario: Scenario, chunk: list[tuple[str, int]]) -> Scenario:
-    cuts = scenario.left_out
+    cuts = scenario.omitted
     faults = {number for kind, number in chunk if kind == "fault"}
     wishes = {number for kind, number in chunk if kind == "wish"}
-    left_out = Cuts(faults=cuts.faults | faults, wishes=cuts.wishes | wishes)
-    return replace(scenario, left_out=left_out)
+    left_out = Omissions(
+        faults=cuts.faults | faults, user_actions=cuts.user_actions | wishes
+    )
+    return replace(scenario, omitted=left_out)

@@ -16,13 +16,13 @@ class MemoryStopRecords(StopRecords):
         self._records: dict[str, tuple[int, StopRecord]] = {}
         self._writes = 0
 
-    def before_run(self, order: RunAgent) -> None:
+    def before_run(self, request: RunAgent) -> None:
         """Update the records before an agent begins."""
-        before_run(self, _to_run(order))
+        before_run(self, _to_run(request))
 
-    def after_run(self, order: RunAgent, result: AgentExited) -> None:
+    def after_run(self, request: RunAgent, result: AgentExited) -> None:
         """Update the records after an agent has ended."""
-        after_run(self, _to_run(order), Exited(run=order.run, status=result.status))
+        after_run(self, _to_run(request), Exited(run=request.run, status=result.status))
 
     def write(self, record: StopRecord) -> None:
         """Create or replace a record."""
@@ -48,12 +48,12 @@ def _key(name: str) -> str:
     return name.partition(":")[0]
 
 
-def _to_run(order: RunAgent) -> Run:
+def _to_run(request: RunAgent) -> Run:
     return Run(
-        run=order.run,
-        argv=(order.agent, order.action),
-        instance=order.instance,
-        environment=order.environment,
-        leased=order.leased,
-        inspect=order.inspect,
+        run=request.run,
+        argv=(request.agent, request.action),
+        instance=request.instance,
+        environment=request.environment,
+        leased=request.leased,
+        inspect=request.inspect,
     )

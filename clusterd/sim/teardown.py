@@ -9,8 +9,8 @@ from functools import partial
 
 from clusterd.model.names import InstanceName, ResourceName, history_name
 from clusterd.model.protection import StopStep
+from clusterd.sim.ground_truth import promoted_role
 from clusterd.sim.host import Host
-from clusterd.sim.reality import writer
 
 DYING_MAX = 0.6
 """Seconds that a process may outlive SIGKILL. With a restart of the guard this is
@@ -53,7 +53,7 @@ class Teardown:
             )
             self._unfinished[name] = step.level
             latest = self._start + step.within - step.stop_timeout - step.demote_timeout
-            delay = host.clock.real(latest) - host.world.now
+            delay = host.clock.real(latest) - host.loop.now
             host.after(delay, partial(self._begin, name))
         self._begin_lowest_level()
 
@@ -105,7 +105,7 @@ class Teardown:
         timeout /= host.clock.rate
         script = host.agents.script(host.node, stop.name, action, timeout)
         if script.effect_at is not None:
-            ended = stop.name if is_stop else writer(stop.name)
+            ended = stop.name if is_stop else promoted_role(stop.name)
             host.after(script.effect_at, partial(host.end_resource, ended))
         has_succeeded = script.ends_at is not None and not script.fails
 
@@ -154,7 +154,7 @@ class SimulatedHost:
         """Start a teardown process."""
         host = self._host
         teardown = self._teardown = Teardown(host, steps, start)
-        host.after(host.dice.between(*STARTUP), partial(self._lock.run, teardown))
+        host.after(host.rng.between(*STARTUP), partial(self._lock.run, teardown))
 
     def is_tearing_down(self) -> bool:
         """Return whether the teardown that this guard started is still running."""
@@ -165,14 +165,14 @@ class SimulatedHost:
         had_agents = host.kill_agents(name)
         if not host.has_process(name):
             return had_agents
-        activation = host.reality.activation(name, host.node)
+        activation = host.truth.activation(name, host.node)
 
         def die() -> None:
-            if host.reality.activation(name, host.node) == activation:
+            if host.truth.activation(name, host.node) == activation:
                 host.end_resource(name)
 
         if activation not in self._signalled:
             self._signalled.add(activation)
             host.log(f"guard kills {name}")
-            host.after(host.dice.between(0.001, DYING_MAX), die)
+            host.after(host.rng.between(0.001, DYING_MAX), die)
         return True

@@ -3,18 +3,18 @@
 from collections.abc import Callable
 
 from clusterd.sim.clocks import Clock
-from clusterd.sim.world import World
+from clusterd.sim.event_loop import EventLoop
 
 
 class Watchdog:
     """Implements `guard.feeding.Dog`. It keeps counting while the machine is paused."""
 
     def __init__(
-        self, world: World, clock: Clock, timeout: int, reset: Callable[[], None]
+        self, loop: EventLoop, clock: Clock, timeout: int, reset: Callable[[], None]
     ) -> None:
         """`timeout` is in seconds; 0 stands for a machine without a watchdog."""
         self.timeout = timeout
-        self._world = world
+        self._loop = loop
         self._clock = clock
         self._reset = reset
         self._expires: float | None = None
@@ -30,7 +30,7 @@ class Watchdog:
 
     def feed(self) -> None:
         """Restart the timeout."""
-        self._expires = self._world.now + self.timeout / self._clock.rate
+        self._expires = self._loop.now + self.timeout / self._clock.rate
         if not self._has_timer:
             self._check()
 
@@ -42,8 +42,8 @@ class Watchdog:
         self._has_timer = False
         if self._expires is None:
             return
-        if self._world.now >= self._expires:
+        if self._loop.now >= self._expires:
             self._reset()
         else:
             self._has_timer = True
-            self._world.at(self._expires, self._check)
+            self._loop.at(self._expires, self._check)

@@ -7,14 +7,15 @@ from clusterd.model.configuration import Configuration
 from clusterd.model.names import InstanceName, NodeName, ResourceName
 from clusterd.model.resource import Role
 from clusterd.model.status import Hold, HoldKind, Move
-from clusterd.node.effects import Answer
-from clusterd.node.inputs import Asked
+from clusterd.node.effects import Respond
+from clusterd.node.inputs import ClientRequest
 from clusterd.safety.timing import DEFAULT, FAST
 from clusterd.sim.clocks import WALL_EPOCH
-from clusterd.sim.computers import Computer
+from clusterd.sim.computer import Computer
+from clusterd.sim.config_history import ConfigHistory
 from clusterd.sim.daemon import Daemon
-from clusterd.sim.dice import SeededDice
-from clusterd.sim.register import Register
+from clusterd.sim.event_loop import EventLoop
+from clusterd.sim.rng import SeededRandom
 from clusterd.sim.scenario import (
     PROXIES,
     Scenario,
@@ -23,8 +24,7 @@ from clusterd.sim.scenario import (
     with_new_protection,
     with_role,
 )
-from clusterd.sim.story import Story
-from clusterd.sim.world import World
+from clusterd.sim.trace import Trace
 from clusterd.state.command import (
     AddMember,
     CleanUp,
@@ -48,7 +48,7 @@ PAUSES = {
     Theme.LOG: (0.02, 0.8),
 }
 """Seconds between two wishes in the profile `fast`."""
-IMPATIENCE = 5.0
+RETRY_INTERVAL = 5.0
 """Seconds after which a user asks another node for what must be done.
 
 Longer where all is slow: who asks more often than answers can come asks for ever.
@@ -63,41 +63,41 @@ class Workload:
     def __init__(
         self,
         scenario: Scenario,
-        world: World,
+        loop: EventLoop,
         computers: dict[NodeName, Computer],
-        story: Story,
+        trace: Trace,
         on_reply: OnReply,
     ) -> None:
         self._scenario = scenario
         least, most = PAUSES[scenario.theme]
         self._pause = (least * scenario.pace, most * scenario.pace)
-        self._impatience = IMPATIENCE * max(1.0, scenario.pace / USUAL_PACE)
-        self._world = world
+        self._retry_interval = RETRY_INTERVAL * max(1.0, scenario.pace / USUAL_PACE)
+        self._loop = loop
         self._computers = computers
-        self._story = story
+        self._trace = trace
         self._on_reply = on_reply
-        self._beat = SeededDice(scenario.seed, "workload-beat")
-        self._luck = SeededDice(scenario.seed, "workload")
-        self._dice = self._luck
+        self._schedule_rng = SeededRandom(scenario.seed, "workload-beat")
+        self._shared_rng = SeededRandom(scenario.seed, "workload")
+        self._rng = self._shared_rng
         """Each wish has its own: leaving one out leaves the others as they are."""
-        self._wishes = 0
+        self._user_actions = 0
         self._waiting: dict[int, tuple[NodeName, Command, OnReply | None]] = {}
-        self._takers: dict[int, Daemon] = {}
+        self._receivers: dict[int, Daemon] = {}
         """Who has each wish that is unanswered: while it lives, that may come true."""
         self._count = 0
         self._is_over = False
-        self._is_hushed = False
-        self._unheard = 0
+        self._is_stopped = False
+        self._outstanding = 0
         """How much was insisted on and is not done yet."""
-        self.register = Register()
+        self.config_history = ConfigHistory()
         self.on_removed: Callable[[NodeName], None] = lambda _: None
         """Hears of members that an operator removed on a whim."""
-        self.wanted = configuration(scenario, self._dice, scenario.format)
+        self.configuration = configuration(scenario, self._rng, scenario.format)
 
     @property
-    def wishes(self) -> int:
+    def user_actions(self) -> int:
         """How many wishes there were, left out or not."""
-        return self._wishes
+        return self._user_actions
 
     @property
     def count(self) -> int:
@@ -106,11 +106,11 @@ class Workload:
 
     def begin(self) -> None:
         """Give the cluster its first configuration, then ask for this and that."""
-        self.insist(self._configure(self.wanted))
-        self._world.after(self._beat.between(*self._pause), self._wish)
-        if self._scenario.format < FORMAT and self._luck.chance(0.7):
-            delay = self._luck.between(0.1, 0.8) * self._scenario.activity
-            self._world.after(delay, lambda: self.insist(self._finalize()))
+        self.submit_until_done(self._configure(self.configuration))
+        self._loop.after(self._schedule_rng.between(*self._pause), self._next_action)
+        if self._scenario.format < FORMAT and self._shared_rng.chance(0.7):
+            delay = self._shared_rng.between(0.1, 0.8) * self._scenario.activity
+            self._loop.after(delay, lambda: self.submit_until_done(self._finalize()))
 
     def end(self) -> None:
         """Take back everything temporary, so that all is wanted everywhere.
@@ -120,23 +120,25 @@ class Workload:
         """
         self._is_over = True
         for name in self._scenario.movable:
-            self.wanted = with_role(self.wanted, name, None)
-        self.insist(self._configure(self.wanted))
-        self.insist(ClearHold(author="end"))
+            self.configuration = with_role(self.configuration, name, None)
+        self.submit_until_done(self._configure(self.configuration))
+        self.submit_until_done(ClearHold(author="end"))
         for node in self._scenario.nodes:
-            self.insist(ClearHold(node=node, author="end"))
+            self.submit_until_done(ClearHold(node=node, author="end"))
         movable = self._scenario.movable
         for resource in (*movable, PROXIES) if movable else ():
-            self.insist(ClearHold(resource=resource, author="end"))
+            self.submit_until_done(ClearHold(resource=resource, author="end"))
             for node in self._scenario.nodes:
-                self.insist(ClearHold(node=node, resource=resource, author="end"))
-        self.insist(CleanUp(author="end"))
+                self.submit_until_done(
+                    ClearHold(node=node, resource=resource, author="end")
+                )
+        self.submit_until_done(CleanUp(author="end"))
 
-    def hush(self) -> None:
+    def stop_retrying(self) -> None:
         """Let nobody ask anything more, not even again."""
-        self._is_hushed = True
+        self._is_stopped = True
 
-    def insist(
+    def submit_until_done(
         self,
         command: Command,
         on_reply: OnReply | None = None,
@@ -146,7 +148,7 @@ class Workload:
 
         `on_refusal`: or that it can never be, for a member is there, or is not.
         """
-        if self._is_hushed:
+        if self._is_stopped:
             return
         done = [False]
 
@@ -156,87 +158,93 @@ class Workload:
             if done[0] or (isinstance(reply, Refused) and not is_final):
                 return
             done[0] = True
-            self._unheard -= 1
+            self._outstanding -= 1
             if hears is not None:
                 hears(node, asked, reply)
 
         def ask_again() -> None:
-            if not done[0] and not self._is_hushed:
-                self.ask(self._reachable(), command, heard)
-                self._world.after(self._impatience, ask_again)
+            if not done[0] and not self._is_stopped:
+                self.submit(self._reachable(), command, heard)
+                self._loop.after(self._retry_interval, ask_again)
 
-        self._unheard += 1
+        self._outstanding += 1
         ask_again()
 
     def _reachable(self) -> NodeName:
         """Return any node; once all is healed, none whose machine was taken away."""
         nodes = list(self._computers)
-        there = [each for each in nodes if not self._computers[each].is_scrapped]
-        return self._luck.pick(there if self._is_over and there else nodes)
+        there = [each for each in nodes if not self._computers[each].is_decommissioned]
+        return self._shared_rng.pick(there if self._is_over and there else nodes)
 
-    def unrest(self) -> list[str]:
+    def unfinished(self) -> list[str]:
         """Return what is not done yet, as `rest.unrest` does: maybe nobody leads."""
-        left = self._unheard + sum(not each.is_dead for each in self._takers.values())
+        left = self._outstanding + sum(
+            not each.is_dead for each in self._receivers.values()
+        )
         return [f"{left} requests are not done"] if left else []
 
     def reaches(self, node: NodeName) -> bool:
         """Tell whether there is such a machine yet."""
         return node in self._computers
 
-    def anybody(self, nodes: Sequence[NodeName]) -> NodeName:
+    def pick_node(self, nodes: Sequence[NodeName]) -> NodeName:
         """Return one of these nodes."""
-        return self._luck.pick(nodes)
+        return self._shared_rng.pick(nodes)
 
-    def ask(
+    def submit(
         self, node: NodeName, command: Command, on_reply: OnReply | None = None
     ) -> None:
         """Ask one node once; there may never be an answer."""
         self._count += 1
         self._waiting[self._count] = (node, command, on_reply)
-        self._story.tell(
-            self._world.now, node, f"asked #{self._count} {_words(command)}"
+        self._trace.add(
+            self._loop.now, node, f"asked #{self._count} {_describe(command)}"
         )
         if isinstance(command, Configure):
-            self.register.called(self._count, command, self._world.now)
+            self.config_history.called(self._count, command, self._loop.now)
         daemon = self._computers[node].daemon
         if daemon is not None and not self._is_over:
-            self._takers[self._count] = daemon
-        self._computers[node].feed(Asked(ticket=self._count, command=command))
+            self._receivers[self._count] = daemon
+        self._computers[node].feed(
+            ClientRequest(correlation_id=self._count, command=command)
+        )
 
-    def answered(self, answer: Answer) -> None:
+    def answered(self, answer: Respond) -> None:
         """Take in an answer."""
-        self.register.answered(answer.ticket, answer.reply, self._world.now)
-        self._takers.pop(answer.ticket, None)
-        waiting = self._waiting.pop(answer.ticket, None)
+        self.config_history.answered(
+            answer.correlation_id, answer.reply, self._loop.now
+        )
+        self._receivers.pop(answer.correlation_id, None)
+        waiting = self._waiting.pop(answer.correlation_id, None)
         if waiting is None:
             return
         node, command, on_reply = waiting
-        self._story.tell(
-            self._world.now, node, f"answers #{answer.ticket} {answer.reply}"
+        self._trace.add(
+            self._loop.now, node, f"answers #{answer.correlation_id} {answer.reply}"
         )
         self._on_reply(node, command, answer.reply)
         if on_reply is not None:
             on_reply(node, command, answer.reply)
 
-    def _wish(self) -> None:
+    def _next_action(self) -> None:
         if self._is_over:
             return
-        self._wishes += 1
-        if self._wishes not in self._scenario.left_out.wishes:
-            self._dice = SeededDice(self._scenario.seed, f"wish-{self._wishes}")
+        self._user_actions += 1
+        if self._user_actions not in self._scenario.omitted.user_actions:
+            self._rng = SeededRandom(self._scenario.seed, f"wish-{self._user_actions}")
             self._make_one()
-        self._world.after(self._beat.between(*self._pause), self._wish)
+        self._loop.after(self._schedule_rng.between(*self._pause), self._next_action)
 
     def _make_one(self) -> None:
-        node = self._dice.pick(list(self._computers))
+        node = self._rng.pick(list(self._computers))
         command = self._draw()
         machine = self._computers[node].machine
-        if isinstance(command, Configure) and machine and self._dice.chance(0.5):
+        if isinstance(command, Configure) and machine and self._rng.chance(0.5):
             # Based on what this node shows, which may be outdated.
             command = replace(command, base=machine.state.version)
-        self.ask(node, command, self._heard)
+        self.submit(node, command, self._on_action_reply)
 
-    def _heard(self, _: NodeName, command: Command, reply: Reply) -> None:
+    def _on_action_reply(self, _: NodeName, command: Command, reply: Reply) -> None:
         if isinstance(command, RemoveMember) and isinstance(reply, Accepted):
             self.on_removed(command.node)
 
@@ -245,7 +253,7 @@ class Workload:
             (8, self._reconfigure),
             (8, self._standby),
             (12, self._online),
-            (1, self._intrude),
+            (1, self._invalid_join),
             (1, self._finalize),
         ]
         if self._scenario.movable:
@@ -260,7 +268,7 @@ class Workload:
                 (2, self._forget),
                 (2, self._remove),
             ]
-        return self._dice.weighted(kinds)()
+        return self._rng.weighted(kinds)()
 
     def _configure(self, wanted: Configuration) -> Configure:
         return Configure(
@@ -273,26 +281,26 @@ class Workload:
 
     def _reconfigure(self) -> Command:
         """Change parameters, roles or everything."""
-        dice = self._dice
-        if not self._scenario.movable or dice.chance(0.4):
-            self.wanted = configuration(self._scenario, dice, self._log_format())
+        rng = self._rng
+        if not self._scenario.movable or rng.chance(0.4):
+            self.configuration = configuration(self._scenario, rng, self._log_format())
         else:
-            name = dice.pick(self._scenario.movable)
-            role = dice.pick((None, None, Role.STOPPED))
-            self.wanted = with_role(self.wanted, name, role)
-        wanted = self.wanted
-        if self._scenario.apps and dice.chance(0.15):
-            gone = dice.pick(self._scenario.apps)
+            name = rng.pick(self._scenario.movable)
+            role = rng.pick((None, None, Role.STOPPED))
+            self.configuration = with_role(self.configuration, name, role)
+        wanted = self.configuration
+        if self._scenario.apps and rng.chance(0.15):
+            gone = rng.pick(self._scenario.apps)
             kept = tuple(each for each in wanted.resources if each.name != gone)
             wanted = replace(wanted, resources=kept, constraints=())
         return self._configure(wanted)
 
     def _change_protection(self) -> Command:
         """Change a `release:` or a stop timeout, which restarts nothing."""
-        self.wanted = with_new_protection(
-            self.wanted, self._scenario, self._dice, self._log_format()
+        self.configuration = with_new_protection(
+            self.configuration, self._scenario, self._rng, self._log_format()
         )
-        return self._configure(self.wanted)
+        return self._configure(self.configuration)
 
     def _log_format(self) -> int:
         machines = [each.machine for each in self._computers.values()]
@@ -303,7 +311,7 @@ class Workload:
         return SetHold(hold=self._hold(HoldKind.STANDBY, None))
 
     def _online(self) -> Command:
-        node = self._dice.pick(self._scenario.nodes)
+        node = self._rng.pick(self._scenario.nodes)
         return ClearHold(kind=HoldKind.STANDBY, node=node, wall=self._wall())
 
     def _ban(self) -> Command:
@@ -314,10 +322,10 @@ class Workload:
 
     def _maintenance(self) -> Command:
         """Let things be, for a while; the whole cluster, a node or a resource."""
-        resource = self._dice.pick((None, self._resource()))
+        resource = self._rng.pick((None, self._resource()))
         hold = self._hold(HoldKind.MAINTENANCE, resource)
-        node = self._dice.pick((None, hold.node)) if resource is None else None
-        until = self._wall() + self._dice.between(3.0, 15.0)
+        node = self._rng.pick((None, hold.node)) if resource is None else None
+        until = self._wall() + self._rng.between(3.0, 15.0)
         return SetHold(hold=replace(hold, node=node, until_wall=until))
 
     def _give_up_move(self) -> Command:
@@ -325,14 +333,14 @@ class Workload:
 
     def _forget(self) -> Command:
         return Forget(
-            node=self._dice.pick(self._scenario.nodes),
+            node=self._rng.pick(self._scenario.nodes),
             instance=InstanceName(self._resource()),
             wall=self._wall(),
         )
 
-    def _intrude(self) -> Command:
+    def _invalid_join(self) -> Command:
         """Try to join under a name that is taken, or with a token nobody issued."""
-        name = self._dice.pick((*self._scenario.nodes, NodeName("stranger")))
+        name = self._rng.pick((*self._scenario.nodes, NodeName("stranger")))
         return AddMember(
             token_digest=f"guess-{self._count}", node=name, address="evil.sim:1"
         )
@@ -343,26 +351,26 @@ class Workload:
 
     def _remove(self) -> Command:
         """Remove a member, whatever it is doing."""
-        node = self._dice.pick(self._scenario.nodes)
+        node = self._rng.pick(self._scenario.nodes)
         return RemoveMember(node=node, author=f"user-{self._count}", wall=self._wall())
 
     def _hold(self, kind: HoldKind, resource: ResourceName | None) -> Hold:
         now = self._wall()
         return Hold(
             kind=kind,
-            node=self._dice.pick(self._scenario.nodes),
+            node=self._rng.pick(self._scenario.nodes),
             resource=resource,
             author=f"user-{self._count}",
             since_wall=now,
-            until_wall=now + 15.0 if self._dice.chance(0.5) else None,
+            until_wall=now + 15.0 if self._rng.chance(0.5) else None,
         )
 
     def _move(self) -> Command:
-        node = self._dice.pick((None, *self._scenario.nodes))
+        node = self._rng.pick((None, *self._scenario.nodes))
         move = Move(
             resource=self._resource(),
             node=node,
-            source=None if node else self._dice.pick(self._scenario.nodes),
+            source=None if node else self._rng.pick(self._scenario.nodes),
             author=f"user-{self._count}",
             since_wall=self._wall(),
         )
@@ -370,19 +378,19 @@ class Workload:
 
     def _some_clean_up(self) -> Command:
         return CleanUp(
-            resource=self._dice.pick((None, self._resource())),
+            resource=self._rng.pick((None, self._resource())),
             author=f"user-{self._count}",
             wall=self._wall(),
         )
 
     def _resource(self) -> ResourceName:
-        return self._dice.pick(self._scenario.movable)
+        return self._rng.pick(self._scenario.movable)
 
     def _wall(self) -> float:
-        return WALL_EPOCH + self._world.now
+        return WALL_EPOCH + self._loop.now
 
 
-def _words(command: Command) -> str:
+def _describe(command: Command) -> str:
     match command:
         case Configure(configuration=wanted, message=message):
             names = " ".join(each.name for each in wanted.resources)

@@ -30,7 +30,7 @@ CODEC_ROOTS = {
     "peer balancer request": "clusterd.daemon.balancers:Wanted",
     "peer balancer response": "clusterd.state.balancers:Balancer",
     "peer fence request": "clusterd.node.effects:CallFenceAgent",
-    "peer fence response": "clusterd.fencing.verdict:Answer",
+    "peer fence response": "clusterd.fencing.agent_result:Answer",
 }
 PICKLE_ROOTS = {
     "plan request": "clusterd.host.planner_frames:PlanRequest",

@@ -11,7 +11,7 @@ from clusterd.config.loader import load
 from clusterd.host.agent_metadata import load_agent_metadata
 from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.node.machine import NodeMachine
-from clusterd.sim.run import Product, try_seed
+from clusterd.sim.run import Product, run_scenario
 from clusterd.sim.scenario import Theme, draw
 from clusterd.state.command import Configure, Finalize, Proposal
 from clusterd.state.formats import FORMAT_1, readable
@@ -73,11 +73,11 @@ def test_simulated_cluster_writes_only_format_1(theme, is_wanted):
     def build(settings, _, *rest, **named):
         return NodeMachine(settings, codec, *rest, **named)
 
-    verdict = try_seed(replace(scenario, snapshot_every=20), Product(build=build))
+    verdict = run_scenario(replace(scenario, snapshot_every=20), Product(build=build))
 
     assert codec.violations == set()
-    assert codec.snapshots > 0, verdict.broken
-    assert codec.commands >= {"Admit", "Configure", "Evict"}, verdict.broken
+    assert codec.snapshots > 0, verdict.violation
+    assert codec.commands >= {"Admit", "Configure", "Evict"}, verdict.violation
 
 
 @pytest.fixture(scope="module")

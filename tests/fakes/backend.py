@@ -20,9 +20,9 @@ from clusterd.api.errors import RequestRefusedError
 from clusterd.api.protocol import Exit, Fault
 from clusterd.config.live_bundles import expand_bundles
 from clusterd.config.loader import Loaded, load
+from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.effects import CallAgent
 from clusterd.fencing.traits import AgentTraits
-from clusterd.fencing.verdict import Answer
 from clusterd.host.clock import wall_time
 from clusterd.model.agent import AgentMetadata, AgentName, OperationAdvice, Parameter
 from clusterd.model.attribute import AttributeChange, AttributeKind

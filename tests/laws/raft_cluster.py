@@ -3,14 +3,14 @@
 from dataclasses import dataclass, field, replace
 from enum import Enum
 
+from clusterd.raft.conf_change import ConfChange
 from clusterd.raft.entry import ConfState, Entry, EntryKind, HardState, Snapshot
 from clusterd.raft.invariants import Invariants
 from clusterd.raft.machine import RaftConfig, RaftMachine, Restored
 from clusterd.raft.message import Message, MessageKind
 from clusterd.raft.ready import Ready
-from clusterd.raft.reconfiguration import InvalidChange
-from clusterd.raft.replica import ProposalDropped, Role
-from clusterd.raft.voters import ConfChange
+from clusterd.raft.reconfiguration import InvalidConfChangeError
+from clusterd.raft.replica import ProposalDroppedError, Role
 
 PROMPT = {MessageKind.APP, MessageKind.HEARTBEAT, MessageKind.SNAP}
 """What a leader may send before it has saved."""
@@ -75,9 +75,9 @@ class Cluster:
 
     def _start(self, node: int) -> RaftMachine:
         config = replace(self._config, id=node)
-        return RaftMachine(config, self.disks[node].restored(), self._dice)
+        return RaftMachine(config, self.disks[node].restored(), self._rng)
 
-    def _dice(self, sides: int) -> int:
+    def _rng(self, sides: int) -> int:
         self._casts += 1
         return (self._casts * 7919) % sides
 
@@ -94,7 +94,7 @@ class Cluster:
         self._proposals += 1
         try:
             self.machines[node].propose(b"%d;" % self._proposals)
-        except ProposalDropped:
+        except ProposalDroppedError:
             return
 
     def read(self, node: int) -> None:
@@ -108,7 +108,7 @@ class Cluster:
         """Propose a voter change."""
         try:
             self.machines[node].propose_change(change)
-        except ProposalDropped:
+        except ProposalDroppedError:
             return
 
     def work(self, node: int, crash: Crash | None = None) -> None:
@@ -146,7 +146,7 @@ class Cluster:
             return
         try:
             self.machines[node].apply_change(entry)
-        except InvalidChange:
+        except InvalidConfChangeError:
             return
 
     def restart(self, node: int) -> None:

@@ -5,13 +5,13 @@ from collections import Counter, deque
 from hypothesis import given
 from hypothesis import strategies as st
 
+from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.device import Delay, Device, HostCheck
 from clusterd.fencing.inputs import Confirm
 from clusterd.fencing.request import Entry, Origin
 from clusterd.fencing.settings import Settings
 from clusterd.fencing.topology import Level
-from clusterd.fencing.verdict import Answer
-from clusterd.fencing.views import foresee
+from clusterd.fencing.views import preview_target
 from clusterd.model.fencing import FenceAction, FencingState
 from tests.unit.fencing.site import (
     DONE,
@@ -129,7 +129,7 @@ def _did(site: Site, entry: Entry, device: Device, *, is_alone: bool) -> bool:
 @given(sites(), ACTIONS)
 def test_success_means_a_complete_level(site: Site, action: FenceAction) -> None:
     """Every device of one level did it, and what can tell says it is off."""
-    site.ask(request(action=action))
+    site.submit(request(action=action))
     site.run()
 
     entry = site.result()
@@ -143,7 +143,7 @@ def test_a_device_is_never_called_while_it_is_busy(
 ) -> None:
     """However many fencings want it, and whatever they want."""
     for number, (target, action) in enumerate(wanted):
-        site.ask(request(f"r{number}", target=target, action=action))
+        site.submit(request(f"r{number}", target=target, action=action))
         site.run(until=site.now + 0.7)
     site.run()
 
@@ -155,7 +155,7 @@ def test_no_device_is_called_more_often_than_allowed(
     site: Site, action: FenceAction
 ) -> None:
     """At most its tries for each level it stands in; a question more each."""
-    site.ask(request(action=action))
+    site.submit(request(action=action))
     site.run()
 
     counts = Counter((e.device, e.instruction.action) for e in site.calls)
@@ -171,10 +171,10 @@ def test_no_device_is_called_more_often_than_allowed(
 @given(sites(), ACTIONS)
 def test_a_fencing_ends_within_its_chain(site: Site, action: FenceAction) -> None:
     """The printed sum is a promise, but for the steps of a device that is asked."""
-    view = foresee(site.fencer.candidates, node(1), action)
+    view = preview_target(site.fencer.registry, node(1), action)
     asking = 2 * SETTINGS.status if site.devices else 0.0
 
-    site.ask(request(action=action))
+    site.submit(request(action=action))
     site.run()
 
     assert site.finished_at[0] - 100.0 <= view.chain.total + asking + 1e-6
@@ -202,13 +202,13 @@ def test_every_request_is_answered_once(
             case "confirm":
                 site.feed(Confirm(target=node(target), by="alice"))
             case "lose":
-                site.meet(3)
+                site.set_alive(3)
             case "find":
-                site.meet(2, 3)
+                site.set_alive(2, 3)
             case _:
                 asked.append(f"r{number}")
                 origin = Origin.OPERATOR if what == "operator" else Origin.CLUSTER
-                site.ask(
+                site.submit(
                     request(f"r{number}", target=target, action=action, origin=origin)
                 )
         site.run(until=site.now + pause)
@@ -223,7 +223,7 @@ def test_every_request_is_answered_once(
 def test_a_node_is_never_fenced_twice_without_a_pause(site: Site, times: int) -> None:
     """No fence loops: the cluster waits at least the first back-off."""
     for number in range(times):
-        site.ask(request(f"r{number}"))
+        site.submit(request(f"r{number}"))
         site.run()
 
     ends = site.finished_at

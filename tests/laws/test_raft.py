@@ -5,9 +5,9 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, rule
 
 from clusterd.raft import quorum
+from clusterd.raft.conf_change import Change, ChangeKind, ConfChange, Transition
 from clusterd.raft.machine import RaftConfig
 from clusterd.raft.quorum import VoteResult
-from clusterd.raft.voters import Change, ChangeKind, ConfChange, Transition
 from tests.laws.raft_cluster import Cluster, Crash
 
 SIZE = 5
@@ -216,7 +216,7 @@ def test_committed_is_what_a_majority_of_each_side_has(
         if is_on_enough_disks(incoming, index) and is_on_enough_disks(outgoing, index)
     ]
     empty = not incoming and not outgoing
-    assert committed == (quorum.EVERYTHING if empty else max(candidates))
+    assert committed == (quorum.MAX_INDEX if empty else max(candidates))
 
 
 @given(

@@ -10,10 +10,10 @@ from clusterd.daemon.agent_calls import AgentCalls
 from clusterd.daemon.fence_calls import FenceCalls
 from clusterd.executor.inputs import AgentExited, RunnerAttached
 from clusterd.executor.inputs import Input as FromRunner
+from clusterd.fencing.agent_input import build_instruction
+from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.device import Device
-from clusterd.fencing.instruction import instruction
 from clusterd.fencing.parameters import read_device
-from clusterd.fencing.verdict import Answer
 from clusterd.host.runner_client import RunnerClient, RunnerSettings
 from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.fencing import FenceAction
@@ -99,7 +99,7 @@ def _fence_call(
         node=node,
         device=device.name,
         target=target,
-        instruction=instruction(device, action, target),
+        instruction=build_instruction(device, action, target),
         timeout=timeout,
     )
 

@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 import pytest
 
-from clusterd.sim.run import Verdict, try_seed
+from clusterd.sim.run import RunResult, run_scenario
 from clusterd.sim.scenario import draw
 
 FOUND_BUGS = (5, 27, 105)
@@ -19,25 +19,25 @@ def _some(seeds: Sequence[int], now: int) -> list[object]:
     return [*seeds[:now], *later]
 
 
-def _play(seed: int, nodes: int = 3) -> Verdict:
-    return try_seed(draw(seed, nodes))
+def _play(seed: int, nodes: int = 3) -> RunResult:
+    return run_scenario(draw(seed, nodes))
 
 
 @pytest.mark.parametrize("seed", [0, *FOUND_BUGS])
 def test_a_cluster_keeps_every_law_and_comes_to_rest(seed: int) -> None:
     """Laws: clusterd/sim/README.md; faults and wishes are drawn from the seed."""
-    verdict = _play(seed)
+    result = _play(seed)
 
-    assert verdict.broken is None, "\n".join(verdict.lines[-60:])
-    assert verdict.faults > 3
-    assert verdict.acknowledged > 10
+    assert result.violation is None, "\n".join(result.lines[-60:])
+    assert result.faults > 3
+    assert result.acknowledged > 10
 
 
 @pytest.mark.sim
 @pytest.mark.parametrize("seed", [16643, 17063])
 def test_a_node_that_is_back_keeps_its_power(seed: int) -> None:
     """A fencing was committed two minutes late; a watchdog was unknown to the log."""
-    assert _play(seed).broken is None
+    assert _play(seed).violation is None
 
 
 def test_the_same_seed_is_the_same_run() -> None:
@@ -45,25 +45,25 @@ def test_the_same_seed_is_the_same_run() -> None:
     first, second = _play(4), _play(4)
 
     assert first.fingerprint == second.fingerprint != _play(8).fingerprint
-    assert first.happenings == second.happenings
+    assert first.events == second.events
 
 
 @pytest.mark.sim
 @pytest.mark.parametrize("seed", _some(range(40, 60), 2))
 def test_twenty_more_clusters(seed: int) -> None:
     """The same law, for the tier that has time."""
-    verdict = _play(seed)
+    result = _play(seed)
 
-    assert verdict.broken is None, "\n".join(verdict.lines[-60:])
+    assert result.violation is None, "\n".join(result.lines[-60:])
 
 
 @pytest.mark.sim
 @pytest.mark.parametrize("seed", _some(range(8), 2))
 def test_clusters_of_two(seed: int) -> None:
     """Without a witness the survivor fences the other one, and goes on alone."""
-    verdict = _play(seed, nodes=2)
+    result = _play(seed, nodes=2)
 
-    assert verdict.broken is None, "\n".join(verdict.lines[-60:])
+    assert result.violation is None, "\n".join(result.lines[-60:])
 
 
 @pytest.mark.sim
@@ -74,6 +74,6 @@ def test_clusters_of_five(seed: int) -> None:
     Seed 10 once did not come to rest: a node that was far behind got its orders
     with a snapshot, and nobody told its executor.
     """
-    verdict = _play(seed, nodes=5)
+    result = _play(seed, nodes=5)
 
-    assert verdict.broken is None, "\n".join(verdict.lines[-60:])
+    assert result.violation is None, "\n".join(result.lines[-60:])

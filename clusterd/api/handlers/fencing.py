@@ -10,14 +10,19 @@ from clusterd.api.errors import RequestRefusedError, from_refusal, no_quorum, no
 from clusterd.api.preconditions import require_quorum_without
 from clusterd.api.protocol import Exit, Fault, Json, Request
 from clusterd.api.registry import CHANGE_RESULT, MethodGroup
+from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.backoff import Backoff
-from clusterd.fencing.candidates import Candidates
+from clusterd.fencing.configuration import FencingConfig, read_fencing_config
 from clusterd.fencing.device import Device
+from clusterd.fencing.device_check import check_calls, check_results
+from clusterd.fencing.registry import DeviceRegistry
 from clusterd.fencing.settings import Settings
-from clusterd.fencing.trial import trial_calls, trial_results
-from clusterd.fencing.verdict import Answer
-from clusterd.fencing.views import TargetView, advice, foresee, foreseen
-from clusterd.fencing.wanted import Wanted, fencing_of
+from clusterd.fencing.views import (
+    TargetView,
+    configuration_warnings,
+    preview_all_targets,
+    preview_target,
+)
 from clusterd.model.fencing import FenceAction, Fencing
 from clusterd.model.membership import MemberState, Proof
 from clusterd.model.names import NodeName, ResourceName
@@ -46,14 +51,15 @@ async def get_fencing_status(context: RequestContext) -> Json:
     """Return the fence devices, the timeouts per node and the fencing history."""
     state = context.state()
     setup = _fencing_setup(context, state)
-    candidates = Candidates(setup.configure)
+    candidates = DeviceRegistry(setup.configure)
     action = state.configuration.properties.default_fence_action
     now = context.backend.now_wall()
     document: FencingDocument = {
         "enabled": candidates.settings.enabled,
         "devices": [_device_document(each, state) for each in candidates.devices],
         "targets": [
-            _target_document(each, state) for each in foreseen(candidates, action)
+            _target_document(each, state)
+            for each in preview_all_targets(candidates, action)
         ],
         "fencings": [
             _fencing_document(
@@ -61,8 +67,8 @@ async def get_fencing_status(context: RequestContext) -> Json:
             )
             for each in state.fencings
         ],
-        "faults": list(setup.faults),
-        "advice": list(advice(candidates)),
+        "faults": list(setup.errors),
+        "advice": list(configuration_warnings(candidates)),
         "now_wall": now,
     }
     return cast("Json", document)
@@ -78,14 +84,14 @@ async def test_devices(context: RequestContext) -> Json:
     """
     state = context.state()
     node = known_node(context.arguments.text("node"), state)
-    candidates = Candidates(_fencing_setup(context, state).configure)
+    candidates = DeviceRegistry(_fencing_setup(context, state).configure)
     action = state.configuration.properties.default_fence_action
-    view = foresee(candidates, node, action)
+    view = preview_target(candidates, node, action)
     alive = frozenset(
         each.name for each in state.members if each.state is MemberState.ONLINE
     )
     is_dry = context.arguments.flag("dry_run")
-    calls = () if is_dry else trial_calls(candidates, view, alive, f"test-{node}")
+    calls = () if is_dry else check_calls(candidates, view, alive, f"test-{node}")
     results: dict[str, Answer] = {}
 
     async def ask(device: ResourceName) -> None:
@@ -104,7 +110,7 @@ async def test_devices(context: RequestContext) -> Json:
                 "passed": each.has_passed,
                 "text": each.text,
             }
-            for each in trial_results(calls, results)
+            for each in check_results(calls, results)
         ],
     }
     return cast("Json", document)
@@ -146,8 +152,8 @@ def fence(request: Request, state: Replicated, now_wall: float) -> Change:
 def _fencing_obstacle(state: Replicated, node: NodeName, action: FenceAction) -> str:
     """Return why a fencing could not succeed; empty: it may."""
     nodes = frozenset(each.name for each in state.members)
-    setup = fencing_of(state.configuration, {}, nodes=nodes).configure
-    view = foresee(Candidates(setup), node, action)
+    setup = read_fencing_config(state.configuration, {}, nodes=nodes).configure
+    view = preview_target(DeviceRegistry(setup), node, action)
     if not view.chain.tiers:
         return view.problem or "no device can"
     is_alone = all(
@@ -235,9 +241,11 @@ def build_confirm_off(request: Request, state: Replicated, now_wall: float) -> C
     return Change(commands=(release,), summary=(summary,))
 
 
-def _fencing_setup(context: RequestContext, state: Replicated) -> Wanted:
+def _fencing_setup(context: RequestContext, state: Replicated) -> FencingConfig:
     nodes = frozenset(each.name for each in state.members)
-    return fencing_of(state.configuration, context.backend.fence_traits(), nodes=nodes)
+    return read_fencing_config(
+        state.configuration, context.backend.fence_traits(), nodes=nodes
+    )
 
 
 def _device_document(device: Device, state: Replicated) -> FenceDeviceDocument:
@@ -284,7 +292,7 @@ def _backoff_reason(
     if not fencing.is_pending or fencing.by_operator or not fencing.stops_resources:
         return ""
     backoff = Backoff()
-    backoff.recall(state.fencings, 0.0)
+    backoff.load_history(state.fencings, 0.0)
     return backoff.hold(fencing.target, now, settings)[1]
 
 

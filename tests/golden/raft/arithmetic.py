@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping
 from clusterd.raft import quorum, reconfiguration
 from clusterd.raft.entry import ConfState
 from clusterd.raft.progress import Inflights, Progress
-from clusterd.raft.reconfiguration import Electorate, InvalidChange
+from clusterd.raft.reconfiguration import InvalidConfChangeError, TrackerConfig
 from clusterd.raft.status import peer_status_of
 from tests.golden.raft import describe
 from tests.golden.raft.datadriven import Step
@@ -18,7 +18,7 @@ def committed(step: Step) -> list[str]:
     words = _by_voter(step, step.options.get("idx", ()))
     acked = {voter: int(word) for voter, word in words.items() if word != "_"}
     index = quorum.joint_committed(incoming, outgoing, acked)
-    result = "∞" if index == quorum.EVERYTHING else str(index)
+    result = "∞" if index == quorum.MAX_INDEX else str(index)
     drawn = list(_draw(sorted({*incoming, *outgoing}), acked))
     return [*drawn, result] if drawn else [f"<empty majority quorum>{result}"]
 
@@ -56,14 +56,14 @@ class Changes:
     """Carries out the voter changes of one scenario."""
 
     def __init__(self) -> None:
-        self._electorate = Electorate(conf_state=ConfState(), progress={})
+        self._electorate = TrackerConfig(conf_state=ConfState(), progress={})
         self._round = 0
 
     def run(self, step: Step) -> list[str]:
         """Carry out one change and return the electorate, or the error."""
         try:
             self._electorate = self._change(step)
-        except InvalidChange as error:
+        except InvalidConfChangeError as error:
             return [str(error)]
         finally:
             self._round += 1
@@ -72,7 +72,7 @@ class Changes:
         conf_state = _electorate(self._electorate.conf_state)
         return [conf_state, *describe.progress(status)]
 
-    def _change(self, step: Step) -> Electorate:
+    def _change(self, step: Step) -> TrackerConfig:
         changes = read_changes(step.text)
         if step.command == "simple":
             return reconfiguration.simple(self._electorate, changes, self._newcomer)

@@ -2,11 +2,11 @@
 
 from collections.abc import Iterable, Iterator, Mapping
 
+from clusterd.raft.conf_change import Change, ConfChange
 from clusterd.raft.entry import ConfState, Entry, EntryKind, HardState, Snapshot
 from clusterd.raft.message import APPEND_THREAD, APPLY_THREAD, Message
 from clusterd.raft.ready import Ready
 from clusterd.raft.status import PeerStatus
-from clusterd.raft.voters import Change, ConfChange
 
 _ESCAPES = dict(zip('\a\b\f\n\r\t\v"\\', 'abfnrtv"\\', strict=True))
 

@@ -4,8 +4,9 @@ from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 
+from clusterd.raft.conf_change import ConfChange
 from clusterd.raft.entry import ConfState, Entry, EntryKind, HardState, Snapshot
-from clusterd.raft.machine import RaftConfig, RaftMachine, Refusal, Restored
+from clusterd.raft.machine import DropReason, RaftConfig, RaftMachine, Restored
 from clusterd.raft.message import (
     APPEND_THREAD,
     APPLY_THREAD,
@@ -13,13 +14,12 @@ from clusterd.raft.message import (
     MessageKind,
 )
 from clusterd.raft.ready import Ready
-from clusterd.raft.voters import ConfChange
 from tests.golden.raft import describe
 
 ERRORS = {
-    Refusal.LOCAL_KIND: "raft: cannot step raft local message",
-    Refusal.UNKNOWN_PEER: "raft: cannot step as peer not found",
-    Refusal.PROPOSAL_DROPPED: "raft proposal dropped",
+    DropReason.LOCAL_KIND: "raft: cannot step raft local message",
+    DropReason.UNKNOWN_PEER: "raft: cannot step as peer not found",
+    DropReason.PROPOSAL_DROPPED: "raft proposal dropped",
 }
 
 
@@ -78,7 +78,7 @@ class Node:
         }
         """What the two storage threads have to do, if there are any."""
 
-    def obey(self) -> Ready:
+    def handle_ready(self) -> Ready:
         """Do what the machine wants, or note it for the threads, and return it."""
         ready = self.machine.ready()
         if self.config.async_storage_writes:
@@ -150,7 +150,7 @@ class Group:
 
     def process_ready(self, node: int) -> Iterator[str]:
         """Let one node do what it wants, and draw that."""
-        ready = self.nodes[node].obey()
+        ready = self.nodes[node].handle_ready()
         self.messages.extend(m for m in ready.messages if m.to not in THREADS)
         yield from describe.ready(ready)
 

@@ -3,11 +3,11 @@
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 
+from clusterd.raft.conf_change import Change, ChangeKind, ConfChange, Transition
 from clusterd.raft.entry import ConfState, EntryKind
-from clusterd.raft.machine import RaftConfig, Refusal
+from clusterd.raft.machine import DropReason, RaftConfig
 from clusterd.raft.message import APPEND_THREAD, APPLY_THREAD, Message, MessageKind
-from clusterd.raft.replica import ProposalDropped
-from clusterd.raft.voters import Change, ChangeKind, ConfChange, Transition
+from clusterd.raft.replica import ProposalDroppedError
 from tests.golden.raft import describe
 from tests.golden.raft.datadriven import Step
 from tests.golden.raft.group import ERRORS, Group, indent, start_of
@@ -32,8 +32,8 @@ class Interaction:
             return []
         try:
             shown = list(_VERBS[step.command](self, step))
-        except ProposalDropped:
-            return [ERRORS[Refusal.PROPOSAL_DROPPED]]
+        except ProposalDroppedError:
+            return [ERRORS[DropReason.PROPOSAL_DROPPED]]
         is_quiet = self._is_quiet or step.option("log-level") == "none"
         return [] if is_quiet else shown
 

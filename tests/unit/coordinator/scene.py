@@ -25,12 +25,12 @@ class Scene:
         identity = Identity(name=N1, raft_id=1, instance="i", version="1")
         self.membership = MembershipMachine(identity, FAST.heartbeat, FAST.loss, 0.0)
         self.membership.boot = "n1-boot"
-        self.membership.view(log.state.members)
+        self.membership.set_members(log.state.members)
 
     @property
     def at(self) -> Context:
         """The coordinator's current context."""
-        self.membership.view(self.log.state.members)
+        self.membership.set_members(self.log.state.members)
         return Context(
             node=N1,
             state=self.log.state,
@@ -65,7 +65,7 @@ class Scene:
         """Evict a node and return the log index of the eviction."""
         member = self.log.member(name)
         self.log.accepted(Evict(node=name, session=member.session, reason="silent"))
-        self.membership.view(self.log.state.members)
+        self.membership.set_members(self.log.state.members)
         return self.log.state.index
 
     def refusal(self, name: NodeName, index: int, age: float) -> Refusal:

@@ -9,7 +9,7 @@ from clusterd.model.names import InstanceName
 from clusterd.model.status import Operation
 from clusterd.node.machine import NodeMachine
 from clusterd.state.command import Intend
-from tests.unit.node.pretend import World, three_with_vip
+from tests.unit.node.harness import World, three_with_vip
 
 BEYOND_SESSIONS = 99
 

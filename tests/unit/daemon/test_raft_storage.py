@@ -79,7 +79,7 @@ def test_a_new_log_forgets_an_earlier_membership(tmp_path: Path) -> None:
     """Votes and entries of another cluster would be poison in this one."""
     path = tmp_path / "log.db"
     create_log(path, b"state")
-    _write(path, Persist(ticket=1, hard_state=HARD_STATE, entries=ENTRIES))
+    _write(path, Persist(correlation_id=1, hard_state=HARD_STATE, entries=ENTRIES))
 
     create_log(path, None)
 
@@ -94,8 +94,8 @@ def test_what_was_persisted_is_restored(tmp_path: Path) -> None:
 
     recorded = _write(
         path,
-        Persist(ticket=1, hard_state=HARD_STATE, entries=ENTRIES),
-        Persist(ticket=2, entries=(change,)),
+        Persist(correlation_id=1, hard_state=HARD_STATE, entries=ENTRIES),
+        Persist(correlation_id=2, entries=(change,)),
     )
 
     assert recorded.tickets[-1] == 2
@@ -113,8 +113,8 @@ def test_new_entries_replace_the_tail_from_their_first_index_on(tmp_path: Path) 
 
     _write(
         path,
-        Persist(ticket=1, entries=ENTRIES),
-        Persist(ticket=2, entries=(newer,)),
+        Persist(correlation_id=1, entries=ENTRIES),
+        Persist(correlation_id=2, entries=(newer,)),
     )
 
     assert _read(path).entries == (ENTRIES[0], newer)
@@ -128,8 +128,8 @@ def test_an_own_snapshot_keeps_the_entries_behind_it(tmp_path: Path) -> None:
 
     _write(
         path,
-        Persist(ticket=1, hard_state=HARD_STATE, entries=ENTRIES),
-        Persist(ticket=0, snapshot=snapshot, compact_to=2),
+        Persist(correlation_id=1, hard_state=HARD_STATE, entries=ENTRIES),
+        Persist(correlation_id=0, snapshot=snapshot, compact_to=2),
     )
 
     restored = _read(path)
@@ -146,8 +146,8 @@ def test_a_leaders_snapshot_stands_for_the_whole_log(tmp_path: Path) -> None:
 
     _write(
         path,
-        Persist(ticket=1, entries=ENTRIES),
-        Persist(ticket=2, snapshot=snapshot),
+        Persist(correlation_id=1, entries=ENTRIES),
+        Persist(correlation_id=2, snapshot=snapshot),
     )
 
     restored = _read(path)
@@ -169,7 +169,7 @@ def test_entries_that_cannot_be_read_end_the_membership(tmp_path: Path) -> None:
     """They may have been acknowledged: voting without them could undo a commit."""
     path = tmp_path / "log.db"
     create_log(path, b"state")
-    _write(path, Persist(ticket=1, hard_state=HARD_STATE, entries=ENTRIES))
+    _write(path, Persist(correlation_id=1, hard_state=HARD_STATE, entries=ENTRIES))
     database = sqlite3.connect(path)
     with database:
         database.execute("UPDATE entries SET data = x'00' WHERE id = 4")

@@ -8,13 +8,13 @@ from typing import cast
 from clusterd.daemon.runtime import Runtime
 from clusterd.host.clock import boot_time
 from clusterd.model.note import Note
-from clusterd.node.effects import Effect, Tell
-from clusterd.node.inputs import Input, Persisted, PersistFailed, Several, Tick
+from clusterd.node.effects import Effect, LogNote
+from clusterd.node.inputs import Batch, Input, Persisted, PersistFailed, Tick
 from clusterd.node.machine import NodeMachine
 from clusterd.state.replicated import Replicated
 
-ECHO = Tell(note=Note(name="echo"))
-SAVED = Persisted(ticket=1)
+ECHO = LogNote(note=Note(name="echo"))
+SAVED = Persisted(correlation_id=1)
 BROKEN = PersistFailed(reason="broken")
 
 
@@ -127,7 +127,7 @@ def test_what_is_asked_in_one_round_of_the_loop_is_taken_in_together() -> None:
 
     asyncio.run(run())
 
-    assert daemon.machine.seen[-2:] == [Several((SAVED, Tick())), SAVED]
+    assert daemon.machine.seen[-2:] == [Batch((SAVED, Tick())), SAVED]
 
 
 def test_a_broken_invariant_ends_everything() -> None:

@@ -8,20 +8,14 @@ from collections import deque
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 
+from clusterd.fencing.agent_result import Answer
 from clusterd.fencing.device import Device, HostCheck
-from clusterd.fencing.effects import (
-    CallAgent,
-    Effect,
-    Finished,
-    KillAgent,
-    Mention,
-)
-from clusterd.fencing.inputs import Answered, Ask, Configure, Input, Peers, Wake
+from clusterd.fencing.effects import CallAgent, Effect, Finished, KillAgent, LogNote
+from clusterd.fencing.inputs import AgentFinished, Configure, Input, Peers, Submit, Wake
 from clusterd.fencing.machine import Fencer
 from clusterd.fencing.request import Entry, Origin, Request
 from clusterd.fencing.settings import Settings
 from clusterd.fencing.topology import Level, Topology
-from clusterd.fencing.verdict import Answer
 from clusterd.model.fencing import FenceAction, FencingState
 from clusterd.model.names import NodeName, ResourceName
 from clusterd.model.random_source import RandomSource
@@ -108,12 +102,12 @@ class Site:
     )
     listing: str = ""
     attributes: dict[NodeName, dict[str, str]] = field(default_factory=dict)
-    dice: RandomSource = field(default=_lowest)
+    rng: RandomSource = field(default=_lowest)
 
     def __post_init__(self) -> None:
         """Configure the fencer and let it know who is there."""
         self.now = 100.0
-        self.fencer = Fencer("7", self.dice)
+        self.fencer = Fencer("7", self.rng)
         self.calls: list[CallAgent] = []
         self.times: list[float] = []
         self.finished: list[Finished] = []
@@ -126,7 +120,7 @@ class Site:
         self.powered: dict[NodeName | None, bool] = {}
         self.pending: list[tuple[float, CallAgent, Answer]] = []
         self.feed(self.configuration())
-        self.meet(*self.alive)
+        self.set_alive(*self.alive)
 
     def configuration(self, nodes: frozenset[NodeName] = NODES) -> Configure:
         """Return what the fencer is told."""
@@ -141,13 +135,13 @@ class Site:
         """Let the next calls of this action end so; MUTE hangs."""
         self.scripts[device, action] = deque(answers)
 
-    def meet(self, *numbers: int) -> None:
+    def set_alive(self, *numbers: int) -> None:
         """Tell who is alive."""
         self.feed(Peers(alive=frozenset(node(each) for each in numbers), here=node(2)))
 
-    def ask(self, asked: Request | None = None) -> None:
+    def submit(self, asked: Request | None = None) -> None:
         """Ask for a fencing."""
-        self.feed(Ask(request=asked if asked is not None else request()))
+        self.feed(Submit(request=asked if asked is not None else request()))
 
     def feed(self, what: Input) -> None:
         """Hand in one input and perform the effects."""
@@ -167,7 +161,7 @@ class Site:
         assert len(self.finished) == 1, self.finished
         return self.finished[0].entry
 
-    def words(self) -> list[str]:
+    def call_names(self) -> list[str]:
         """Return the calls as `device action`, in order."""
         return [f"{each.device} {each.instruction.action.value}" for each in self.calls]
 
@@ -189,7 +183,7 @@ class Site:
                 self.pending.remove(entry)
                 self._act(call, answer)
                 self.answered.append((call, answer))
-                self.feed(Answered(run=call.run, answer=answer))
+                self.feed(AgentFinished(run=call.run, answer=answer))
                 return
         self.feed(Wake())
 
@@ -217,7 +211,7 @@ class Site:
             case Finished():
                 self.finished.append(effect)
                 self.finished_at.append(self.now)
-            case Mention(note=note):
+            case LogNote(note=note):
                 self.notes.append(f"{note.name}: {note.text}")
 
     def _answer_later(self, call: CallAgent) -> None:

@@ -19,7 +19,7 @@ def test_the_wait_doubles_up_to_a_limit() -> None:
     backoff = Backoff()
     waits = []
     for _ in range(5):
-        backoff.note(node(1), 100.0, DONE)
+        backoff.record(node(1), 100.0, DONE)
         waits.append(backoff.not_before(node(1), 100.0, SETTINGS) - 100.0)
 
     assert waits == [10.0, 20.0, 40.0, 60.0, 60.0]
@@ -28,7 +28,7 @@ def test_the_wait_doubles_up_to_a_limit() -> None:
 def test_what_is_long_ago_does_not_count() -> None:
     """A node that fails once a week is no loop."""
     backoff = Backoff()
-    backoff.note(node(1), 100.0, DONE)
+    backoff.record(node(1), 100.0, DONE)
 
     assert backoff.not_before(node(1), 700.0, SETTINGS) == 700.0
 
@@ -36,7 +36,7 @@ def test_what_is_long_ago_does_not_count() -> None:
 def test_each_node_has_its_own() -> None:
     """A rack that fails is fenced at once."""
     backoff = Backoff()
-    backoff.note(node(1), 100.0, DONE)
+    backoff.record(node(1), 100.0, DONE)
 
     assert backoff.not_before(node(2), 100.0, SETTINGS) == 100.0
 
@@ -44,10 +44,10 @@ def test_each_node_has_its_own() -> None:
 def test_forgiven_failures_do_not_count_and_successes_still_do() -> None:
     """New devices say nothing of a node that reboots in a circle."""
     backoff = Backoff()
-    backoff.note(node(1), 100.0, FencingState.FAILED)
-    backoff.note(node(2), 100.0, DONE)
+    backoff.record(node(1), 100.0, FencingState.FAILED)
+    backoff.record(node(2), 100.0, DONE)
 
-    backoff.forgive_failures()
+    backoff.clear_failures()
 
     assert backoff.not_before(node(1), 100.0, SETTINGS) == 100.0
     assert backoff.not_before(node(2), 100.0, SETTINGS) == 110.0
@@ -56,8 +56,8 @@ def test_forgiven_failures_do_not_count_and_successes_still_do() -> None:
 def test_the_reason_says_how_long_how_often_and_what_to_do() -> None:
     """It stands in the history and in `status`."""
     backoff = Backoff()
-    backoff.note(node(1), 90.0, DONE)
-    backoff.note(node(1), 100.0, DONE)
+    backoff.record(node(1), 90.0, DONE)
+    backoff.record(node(1), 100.0, DONE)
 
     assert backoff.reason(node(1), 101.0, SETTINGS) == (
         "held back 19 s: node1 was the target of a fencing 2 times in the last "
@@ -69,7 +69,7 @@ def test_thousands_of_fencings_do_not_overflow() -> None:
     """A fencer lives for years."""
     backoff = Backoff()
     for second in range(5000):
-        backoff.note(node(1), second / 100, DONE)
+        backoff.record(node(1), second / 100, DONE)
 
     assert backoff.not_before(node(1), 50.0, SETTINGS) <= 50.0 + 60.0
 
@@ -77,6 +77,6 @@ def test_thousands_of_fencings_do_not_overflow() -> None:
 def test_what_was_withdrawn_was_no_attempt() -> None:
     """The node came back by itself."""
     backoff = Backoff()
-    backoff.note(node(1), 100.0, FencingState.WITHDRAWN)
+    backoff.record(node(1), 100.0, FencingState.WITHDRAWN)
 
     assert backoff.hold(node(1), 100.0, SETTINGS) == (100.0, "")

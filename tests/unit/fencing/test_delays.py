@@ -2,7 +2,7 @@
 
 import pytest
 
-from clusterd.fencing.delays import delay_of, head_start, longest_delay
+from clusterd.fencing.delays import delay_of, longest_delay, priority_delay
 from clusterd.fencing.device import Delay
 from clusterd.model.fencing import FenceAction
 from tests.unit.fencing.site import node, switch
@@ -46,13 +46,13 @@ PRIORITIES = {node(1): 10, node(2): 1}
 
 def test_the_node_that_matters_most_is_shot_later() -> None:
     """So its half wins a race of two halves."""
-    assert head_start(node(1), PRIORITIES, 15.0) == 15.0
-    assert head_start(node(2), PRIORITIES, 15.0) == 0.0
+    assert priority_delay(node(1), PRIORITIES, 15.0) == 15.0
+    assert priority_delay(node(2), PRIORITIES, 15.0) == 0.0
 
 
 def test_of_equals_only_one_is_shot_later() -> None:
     """Without any difference both would be shot."""
     equal = {node(2): 3, node(1): 3}
 
-    assert head_start(node(1), equal, 15.0) == 15.0
-    assert head_start(node(2), equal, 15.0) == 0.0
+    assert priority_delay(node(1), equal, 15.0) == 15.0
+    assert priority_delay(node(2), equal, 15.0) == 0.0

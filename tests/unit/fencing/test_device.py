@@ -24,7 +24,7 @@ def test_a_reboot_is_what_the_agent_can_do_for_it(
     device: Device, done: FenceAction
 ) -> None:
     """Agents without reboot switch off; another word may take its place."""
-    assert device.performed(FenceAction.REBOOT) is done
+    assert device.effective_action(FenceAction.REBOOT) is done
 
 
 def test_a_reboot_done_as_off_has_the_limit_of_off() -> None:

@@ -3,7 +3,7 @@
 import pytest
 
 from clusterd.fencing.device import Delay, Device, HostCheck
-from clusterd.fencing.parameters import DeviceFault, read_device
+from clusterd.fencing.parameters import DeviceParameterError, read_device
 from clusterd.fencing.traits import AgentTraits, traits_of
 from clusterd.model.agent import AgentMetadata, AgentName, OperationAdvice, Parameter
 from clusterd.model.fencing import FenceAction
@@ -34,7 +34,7 @@ def test_everything_pacemaker_knows_is_understood() -> None:
     assert device.params == {"ip": "192.0.2.1"}
     assert device.host_map == {"node1": "1", "node2": "2"}
     assert device.delay == Delay(base=5.0, maximum=60.0)
-    assert device.words == {FenceAction.REBOOT: "off"}
+    assert device.action_overrides == {FenceAction.REBOOT: "off"}
     assert device.timeouts == {FenceAction.OFF: 90.0, FenceAction.STATUS: 0.5}
     assert device.tries == {FenceAction.OFF: 4}
 
@@ -88,7 +88,7 @@ def test_what_cannot_be_meant_is_refused_with_a_hint(
     params: dict[str, str], message: str
 ) -> None:
     """A typo is found out now, not when the node must be off."""
-    with pytest.raises(DeviceFault, match=message) as caught:
+    with pytest.raises(DeviceParameterError, match=message) as caught:
         _read(**params)
 
     assert str(caught.value).startswith("fence device `ipmi`: `pcmk_")
@@ -113,7 +113,7 @@ def test_provides_unfencing_is_as_good_as_metadata() -> None:
 
 def test_a_watchdog_is_no_device() -> None:
     """The leases know which nodes have one: there is no time to be configured."""
-    with pytest.raises(DeviceFault, match="--watchdog"):
+    with pytest.raises(DeviceParameterError, match="--watchdog"):
         read_device(ResourceName("w"), "fence_watchdog", {})
 
 

@@ -3,7 +3,12 @@
 from clusterd.fencing.device import HostCheck
 from clusterd.fencing.settings import Settings
 from clusterd.fencing.topology import Level
-from clusterd.fencing.views import advice, foresee, foreseen, refusals
+from clusterd.fencing.views import (
+    configuration_errors,
+    configuration_warnings,
+    preview_all_targets,
+    preview_target,
+)
 from clusterd.model.fencing import FenceAction
 from tests.unit.fencing.site import Site, level, node, switch
 
@@ -17,7 +22,7 @@ def test_a_look_ahead_calls_nobody() -> None:
     device = switch("vms", actions=("off", "list"), check=HostCheck.DYNAMIC_LIST)
     site = Site((device,))
 
-    view = foresee(site.fencer.candidates, node(1), FenceAction.OFF)
+    view = preview_target(site.fencer.registry, node(1), FenceAction.OFF)
 
     assert view.problem is None
     assert [each.device for each in view.chain.links] == ["vms", "vms"]
@@ -31,12 +36,12 @@ def test_a_node_nobody_can_fence_is_a_problem() -> None:
     )
     site = Site((device,))
 
-    targets = foreseen(site.fencer.candidates, FenceAction.REBOOT)
+    targets = preview_all_targets(site.fencer.registry, FenceAction.REBOOT)
 
     problems = {each.target: each.problem for each in targets}
     assert problems[node(1)] is None
     assert "none of ipmi can do `reboot` to node2" in (problems[node(2)] or "")
-    assert advice(site.fencer.candidates) == (
+    assert configuration_warnings(site.fencer.registry) == (
         "ipmi: `nod2` in its hosts is no node of the cluster",
     )
 
@@ -45,7 +50,7 @@ def test_one_device_can_be_looked_at_alone() -> None:
     """`fencing test NODE --device D --dry-run`."""
     site = Site((switch("ipmi"), switch("pdu")), _pair())
 
-    view = foresee(site.fencer.candidates, node(1), FenceAction.OFF, only="pdu")
+    view = preview_target(site.fencer.registry, node(1), FenceAction.OFF, only="pdu")
 
     assert {each.device for each in view.chain.links} == {"pdu"}
 
@@ -57,7 +62,7 @@ def test_a_configuration_whose_chain_does_not_fit_is_refused() -> None:
         (level(1, "ipmi"), level(2, "pud")),
     )
 
-    found = refusals(site.configuration(), FenceAction.REBOOT)
+    found = configuration_errors(site.configuration(), FenceAction.REBOOT)
 
     assert found[0] == "fencing level 2 names `pud`, which is no fence device"
     assert found[1].startswith("level 1 needs up to 100 s to fence node1")
@@ -71,10 +76,10 @@ def test_two_nodes_without_a_delay_are_warned_about() -> None:
     pair = frozenset({node(1), node(2)})
     site.feed(site.configuration(nodes=pair))
 
-    bare = advice(site.fencer.candidates)
-    site.settings = Settings(head_start=10.0)
+    bare = configuration_warnings(site.fencer.registry)
+    site.settings = Settings(priority_delay=10.0)
     site.feed(site.configuration(nodes=pair))
-    delayed = advice(site.fencer.candidates)
+    delayed = configuration_warnings(site.fencer.registry)
 
     assert "both shoot at once" in bare[0]
     assert delayed == ()

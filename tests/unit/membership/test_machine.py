@@ -31,7 +31,7 @@ def a_machine(members: Iterable[Member] = (), boot: str = "b1") -> MembershipMac
     """Return n1's machine, begun at 0."""
     identity = Identity(name=N1, raft_id=1, instance="i1", version="1")
     machine = MembershipMachine(identity, BEAT, LOSS, 0.0)
-    machine.view(tuple(members) or (a_member(N1), a_member(N2), a_member(N3)))
+    machine.set_members(tuple(members) or (a_member(N1), a_member(N2), a_member(N3)))
     machine.boot = boot
     return machine
 
@@ -189,7 +189,7 @@ def test_a_new_session_begins_without_acknowledgements() -> None:
     machine = a_machine()
     machine.tick(0.0)
 
-    machine.view((a_member(N1, session=2), a_member(N2)))
+    machine.set_members((a_member(N1, session=2), a_member(N2)))
 
     assert machine.acked == {}
 
@@ -224,7 +224,7 @@ def test_the_last_acknowledgement_is_what_refusing_voters_report() -> None:
     )
     machine = a_machine()
     machine.receive(N2, a_renewal(), 1.0)
-    machine.view((a_member(N1), lost, a_member(N3)))
+    machine.set_members((a_member(N1), lost, a_member(N3)))
     refusal = Refusal(node=N2, session=1, index=9, ack_age=0.7)
     machine.receive(N3, a_renewal(sender=N3, refusals=(refusal,)), 3.0)
     machine.receive(N2, a_renewal(refusals=(refusal,)), 3.1)
@@ -251,7 +251,7 @@ def test_a_voter_that_restarted_may_have_acknowledged_until_then() -> None:
     identity = Identity(name=N1, raft_id=1, instance="i2", version="1")
     machine = MembershipMachine(identity, BEAT, LOSS, 40.0)
     lost = a_member(N2, state=MemberState.LOST)
-    machine.view((a_member(N1), lost))
+    machine.set_members((a_member(N1), lost))
 
     assert machine.last_acks(lost, 50.0) == {N1: 40.0}
 
@@ -261,7 +261,7 @@ def test_an_evicted_nodes_own_vote_has_a_last_acknowledgement_too() -> None:
     machine = a_machine()
     machine.tick(2.0)
     lost = a_member(N1, state=MemberState.LOST)
-    machine.view((lost, a_member(N2), a_member(N3)))
+    machine.set_members((lost, a_member(N2), a_member(N3)))
 
     assert machine.last_acks(lost, 2.5) == {N1: 2.0}
 
@@ -289,7 +289,7 @@ def test_a_machine_that_was_replaced_is_not_heard_under_its_old_name() -> None:
     machine.receive(N2, a_renewal(raft_id=2, released=7, forfeited=7), 1.0)
     newcomer = replace(a_member(N2), raft_id=4)
 
-    machine.view((a_member(N1), newcomer, a_member(N3)))
+    machine.set_members((a_member(N1), newcomer, a_member(N3)))
     assert machine.peers.get(N2).released == 0
     assert not machine.peers.get(N2).ever_heard
 
@@ -321,6 +321,6 @@ def test_who_took_the_place_of_another_remembers_as_well_as_one_that_began_anew(
 
     machine.receive(N2, ack, 0.1)
 
-    assert machine.memories == {N2: None}
+    assert machine.rollback_reports == {N2: None}
     assert N2 not in machine.acked
     assert machine.receive(N2, a_renewal(raft_id=4), 0.1) == []

@@ -10,19 +10,19 @@ from clusterd.model.resource import Release
 from clusterd.model.status import Hold, HoldKind
 from clusterd.node.effects import HoldLease, SendRaft
 from clusterd.node.inputs import (
-    AskedRelease,
     GuardAttached,
     GuardStalled,
     PersistFailed,
     RaftReceived,
+    ReleaseRequested,
 )
-from clusterd.node.petitions import RETRY
+from clusterd.node.proposer import RETRY_INTERVAL
 from clusterd.raft.message import Message, MessageKind
 from clusterd.safety.lease import takeover_wait
 from clusterd.safety.timing import BOUNDS, FAST
 from clusterd.state.command import Configure, IssueToken, SetHold
 from clusterd.state.reply import Accepted, Refusal, Refused
-from tests.unit.node.pretend import (
+from tests.unit.node.harness import (
     N1,
     N2,
     N3,
@@ -64,7 +64,7 @@ def test_three_machines_form_a_cluster() -> None:
     states = {world.state(name).members for name in (N1, N2, N3)}
     assert len(states) == 1
     assert {_member_state(world, N1, n) for n in (N1, N2, N3)} == {MemberState.ONLINE}
-    assert world.machine(N1)._consensus.voters == (frozenset({1, 2, 3}),)
+    assert world.machine(N1)._driver.voters == (frozenset({1, 2, 3}),)
     assert world.connections[N3] == {N1: "n1:7447", N2: "n2:7447", N3: "n3:7447"}
 
 
@@ -72,7 +72,7 @@ def test_a_command_asked_on_any_node_is_answered_there() -> None:
     """A follower's proposal travels to the leader, its reply comes from applying."""
     world = three()
 
-    replies = [world.ask(name, TOKEN) for name in (N1, N2, N3)]
+    replies = [world.request(name, TOKEN) for name in (N1, N2, N3)]
 
     assert all(isinstance(each, Accepted) for each in replies)
 
@@ -82,11 +82,11 @@ def test_what_no_node_could_bear_is_not_committed() -> None:
     world = three()
     unbearable = Configure(text="", configuration=cast("Configuration", None))
 
-    reply = world.ask(N2, unbearable)
+    reply = world.request(N2, unbearable)
 
     assert isinstance(reply, Refused)
     assert reply.why is Refusal.DEFECT
-    assert isinstance(world.ask(N2, TOKEN), Accepted)
+    assert isinstance(world.request(N2, TOKEN), Accepted)
 
 
 def test_a_configuration_leads_to_one_running_copy() -> None:
@@ -293,11 +293,11 @@ def test_without_a_majority_a_command_is_refused_in_the_end() -> None:
     """Somebody waits for it: silence is no answer."""
     world = three()
     world.cut.update((N1, N2, N3))
-    ticket = world.post(N2, TOKEN)
+    correlation_id = world.submit(N2, TOKEN)
 
     world.run(35.0)
 
-    reply = world.answers[ticket]
+    reply = world.answers[correlation_id]
     assert isinstance(reply, Refused)
     assert reply.why is Refusal.NO_QUORUM
 
@@ -306,12 +306,12 @@ def test_what_cannot_be_committed_yet_is_in_the_leaders_log_once() -> None:
     """Copies would give voters that are slow already only more to do."""
     world = three()
     leader = world.leader()
-    raft = world.machine(leader)._consensus._raft
+    raft = world.machine(leader)._driver._raft
     last = raft.status().last_index
     world.cut.update(name for name in world.computers if name != leader)
 
-    world.post(leader, TOKEN)
-    world.run(1.1 * RETRY)
+    world.submit(leader, TOKEN)
+    world.run(1.1 * RETRY_INTERVAL)
 
     assert raft.is_leader
     assert raft.status().last_index == last + 1
@@ -321,7 +321,7 @@ def test_a_copy_of_what_is_done_makes_no_new_plan() -> None:
     """Where voters answer late, each change comes into the log more than once."""
     world = three_with_vip()
     leader = world.leader()
-    world.ask(_another(world, leader), SetHold(hold=_standby(leader)))
+    world.request(_another(world, leader), SetHold(hold=_standby(leader)))
     world.settle()
     proposals = [
         RaftReceived(sender=sender, message=sent.message)
@@ -345,7 +345,7 @@ def test_a_short_loss_of_the_leader_is_only_a_delay_for_a_command() -> None:
     asker = _another(world, leader)
     world.kill(leader)
 
-    reply = world.ask(asker, TOKEN, within=5.0)
+    reply = world.request(asker, TOKEN, within=5.0)
 
     assert isinstance(reply, Accepted)
 
@@ -358,7 +358,7 @@ def test_a_leaving_node_lets_its_lease_end_at_once() -> None:
     leases.clear()
     session = world.machine(holder)._membership.session
 
-    world.feed(holder, AskedRelease())
+    world.feed(holder, ReleaseRequested())
     told = list(leases)
     world.run(0.5)
 
@@ -419,7 +419,7 @@ def test_a_leader_with_a_slow_disk_hands_over_and_says_so() -> None:
     slow = world.leader()
     world.computers[slow].is_disk_stuck = True
 
-    world.post(slow, TOKEN)
+    world.submit(slow, TOKEN)
     world.run(FAST.loss)
 
     assert world.leader() != slow
@@ -435,7 +435,7 @@ def test_where_all_disks_are_slow_nobody_hands_over() -> None:
     for computer in world.computers.values():
         computer.is_disk_stuck = True
 
-    world.post(leader, TOKEN)
+    world.submit(leader, TOKEN)
     world.run(5 * FAST.loss)
 
     assert world.leader() == leader
@@ -493,11 +493,23 @@ def test_who_was_away_follows_a_leader_that_joined_meanwhile() -> None:
     world.run(2.0)
     world.join(N4, through=world.leader())
     world.run(2.0)
-    world.machine(N4)._consensus.take_lead()
-    world.until(lambda: world.machine(N4).facts(world.now).in_charge)
+    world.machine(N4)._driver.request_leadership()
+    world.until(lambda: world.machine(N4).facts(world.now).is_coordinator)
 
     world.start(away)
     world.run(3.0)
 
     assert world.leader() == N4
     assert world.state(away) == world.state(N4)
+
+
+def test_the_log_learns_of_the_watchdog_within_the_session() -> None:
+    """Others must wait for the reset, and not let the node in again just before it."""
+    world = three()
+
+    world.feed(N2, GuardAttached(has_filter=False, forfeited=0, watchdog=5.0))
+    world.run(1.0)
+
+    member = world.state(N1).member(N2)
+    assert member is not None
+    assert (member.session, member.watchdog) == (1, 5.0)

@@ -6,8 +6,8 @@ import pytest
 
 from clusterd.model.configuration import NoQuorumPolicy, Properties
 from clusterd.model.membership import MemberState
-from tests.unit.node.pretend import N1, World, one_vip, three
-from tests.unit.node.test_fences import SWITCH
+from tests.unit.node.harness import N1, World, one_vip, three
+from tests.unit.node.test_fencing import SWITCH
 
 
 def _cut_off(policy: NoQuorumPolicy, *, has_switch: bool = False) -> World:

@@ -2,16 +2,16 @@
 
 from clusterd.model.names import NodeName
 from clusterd.model.resource import Release
-from clusterd.node.inputs import AskedAlone, AskedLead
+from clusterd.node.inputs import LeadershipRequested, RecoveryRequested
 from clusterd.state.reply import Accepted, Refused
-from tests.unit.node.pretend import N1, N2, N3, WALL, World, one_vip, three_with_vip
-from tests.unit.node.test_survival import TOKEN
+from tests.unit.node.harness import N1, N2, N3, WALL, World, one_vip, three_with_vip
+from tests.unit.node.test_two_node import TOKEN
 
 TICKET = 1_000
 
 
 def _ask_alone(world: World, name: NodeName) -> None:
-    world.feed(name, AskedAlone(ticket=TICKET, author="alice"))
+    world.feed(name, RecoveryRequested(correlation_id=TICKET, author="alice"))
 
 
 def _lose_two(world: World) -> NodeName:
@@ -37,7 +37,7 @@ def test_the_last_node_goes_on_with_all_it_knows() -> None:
 
     assert isinstance(world.answers[TICKET], Accepted)
     assert [each.name for each in world.state(last).members] == [last]
-    assert isinstance(world.ask(last, TOKEN), Accepted), "it decides alone"
+    assert isinstance(world.request(last, TOKEN), Accepted), "it decides alone"
 
 
 def test_a_new_machine_joins_what_was_recovered() -> None:
@@ -72,11 +72,13 @@ def test_nobody_hears_of_it_before_it_is_on_the_disk() -> None:
     """Who loses power in that moment would be taken for a disk of an earlier day."""
     world = three_with_vip()
     machine = world.machine(_lose_two(world))
-    before = machine._consensus.saved
+    before = machine._driver.saved
 
-    machine.handle(AskedAlone(ticket=TICKET, author="alice"), world.now, WALL)
+    machine.handle(
+        RecoveryRequested(correlation_id=TICKET, author="alice"), world.now, WALL
+    )
 
-    assert machine._consensus.saved == before
+    assert machine._driver.saved == before
 
 
 def test_nobody_goes_alone_while_a_majority_is_there() -> None:
@@ -95,7 +97,7 @@ def test_a_node_that_is_asked_to_lead_gets_the_lead() -> None:
     homes = world.holders()
     wanted = next(each for each in (N1, N2, N3) if each != world.leader())
 
-    world.feed(wanted, AskedLead())
+    world.feed(wanted, LeadershipRequested())
     world.until(lambda: world.state(N1).coordinator == wanted, within=3.0)
 
     assert world.holders() == homes
@@ -104,7 +106,7 @@ def test_a_node_that_is_asked_to_lead_gets_the_lead() -> None:
 def test_a_witness_that_is_left_alone_brings_the_configuration_to_a_new_node() -> None:
     """It runs nothing itself, but it has the whole log."""
     world = World()
-    world.found(N1)
+    world.bootstrap(N1)
     world.run(2.0)
     world.join(N2, through=N1, is_witness=True)
     world.run(2.0)
@@ -135,5 +137,5 @@ def test_one_that_comes_back_as_it_was_disturbs_nobody() -> None:
     world.run(20.0)
 
     assert world.holders() == [last]
-    assert isinstance(world.ask(last, TOKEN), Accepted)
-    assert not world.machine(before).facts(world.now).in_charge
+    assert isinstance(world.request(last, TOKEN), Accepted)
+    assert not world.machine(before).facts(world.now).is_coordinator

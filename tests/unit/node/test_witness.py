@@ -6,7 +6,7 @@ from clusterd.model.membership import MemberState
 from clusterd.model.names import NodeName
 from clusterd.state.command import IssueToken, SetVote
 from clusterd.state.reply import Accepted
-from tests.unit.node.pretend import N1, N2, WALL, World, one_vip
+from tests.unit.node.harness import N1, N2, WALL, World, one_vip
 
 W = NodeName("w")
 TOKEN = IssueToken(digest="d", expires_wall=WALL + 1e6, wall=WALL)
@@ -14,7 +14,7 @@ TOKEN = IssueToken(digest="d", expires_wall=WALL + 1e6, wall=WALL)
 
 def _two_and_a_witness(order: tuple[NodeName, ...] = (N2, W)) -> World:
     world = World()
-    world.found(N1)
+    world.bootstrap(N1)
     world.run(2.0)
     for name in order:
         world.join(name, through=N1, is_witness=name == W)
@@ -76,12 +76,14 @@ def test_a_witness_with_the_newest_entries_leads_only_to_pass_them_on() -> None:
     behind = N2 if leader == N1 else N1
     world.cut.add(behind)
     world.run(0.2)
-    hold = world.post(leader, TOKEN)
+    hold = world.submit(leader, TOKEN)
     world.until(lambda: hold in world.answers)
 
     world.kill(leader)
     world.cut = {leader}
-    world.until(lambda: world.machine(behind).facts(world.now).in_charge, within=10.0)
+    world.until(
+        lambda: world.machine(behind).facts(world.now).is_coordinator, within=10.0
+    )
 
     assert world.state(behind).index >= world.state(W).index
 
@@ -91,10 +93,10 @@ def test_a_coordinator_does_not_hand_over_to_the_witness() -> None:
     world = _two_and_a_witness((W, N2))
     before = world.leader()
 
-    reply = world.ask(before, SetVote(node=before, has_vote=False, wall=WALL))
+    reply = world.request(before, SetVote(node=before, has_vote=False, wall=WALL))
     world.run(3.0)
 
     assert isinstance(reply, Accepted)
     assert {before, world.leader()} == {N1, N2}
-    (voters,) = world.machine(world.leader())._consensus.voters
+    (voters,) = world.machine(world.leader())._driver.voters
     assert world.machine(before).settings.raft_id not in voters

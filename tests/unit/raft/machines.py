@@ -21,7 +21,7 @@ def machine_of(
     return RaftMachine(config, Restored(snapshot=born), lambda _: casts)
 
 
-def obey(machine: RaftMachine) -> Ready:
+def process_ready(machine: RaftMachine) -> Ready:
     """Do all there is to do, in one go, and return it merged."""
     entries: list[Entry] = []
     committed: list[Entry] = []
@@ -45,18 +45,18 @@ def obey(machine: RaftMachine) -> Ready:
     )
 
 
-def lead(machine: RaftMachine) -> None:
+def become_leader(machine: RaftMachine) -> None:
     """Let node 1 win with as many votes of the others as it needs."""
     machine.campaign()
-    obey(machine)
+    process_ready(machine)
     for voter in machine.status().conf_state.voters[1:]:
         if machine.status().role is Role.CANDIDATE:
-            answer(machine, MessageKind.VOTE_RESP, sender=voter)
-    obey(machine)
+            respond(machine, MessageKind.VOTE_RESP, sender=voter)
+    process_ready(machine)
     assert machine.status().role is Role.LEADER
 
 
-def answer(
+def respond(
     machine: RaftMachine,
     kind: MessageKind,
     *,

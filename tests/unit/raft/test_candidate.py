@@ -4,12 +4,19 @@ from dataclasses import replace
 
 import pytest
 
+from clusterd.raft.conf_change import Change, ChangeKind, ConfChange
 from clusterd.raft.entry import ConfState, Entry, EntryKind, HardState, Snapshot
 from clusterd.raft.machine import RaftMachine, Restored
 from clusterd.raft.message import Message, MessageKind
-from clusterd.raft.replica import ProposalDropped, Role
-from clusterd.raft.voters import Change, ChangeKind, ConfChange
-from tests.unit.raft.machines import CONFIG, answer, kinds, log_of, machine_of, obey
+from clusterd.raft.replica import ProposalDroppedError, Role
+from tests.unit.raft.machines import (
+    CONFIG,
+    kinds,
+    log_of,
+    machine_of,
+    process_ready,
+    respond,
+)
 
 
 @pytest.mark.parametrize(
@@ -26,7 +33,7 @@ def test_nobody_votes_for_a_log_that_is_behind_its_own(term: int, index: int) ->
     voter.step(
         Message(kind=MessageKind.VOTE, sender=2, term=5, log_term=term, index=index)
     )
-    answers = obey(voter).messages
+    answers = process_ready(voter).messages
 
     assert [each.reject for each in answers] == [True]
     assert voter.status().vote == 0
@@ -65,14 +72,14 @@ def test_pre_candidate_rises_with_a_majority() -> None:
     """Only now its term grows."""
     candidate = machine_of(1, 2, 3, config=replace(CONFIG, pre_vote=True))
     candidate.campaign()
-    obey(candidate)
+    process_ready(candidate)
     term_before = candidate.status().term
 
     candidate.step(Message(kind=MessageKind.PRE_VOTE_RESP, sender=2, term=1))
 
     assert term_before == 0
     assert candidate.status().term == 1
-    assert kinds(obey(candidate)) == [MessageKind.VOTE, MessageKind.VOTE]
+    assert kinds(process_ready(candidate)) == [MessageKind.VOTE, MessageKind.VOTE]
 
 
 @pytest.mark.parametrize("pre_vote", [True, False])
@@ -80,10 +87,10 @@ def test_a_candidate_waits_for_a_majority(pre_vote: bool) -> None:  # noqa: FBT0
     """One answer of four decides nothing."""
     candidate = machine_of(1, 2, 3, 4, 5, config=replace(CONFIG, pre_vote=pre_vote))
     candidate.campaign()
-    obey(candidate)
+    process_ready(candidate)
     role = candidate.status().role
 
-    answer(candidate, MessageKind.PRE_VOTE_RESP if pre_vote else MessageKind.VOTE_RESP)
+    respond(candidate, MessageKind.PRE_VOTE_RESP if pre_vote else MessageKind.VOTE_RESP)
 
     assert candidate.status().role is role is not Role.FOLLOWER
 
@@ -93,7 +100,7 @@ def test_refused_candidate_follows(pre_vote: bool) -> None:  # noqa: FBT001  # A
     """A majority against it cannot become one for it."""
     candidate = machine_of(1, 2, 3, config=replace(CONFIG, pre_vote=pre_vote))
     candidate.campaign()
-    obey(candidate)
+    process_ready(candidate)
     kind = MessageKind.PRE_VOTE_RESP if pre_vote else MessageKind.VOTE_RESP
     term = candidate.status().term
 
@@ -108,9 +115,9 @@ def test_late_answers_of_another_campaign_do_not_count() -> None:
     """A pre-vote is no vote."""
     candidate = machine_of(1, 2, 3)
     candidate.campaign()
-    obey(candidate)
+    process_ready(candidate)
 
-    answer(candidate, MessageKind.PRE_VOTE_RESP)
+    respond(candidate, MessageKind.PRE_VOTE_RESP)
 
     assert candidate.status().role is Role.CANDIDATE
 
@@ -128,7 +135,7 @@ def test_nobody_rises_who_does_not_know_who_votes() -> None:
 
     node.campaign()
     role_before = node.status().role
-    obey(node)
+    process_ready(node)
     node.campaign()
 
     assert role_before is Role.FOLLOWER
@@ -140,5 +147,5 @@ def test_candidate_takes_no_proposals() -> None:
     candidate = machine_of(1, 2, 3)
     candidate.campaign()
 
-    with pytest.raises(ProposalDropped, match="election is under way"):
+    with pytest.raises(ProposalDroppedError, match="election is under way"):
         candidate.propose(b"x")

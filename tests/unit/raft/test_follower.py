@@ -5,7 +5,7 @@ import pytest
 from clusterd.raft.entry import ConfState, Entry, Snapshot
 from clusterd.raft.message import Message, MessageKind
 from clusterd.raft.replica import Role
-from tests.unit.raft.machines import log_of, machine_of, obey
+from tests.unit.raft.machines import log_of, machine_of, process_ready
 
 
 def append(  # The fields of the message.
@@ -43,7 +43,7 @@ def test_refusal_says_where_the_logs_may_agree() -> None:
     follower = log_of(1, 2, 2)
 
     follower.step(append((3, 9)))
-    refusal = obey(follower).messages[0]
+    refusal = process_ready(follower).messages[0]
 
     assert refusal.reject
     assert (refusal.index, refusal.reject_hint, refusal.log_term) == (9, 4, 2)
@@ -54,7 +54,7 @@ def test_what_is_committed_is_acknowledged_without_a_look() -> None:
     follower = log_of(1, 1, commit=3)
 
     follower.step(append((1, 1), Entry(term=1, index=2)))
-    answer = obey(follower).messages[0]
+    answer = process_ready(follower).messages[0]
 
     assert (answer.kind, answer.index, answer.reject) == (
         MessageKind.APP_RESP,
@@ -69,7 +69,7 @@ def test_leader_of_a_former_term_learns_of_ours(kind: MessageKind) -> None:
     follower = log_of(5)
 
     follower.step(append((1, 1), term=3, kind=kind))
-    answers = obey(follower).messages
+    answers = process_ready(follower).messages
 
     assert [(each.kind, each.to, each.term) for each in answers] == [
         (MessageKind.APP_RESP, 2, 5)
@@ -81,7 +81,7 @@ def test_pre_vote_of_a_former_term_is_refused_aloud() -> None:
     follower = log_of(5)
 
     follower.step(Message(kind=MessageKind.PRE_VOTE, sender=2, term=4, index=9))
-    answers = obey(follower).messages
+    answers = process_ready(follower).messages
 
     assert [(each.kind, each.term, each.reject) for each in answers] == [
         (MessageKind.PRE_VOTE_RESP, 5, True)
@@ -97,7 +97,7 @@ def test_snapshot_for_somebody_else_is_refused() -> None:
     follower.step(Message(kind=MessageKind.SNAP, sender=2, term=2, snapshot=snapshot))
 
     assert follower.status().conf_state == ConfState(voters=(1, 2, 3))
-    assert obey(follower).messages[0].index == 1
+    assert process_ready(follower).messages[0].index == 1
 
 
 def test_snapshot_of_what_the_log_has_only_commits() -> None:
@@ -118,14 +118,14 @@ def test_empty_snapshot_message_is_harmless() -> None:
 
     follower.step(Message(kind=MessageKind.SNAP, sender=2, term=1))
 
-    assert obey(follower).messages[0].index == 1
+    assert process_ready(follower).messages[0].index == 1
 
 
 def test_candidate_that_hears_the_leader_of_its_term_follows() -> None:
     """It has lost (section 5.2)."""
     candidate = machine_of(1, 2, 3)
     candidate.campaign()
-    obey(candidate)
+    process_ready(candidate)
 
     candidate.step(append((1, 1), term=candidate.status().term))
 

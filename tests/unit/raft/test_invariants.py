@@ -3,7 +3,7 @@
 import pytest
 
 from clusterd.raft.entry import ConfState, Entry, HardState, Snapshot
-from clusterd.raft.invariants import Invariants, InvariantViolated
+from clusterd.raft.invariants import Invariants, RaftInvariantError
 from clusterd.raft.machine import RaftConfig, RaftMachine, Restored
 
 
@@ -34,7 +34,7 @@ def test_two_leaders_of_a_term_are_found() -> None:
     watch = Invariants()
     watch.observe([elect(node(1))])
 
-    with pytest.raises(InvariantViolated, match="election safety: 1 and 2"):
+    with pytest.raises(RaftInvariantError, match="election safety: 1 and 2"):
         watch.observe([elect(node(2))])
 
 
@@ -43,7 +43,7 @@ def test_logs_that_agree_late_but_not_early_are_found() -> None:
     one = node(1, entry(1, 2), entry(2, 3), entry(3, 4))
     other = node(2, entry(1, 2), entry(1, 3), entry(3, 4))
 
-    with pytest.raises(InvariantViolated, match="log matching"):
+    with pytest.raises(RaftInvariantError, match="log matching"):
         Invariants().observe([one, other])
 
 
@@ -52,7 +52,7 @@ def test_different_commits_at_an_index_are_found() -> None:
     one = node(1, entry(1, 2), term=3, commit=2)
     other = node(2, entry(3, 2), term=3, commit=2)
 
-    with pytest.raises(InvariantViolated, match="state machine safety"):
+    with pytest.raises(RaftInvariantError, match="state machine safety"):
         Invariants().observe([one, other])
 
 
@@ -61,7 +61,7 @@ def test_leader_without_a_committed_entry_is_found() -> None:
     watch = Invariants()
     watch.observe([node(1, entry(1, 2, b"kept"), term=1, commit=2)])
 
-    with pytest.raises(InvariantViolated, match="leader completeness: 2"):
+    with pytest.raises(RaftInvariantError, match="leader completeness: 2"):
         watch.observe([elect(node(2, term=4))])
 
 
@@ -70,7 +70,7 @@ def test_a_commit_behind_a_leaders_back_is_found() -> None:
     leader = elect(node(2, term=4))
     late = node(1, entry(1, 2, b"kept"), term=1, commit=2)
 
-    with pytest.raises(InvariantViolated, match="leader completeness: 2"):
+    with pytest.raises(RaftInvariantError, match="leader completeness: 2"):
         Invariants().observe([leader, late])
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from clusterd.raft.entry import Entry, EntryKind, Snapshot
-from clusterd.raft.log import Log, cut
+from clusterd.raft.log import Log, limit_size
 
 
 def entries(*terms: int, first: int = 1) -> list[Entry]:
@@ -28,22 +28,22 @@ def test_entries_of_the_leader_replace_those_that_differ() -> None:
     """From the first difference on; what was saved of them counts no more."""
     log = log_of(1, 1, 2, 2)
 
-    is_taken = log.accept((1, 2), entries(3, 3, 3, first=3))
+    is_taken = log.maybe_append((1, 2), entries(3, 3, 3, first=3))
 
     assert is_taken
     assert terms_of(log) == [1, 1, 3, 3, 3]
-    assert [entry.index for entry in log.to_save()] == [3, 4, 5]
+    assert [entry.index for entry in log.next_unstable_entries()] == [3, 4, 5]
 
 
 def test_old_message_does_not_shorten_the_log() -> None:
     """It may arrive after a newer one whose entries were acknowledged."""
     log = log_of(1, 1, 1)
 
-    is_taken = log.accept((1, 1), entries(1, first=2))
+    is_taken = log.maybe_append((1, 1), entries(1, first=2))
 
     assert is_taken
     assert terms_of(log) == [1, 1, 1]
-    assert log.to_save() == ()
+    assert log.next_unstable_entries() == ()
 
 
 @pytest.mark.parametrize(
@@ -53,7 +53,7 @@ def test_entries_that_do_not_fit_are_refused(prev: tuple[int, int]) -> None:
     """Raft paper, section 5.3: the consistency check."""
     log = log_of(1, 1)
 
-    assert not log.accept(prev, entries(2, first=prev[1] + 1))
+    assert not log.maybe_append(prev, entries(2, first=prev[1] + 1))
     assert terms_of(log) == [1, 1]
 
 
@@ -94,16 +94,16 @@ def test_agreement_skips_whole_terms() -> None:
     """One round trip per term, not per entry (paper, end of section 5.3)."""
     log = log_of(1, 1, 4, 4, 5)
 
-    assert log.agreement(5, 3) == (2, 1)
-    assert log.agreement(5, 4) == (4, 4)
-    assert log.agreement(0, 4) == (0, 0)
+    assert log.find_conflict_by_term(5, 3) == (2, 1)
+    assert log.find_conflict_by_term(5, 4) == (4, 4)
+    assert log.find_conflict_by_term(0, 4) == (0, 0)
 
 
 def test_agreement_below_the_snapshot_is_not_known() -> None:
     """Nothing can be said about what is gone."""
     log = Log(Snapshot(index=5, term=3), [])
 
-    assert log.agreement(4, 1) == (4, 0)
+    assert log.find_conflict_by_term(4, 1) == (4, 0)
 
 
 def test_entries_are_handed_out_for_saving_once() -> None:
@@ -111,24 +111,26 @@ def test_entries_are_handed_out_for_saving_once() -> None:
     log = log_of(1)
     log.append(entries(1, 1, first=2))
 
-    first = log.to_save()
-    log.handed_to_save()
+    first = log.next_unstable_entries()
+    log.accept_unstable()
     log.append(entries(2, first=3))
 
     assert [entry.index for entry in first] == [2, 3]
-    assert [(entry.term, entry.index) for entry in log.to_save()] == [(2, 3)]
+    assert [(entry.term, entry.index) for entry in log.next_unstable_entries()] == [
+        (2, 3)
+    ]
 
 
 def test_save_of_a_replaced_entry_does_not_count_for_its_successor() -> None:
     """The disk still has the old one."""
     log = log_of()
     log.append(entries(1))
-    log.handed_to_save()
+    log.accept_unstable()
     log.append(entries(2))
 
-    log.saved(1, 1)
+    log.stable_to(1, 1)
 
-    assert log.unsaved == 1
+    assert log.unstable_from == 1
 
 
 def test_nothing_is_applied_while_a_snapshot_arrives() -> None:
@@ -138,25 +140,27 @@ def test_nothing_is_applied_while_a_snapshot_arrives() -> None:
     log.append(entries(2, first=6))
     log.commit_to(6)
 
-    during = log.to_apply(None, may_be_unsaved=True)
-    log.snapshot_saved(5)
+    during = log.next_committed_entries(None, may_be_unsaved=True)
+    log.stable_snapshot_to(5)
     log.applied_to(5)
 
     assert during == ()
-    assert [entry.index for entry in log.to_apply(None, may_be_unsaved=True)] == [6]
+    assert [
+        entry.index for entry in log.next_committed_entries(None, may_be_unsaved=True)
+    ] == [6]
 
 
 def test_snapshot_that_came_later_is_still_to_be_saved() -> None:
     """The save of the first says nothing about the second."""
     log = log_of()
     log.restore(Snapshot(index=5, term=2))
-    log.handed_to_save()
+    log.accept_unstable()
     log.restore(Snapshot(index=8, term=2))
 
-    log.snapshot_saved(5)
+    log.stable_snapshot_to(5)
 
-    assert log.arriving == Snapshot(index=8, term=2)
-    assert not log.is_arriving_handed
+    assert log.unstable_snapshot == Snapshot(index=8, term=2)
+    assert not log.is_snapshot_in_progress
 
 
 def test_compaction_keeps_what_is_not_applied() -> None:
@@ -189,6 +193,6 @@ def test_cut_gives_at_least_one_entry() -> None:
     """Or an entry larger than the limit would stop everything."""
     several = [Entry(term=1, index=index, data=b"x" * 10) for index in range(1, 4)]
 
-    assert len(cut(several, 1)) == 1
-    assert len(cut(several, 2 * several[0].size_bytes)) == 2
-    assert len(cut(several, None)) == 3
+    assert len(limit_size(several, 1)) == 1
+    assert len(limit_size(several, 2 * several[0].size_bytes)) == 2
+    assert len(limit_size(several, None)) == 3

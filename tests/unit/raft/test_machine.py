@@ -5,21 +5,21 @@ from dataclasses import replace
 
 import pytest
 
+from clusterd.raft.conf_change import Change, ChangeKind, ConfChange
 from clusterd.raft.entry import ConfState, Entry, EntryKind, HardState, Snapshot
-from clusterd.raft.machine import RaftConfig, Refusal
+from clusterd.raft.machine import DropReason, RaftConfig
 from clusterd.raft.message import TRANSFER_CONTEXT, Message, MessageKind
 from clusterd.raft.ready import Ready, SoftState
-from clusterd.raft.reconfiguration import InvalidChange
-from clusterd.raft.replica import ProposalDropped, Role
-from clusterd.raft.voters import Change, ChangeKind, ConfChange
+from clusterd.raft.reconfiguration import InvalidConfChangeError
+from clusterd.raft.replica import ProposalDroppedError, Role
 from tests.unit.raft.machines import (
     CONFIG,
     ELECTION_TICKS,
-    answer,
+    become_leader,
     kinds,
-    lead,
     machine_of,
-    obey,
+    process_ready,
+    respond,
 )
 
 
@@ -31,13 +31,13 @@ def test_lone_voter_leads_and_commits_by_itself() -> None:
     vote = machine.ready()
     role_before_save = machine.status().role
     machine.advance(vote)
-    obey(machine)
+    process_ready(machine)
     machine.propose(b"x")
 
     assert vote.hard_state == HardState(term=1, vote=1, commit=1)
     assert vote.must_sync
     assert role_before_save is Role.CANDIDATE
-    assert obey(machine).committed_entries[-1].data == b"x"
+    assert process_ready(machine).committed_entries[-1].data == b"x"
 
 
 @pytest.mark.parametrize(
@@ -90,7 +90,7 @@ def test_voters_of_a_live_leader_ignore_others_unless_it_hands_over() -> None:
     """Its lease (thesis, section 4.2.3)."""
     machine = machine_of(1, 2, 3)
     machine.step(Message(kind=MessageKind.HEARTBEAT, sender=2, to=1, term=4))
-    obey(machine)
+    process_ready(machine)
     vote = Message(kind=MessageKind.VOTE, sender=3, term=5, log_term=1, index=1)
     asked = Message(
         kind=MessageKind.VOTE,
@@ -124,7 +124,7 @@ def test_advance_belongs_to_the_latest_ready() -> None:
 def test_what_comes_while_saving_is_in_the_next_ready() -> None:
     """A save takes time; the group goes on meanwhile."""
     machine = machine_of(1, 2, 3)
-    lead(machine)
+    become_leader(machine)
     machine.propose(b"one")
 
     saving = machine.ready()
@@ -139,11 +139,11 @@ def test_what_comes_while_saving_is_in_the_next_ready() -> None:
 def test_entry_of_one_disk_is_not_committed_before_it_is_saved() -> None:
     """The leader's own copy counts only then."""
     machine = machine_of(1, 2, 3)
-    lead(machine)
+    become_leader(machine)
     machine.propose(b"one")
     saving = machine.ready()
 
-    answer(machine, MessageKind.APP_RESP, index=3)
+    respond(machine, MessageKind.APP_RESP, index=3)
     commit_while_saving = machine.status().commit
     machine.advance(saving)
 
@@ -155,7 +155,7 @@ def test_proposal_without_a_leader_is_dropped() -> None:
     """Nobody would ever put it in the log."""
     machine = machine_of(1, 2, 3)
 
-    with pytest.raises(ProposalDropped, match="no leader"):
+    with pytest.raises(ProposalDroppedError, match="no leader"):
         machine.propose(b"x")
 
 
@@ -163,7 +163,7 @@ def test_follower_forwards_proposals_and_reads() -> None:
     """Under its own name, so that the answer comes back."""
     machine = machine_of(1, 2, 3)
     machine.step(Message(kind=MessageKind.HEARTBEAT, sender=2, to=1, term=4))
-    obey(machine)
+    process_ready(machine)
 
     machine.propose(b"x")
     machine.read_index(b"r")
@@ -180,32 +180,32 @@ def test_follower_that_may_not_forward_says_who_leads() -> None:
     machine = machine_of(1, 2, 3, config=replace(CONFIG, forward_proposals=False))
     machine.step(Message(kind=MessageKind.HEARTBEAT, sender=2, to=1, term=4))
 
-    with pytest.raises(ProposalDropped, match="that is 2"):
+    with pytest.raises(ProposalDroppedError, match="that is 2"):
         machine.propose(b"x")
 
 
 def test_leader_refuses_what_it_could_not_hold() -> None:
     """Until something is applied; an empty record always fits."""
     machine = machine_of(1, 2, 3, config=replace(CONFIG, max_uncommitted_bytes=10))
-    lead(machine)
+    become_leader(machine)
     machine.propose(b"x" * 20)
 
-    with pytest.raises(ProposalDropped, match="uncommitted"):
+    with pytest.raises(ProposalDroppedError, match="uncommitted"):
         machine.propose(b"y")
     machine.propose(b"")
 
-    obey(machine)
-    answer(machine, MessageKind.APP_RESP, index=4)
-    obey(machine)
+    process_ready(machine)
+    respond(machine, MessageKind.APP_RESP, index=4)
+    process_ready(machine)
     machine.propose(b"y")
 
 
 def test_second_change_while_one_is_pending_becomes_empty() -> None:
     """One at a time, or majorities might not overlap."""
     machine = machine_of(1, 2, 3)
-    lead(machine)
-    answer(machine, MessageKind.APP_RESP, index=2)
-    obey(machine)
+    become_leader(machine)
+    respond(machine, MessageKind.APP_RESP, index=2)
+    process_ready(machine)
     for node in (4, 5):
         add = Change(kind=ChangeKind.ADD_NODE, node=node)
         machine.propose_change(ConfChange(changes=(add,)))
@@ -222,7 +222,7 @@ def test_second_change_while_one_is_pending_becomes_empty() -> None:
 def test_unreadable_change_from_another_node_becomes_empty() -> None:
     """A leader must not fall over what a newer version proposes."""
     machine = machine_of(1)
-    lead(machine)
+    become_leader(machine)
     strange = Entry(kind=EntryKind.CONF_CHANGE_V2, data=b"\xff\xff\xff\xff")
 
     machine.step(Message(kind=MessageKind.PROP, sender=2, to=1, entries=(strange,)))
@@ -235,7 +235,7 @@ def test_change_that_cannot_follow_leaves_the_electorate() -> None:
     machine = machine_of(1)
     remove = ConfChange(changes=(Change(kind=ChangeKind.REMOVE_NODE, node=1),))
 
-    with pytest.raises(InvalidChange):
+    with pytest.raises(InvalidConfChangeError):
         machine.apply_change(Entry(index=2, term=1, data=remove.to_bytes()))
 
     assert machine.status().conf_state.voters == (1,)
@@ -245,21 +245,21 @@ def test_change_that_cannot_follow_leaves_the_electorate() -> None:
     ("message", "refusal"),
     [
         pytest.param(
-            Message(kind=MessageKind.HUP, sender=2), Refusal.LOCAL_KIND, id="local"
+            Message(kind=MessageKind.HUP, sender=2), DropReason.LOCAL_KIND, id="local"
         ),
         pytest.param(
             Message(kind=MessageKind.APP_RESP, sender=9, term=1),
-            Refusal.UNKNOWN_PEER,
+            DropReason.UNKNOWN_PEER,
             id="stranger",
         ),
         pytest.param(
             Message(kind=MessageKind.PROP, sender=2, entries=(Entry(),)),
-            Refusal.PROPOSAL_DROPPED,
+            DropReason.PROPOSAL_DROPPED,
             id="proposal for a leader",
         ),
     ],
 )
-def test_message_without_effect_says_why(message: Message, refusal: Refusal) -> None:
+def test_message_without_effect_says_why(message: Message, refusal: DropReason) -> None:
     """And is otherwise ignored: the network is full of those."""
     assert machine_of(1, 2, 3).step(message) is refusal
 
@@ -267,10 +267,10 @@ def test_message_without_effect_says_why(message: Message, refusal: Refusal) -> 
 def test_leader_that_is_not_heard_gives_up_handing_over() -> None:
     """After an election timeout it takes proposals again."""
     machine = machine_of(1, 2, 3, config=replace(CONFIG, check_quorum=False))
-    lead(machine)
+    become_leader(machine)
     machine.transfer(2)
 
-    with pytest.raises(ProposalDropped, match="handed to 2"):
+    with pytest.raises(ProposalDroppedError, match="handed to 2"):
         machine.propose(b"x")
     for _ in range(ELECTION_TICKS):
         machine.tick()
@@ -281,7 +281,7 @@ def test_leader_that_is_not_heard_gives_up_handing_over() -> None:
 def test_leader_steps_down_when_nobody_answers() -> None:
     """Check-quorum: those who cannot reach us may have another leader by now."""
     machine = machine_of(1, 2, 3)
-    lead(machine)
+    become_leader(machine)
 
     for _ in range(ELECTION_TICKS):
         machine.tick()
@@ -292,12 +292,12 @@ def test_leader_steps_down_when_nobody_answers() -> None:
 def test_snapshot_names_the_electorate_of_its_index() -> None:
     """Even when later changes are applied already."""
     machine = machine_of(1)
-    lead(machine)
+    become_leader(machine)
     machine.propose(b"x")
     machine.propose_change(
         ConfChange(changes=(Change(kind=ChangeKind.ADD_LEARNER, node=2),))
     )
-    obey(machine)
+    process_ready(machine)
 
     old = machine.compact(3, b"", keep_tail=9)
     new = machine.compact(4, b"", keep_tail=9)
@@ -309,10 +309,10 @@ def test_snapshot_names_the_electorate_of_its_index() -> None:
 def test_compaction_keeps_a_tail_for_those_slightly_behind() -> None:
     """They get entries, not a snapshot."""
     machine = machine_of(1)
-    lead(machine)
+    become_leader(machine)
     for _ in range(5):
         machine.propose(b"x")
-    obey(machine)
+    process_ready(machine)
 
     snapshot = machine.compact(7, b"state", keep_tail=2)
 
@@ -334,12 +334,12 @@ def test_snapshot_of_what_is_not_applied_is_refused(index: int) -> None:
 def test_member_newer_than_the_snapshot_makes_the_leader_want_a_new_one() -> None:
     """The old one does not name it: it would refuse it for ever."""
     machine = machine_of(1)
-    lead(machine)
+    become_leader(machine)
     machine.compact(2, b"", keep_tail=0)
     machine.propose_change(
         ConfChange(changes=(Change(kind=ChangeKind.ADD_LEARNER, node=2),))
     )
-    obey(machine)
+    process_ready(machine)
     refusal = Message(
         kind=MessageKind.APP_RESP, sender=2, to=1, term=1, index=2, reject=True
     )
@@ -353,19 +353,19 @@ def test_member_newer_than_the_snapshot_makes_the_leader_want_a_new_one() -> Non
 def test_wanted_snapshot_is_sent_with_the_next_sign_of_life() -> None:
     """The heartbeat's answer tries again."""
     machine = machine_of(1)
-    lead(machine)
+    become_leader(machine)
     machine.compact(2, b"", keep_tail=0)
     machine.propose_change(
         ConfChange(changes=(Change(kind=ChangeKind.ADD_LEARNER, node=2),))
     )
-    obey(machine)
+    process_ready(machine)
     machine.step(
         Message(kind=MessageKind.APP_RESP, sender=2, to=1, term=1, index=2, reject=True)
     )
-    obey(machine)
+    process_ready(machine)
 
     snapshot = machine.compact(3, b"new", keep_tail=0)
-    answer(machine, MessageKind.HEARTBEAT_RESP)
+    respond(machine, MessageKind.HEARTBEAT_RESP)
 
     sent = machine.ready().messages
     assert [(each.kind, each.snapshot) for each in sent] == [
@@ -382,7 +382,7 @@ def test_read_needs_a_name() -> None:
 def test_lone_voter_reads_at_once() -> None:
     """It is its own majority."""
     machine = machine_of(1)
-    lead(machine)
+    become_leader(machine)
 
     machine.read_index(b"r")
 
@@ -420,7 +420,7 @@ def test_settings_that_cannot_work_are_refused(
 def test_quiet_ticks_lead_to_nothing_and_the_next_one_does() -> None:
     """So nobody need be woken for them."""
     follower, leader = machine_of(1, 2, casts=4), machine_of(1)
-    lead(leader)
+    become_leader(leader)
 
     for machine in (follower, leader):
         for _ in range(machine.quiet_ticks):

@@ -66,7 +66,7 @@ def test_rejected_probe_goes_back_to_the_hint() -> None:
     progress = Progress(next=9, match=2, inflights=Inflights(9))
     progress.sent_entries(1, 10)
 
-    is_news = progress.step_back(rejected=8, hint=4)
+    is_news = progress.maybe_decrement(rejected=8, hint=4)
 
     assert is_news
     assert progress.next == 5
@@ -77,7 +77,7 @@ def test_rejection_never_goes_behind_what_was_acknowledged() -> None:
     """A hint may come from before the acknowledgement."""
     progress = Progress(next=9, match=6, inflights=Inflights(9))
 
-    progress.step_back(rejected=8, hint=1)
+    progress.maybe_decrement(rejected=8, hint=1)
 
     assert progress.next == 7
 
@@ -87,8 +87,8 @@ def test_stale_rejection_is_ignored() -> None:
     probing = Progress(next=9, match=2, inflights=Inflights(9))
     streaming = replicating()
 
-    assert not probing.step_back(rejected=5, hint=3)
-    assert not streaming.step_back(rejected=5, hint=3)
+    assert not probing.maybe_decrement(rejected=5, hint=3)
+    assert not streaming.maybe_decrement(rejected=5, hint=3)
 
 
 def test_probe_after_a_snapshot_begins_behind_it() -> None:

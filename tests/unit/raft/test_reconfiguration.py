@@ -3,10 +3,10 @@
 import pytest
 
 from clusterd.raft import reconfiguration
+from clusterd.raft.conf_change import Change, ChangeKind, ConfChange, Transition
 from clusterd.raft.entry import ConfState
 from clusterd.raft.progress import Inflights, Progress
-from clusterd.raft.reconfiguration import Electorate, InvalidChange
-from clusterd.raft.voters import Change, ChangeKind, ConfChange, Transition
+from clusterd.raft.reconfiguration import InvalidConfChangeError, TrackerConfig
 
 
 def newcomer(is_learner: bool) -> Progress:  # noqa: FBT001  # A Newcomer.
@@ -14,7 +14,7 @@ def newcomer(is_learner: bool) -> Progress:  # noqa: FBT001  # A Newcomer.
     return Progress(next=1, inflights=Inflights(1), is_learner=is_learner)
 
 
-def electorate(state: ConfState) -> Electorate:
+def electorate(state: ConfState) -> TrackerConfig:
     """Return an electorate as a snapshot names it."""
     return reconfiguration.restore(state, newcomer)
 
@@ -99,7 +99,7 @@ def test_change_that_cannot_follow_is_refused(
     state: ConfState, wanted: ConfChange, why: str
 ) -> None:
     """On all nodes alike, for it is in all their logs."""
-    with pytest.raises(InvalidChange, match=why):
+    with pytest.raises(InvalidConfChangeError, match=why):
         reconfiguration.change(electorate(state), wanted, newcomer)
 
 
@@ -108,7 +108,7 @@ def test_refused_change_leaves_no_trace() -> None:
     before = electorate(ConfState(voters=(1, 2), learners=(3,)))
     wanted = ConfChange(changes=(add(3), remove(1), remove(2), demote(3)))
 
-    with pytest.raises(InvalidChange):
+    with pytest.raises(InvalidConfChangeError):
         reconfiguration.change(before, wanted, newcomer)
 
     assert before.progress[3].is_learner

@@ -6,13 +6,13 @@ from clusterd.host.guard_protocol import Attach, Lease
 from clusterd.model.names import NodeName
 from clusterd.sim.agents import SERVICE, Agents, Kind
 from clusterd.sim.clocks import Clock
-from clusterd.sim.dice import SeededDice
+from clusterd.sim.event_loop import EventLoop
+from clusterd.sim.ground_truth import GroundTruth
 from clusterd.sim.guard import Guard
 from clusterd.sim.host import Host
-from clusterd.sim.reality import Reality
+from clusterd.sim.rng import SeededRandom
 from clusterd.sim.runner import Runner
 from clusterd.sim.watchdog import Watchdog
-from clusterd.sim.world import World
 
 N1 = NodeName("n1")
 KINDS = {"vip": Kind.ADDRESS, "route": Kind.ROUTE, "mount": Kind.MOUNT}
@@ -22,9 +22,9 @@ class Machine:
     """Its clock shows real time. Resources that are not in KINDS are processes."""
 
     def __init__(self, seed=1, watchdog=0):
-        self.world = World()
-        self.reality = Reality()
-        self.agents = Agents(SeededDice(seed, "agents"))
+        self.loop = EventLoop()
+        self.truth = GroundTruth()
+        self.agents = Agents(SeededRandom(seed, "agents"))
         self.told = []
         self.events = []
         self.ended = {}
@@ -32,10 +32,10 @@ class Machine:
         self.resets = []
         self.host = Host(
             node=N1,
-            world=self.world,
+            loop=self.loop,
             clock=Clock(0.0, 1.0, 0.0),
-            dice=SeededDice(seed, "host"),
-            reality=self.reality,
+            rng=SeededRandom(seed, "host"),
+            truth=self.truth,
             agents=self.agents,
             kinds=KINDS,
             has_filter=True,
@@ -44,7 +44,7 @@ class Machine:
             on_failed_stop=self.failed_stops.append,
             log=lambda _: None,
         )
-        dog = Watchdog(self.world, self.host.clock, watchdog, self._reset)
+        dog = Watchdog(self.loop, self.host.clock, watchdog, self._reset)
         self.guard = Guard(self.host, dog)
         self.runner = Runner(self.host, self.guard, self.told.append, "boot")
         self.start_guard()
@@ -66,7 +66,7 @@ class Machine:
             session=1,
             exclusive=rules,
             stops=stops or {},
-            sent=self.world.now,
+            sent=self.loop.now,
         )
         self.guard.send(self, lease)
 
@@ -88,7 +88,7 @@ class Machine:
         """Start exclusive resources, and let half a second pass."""
         for name in names:
             self.order("start", f"start {name}", name, leased=True, inspect=True)
-        self.world.run(self.world.now + 0.5)
+        self.loop.run(self.loop.now + 0.5)
 
     def exits(self):
         """Return the results of the runs that have ended."""
@@ -107,9 +107,9 @@ class Machine:
 
     def _end(self, name):
         if self.host.is_active(name):
-            self.ended[name] = self.world.now
+            self.ended[name] = self.loop.now
         self.runner.vanish(name)
 
     def _reset(self):
-        self.resets.append(self.world.now)
+        self.resets.append(self.loop.now)
         self.guard.power_off()

@@ -13,12 +13,12 @@ from clusterd.sim.checkers import (
     Acknowledged,
     AtMostOne,
     CommittedStays,
-    LawBroken,
+    InvariantError,
     OneLeader,
     ProofBeforeStart,
 )
-from clusterd.sim.excuses import Excuses
-from clusterd.sim.reality import Reality
+from clusterd.sim.exemptions import Exemptions
+from clusterd.sim.ground_truth import GroundTruth
 from clusterd.state.command import Clear, ClearHold, Record, Release
 from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Accepted, Refusal, Refused
@@ -35,90 +35,94 @@ def says(kind: MessageKind, term: int) -> SendRaft:
 
 def test_two_leaders_of_one_term_are_a_crime() -> None:
     """Of two terms they are not; and a vote is no leader's word."""
-    judge = OneLeader()
-    judge.sent(N1, says(MessageKind.APP, 4))
-    judge.sent(N2, says(MessageKind.HEARTBEAT, 5))
-    judge.sent(N2, says(MessageKind.VOTE, 4))
+    checker = OneLeader()
+    checker.sent(N1, says(MessageKind.APP, 4))
+    checker.sent(N2, says(MessageKind.HEARTBEAT, 5))
+    checker.sent(N2, says(MessageKind.VOTE, 4))
 
-    with pytest.raises(LawBroken, match="one-leader"):
-        judge.sent(N2, says(MessageKind.HEARTBEAT, 4))
+    with pytest.raises(InvariantError, match="one-leader"):
+        checker.sent(N2, says(MessageKind.HEARTBEAT, 4))
 
 
 def test_an_entry_applied_with_two_contents_is_a_crime() -> None:
     """By whomever, whenever."""
-    judge = CommittedStays()
+    checker = CommittedStays()
 
-    first = judge.applied(N1, Entry(term=1, index=7, data=b"a"))
-    again = judge.applied(N2, Entry(term=1, index=7, data=b"a"))
+    first = checker.applied(N1, Entry(term=1, index=7, data=b"a"))
+    again = checker.applied(N2, Entry(term=1, index=7, data=b"a"))
 
     assert (first, again) == (True, False)
-    with pytest.raises(LawBroken, match="committed-stays"):
-        judge.applied(N2, Entry(term=2, index=7, data=b"b"))
+    with pytest.raises(InvariantError, match="committed-stays"):
+        checker.applied(N2, Entry(term=2, index=7, data=b"b"))
 
 
 def test_replicas_that_differ_after_one_entry_are_a_crime() -> None:
     """Applying must not look at anything but the log."""
-    judge = CommittedStays()
-    judge.reached(N1, Replicated(index=40))
-    judge.reached(N2, Replicated(index=40))
+    checker = CommittedStays()
+    checker.reached(N1, Replicated(index=40))
+    checker.reached(N2, Replicated(index=40))
 
-    with pytest.raises(LawBroken, match="same-state"):
-        judge.reached(N2, Replicated(index=40, cluster="other"))
+    with pytest.raises(InvariantError, match="same-state"):
+        checker.reached(N2, Replicated(index=40, cluster="other"))
 
 
 def test_two_copies_of_something_exclusive_are_a_crime() -> None:
     """At any moment; of anything else they are not."""
-    reality = Reality()
-    reality.watch(AtMostOne(reality, EXCLUSIVE, Excuses(reality, EXCLUSIVE)).appeared)
+    truth = GroundTruth()
+    truth.watch(AtMostOne(truth, EXCLUSIVE, Exemptions(truth, EXCLUSIVE)).appeared)
     for node in (N1, N2):
-        reality.appear(WEB, node)
-    reality.appear(VIP, N1)
-    reality.vanish(VIP, N1)
-    reality.appear(VIP, N2)
+        truth.appear(WEB, node)
+    truth.appear(VIP, N1)
+    truth.vanish(VIP, N1)
+    truth.appear(VIP, N2)
 
-    with pytest.raises(LawBroken, match="vip came up on n1 while it is active on n2"):
-        reality.appear(VIP, N1)
+    with pytest.raises(
+        InvariantError, match="vip came up on n1 while it is active on n2"
+    ):
+        truth.appear(VIP, N1)
 
 
 def test_what_a_frozen_node_has_is_excused_until_it_goes_on() -> None:
     """For its class alone, and then it is looked at again."""
-    reality = Reality()
-    excuses = Excuses(reality, EXCLUSIVE)
-    judge = AtMostOne(reality, EXCLUSIVE, excuses)
-    reality.watch(judge.appeared)
-    excuses.begin(N1, ReleaseClass.PROCESS)
-    reality.appear(DB, N1)
-    reality.appear(DB, N2)
+    truth = GroundTruth()
+    exemptions = Exemptions(truth, EXCLUSIVE)
+    checker = AtMostOne(truth, EXCLUSIVE, exemptions)
+    truth.watch(checker.appeared)
+    exemptions.begin(N1, ReleaseClass.PROCESS)
+    truth.appear(DB, N1)
+    truth.appear(DB, N2)
 
-    assert excuses.end(N1, ReleaseClass.PROCESS)
-    with pytest.raises(LawBroken, match="db came up on n1 while it is active on n2"):
-        judge.look_at(N1)
+    assert exemptions.end(N1, ReleaseClass.PROCESS)
+    with pytest.raises(
+        InvariantError, match="db came up on n1 while it is active on n2"
+    ):
+        checker.recheck_node(N1)
 
 
 def test_an_excuse_of_one_class_is_none_for_another() -> None:
     """The kernel takes an address also from a guard that stands still."""
-    reality = Reality()
-    excuses = Excuses(reality, EXCLUSIVE)
-    reality.watch(AtMostOne(reality, EXCLUSIVE, excuses).appeared)
-    excuses.begin(N1, ReleaseClass.PROCESS)
-    reality.appear(VIP, N1)
+    truth = GroundTruth()
+    exemptions = Exemptions(truth, EXCLUSIVE)
+    truth.watch(AtMostOne(truth, EXCLUSIVE, exemptions).appeared)
+    exemptions.begin(N1, ReleaseClass.PROCESS)
+    truth.appear(VIP, N1)
 
-    with pytest.raises(LawBroken, match="at-most-one"):
-        reality.appear(VIP, N2)
+    with pytest.raises(InvariantError, match="at-most-one"):
+        truth.appear(VIP, N2)
 
 
 def test_a_machine_that_stands_still_is_judged_when_it_goes_on() -> None:
     """Meanwhile nobody can see what it has."""
-    reality = Reality()
-    reality.watch(AtMostOne(reality, EXCLUSIVE, Excuses(reality, EXCLUSIVE)).appeared)
-    reality.appear(VIP, N1)
-    reality.darken(N1, "first")
-    reality.darken(N1, "second")
-    reality.appear(VIP, N2)
-    reality.light(N1, "first")
+    truth = GroundTruth()
+    truth.watch(AtMostOne(truth, EXCLUSIVE, Exemptions(truth, EXCLUSIVE)).appeared)
+    truth.appear(VIP, N1)
+    truth.pause_node(N1, "first")
+    truth.pause_node(N1, "second")
+    truth.appear(VIP, N2)
+    truth.resume_node(N1, "first")
 
-    with pytest.raises(LawBroken, match="at-most-one"):
-        reality.light(N1, "second")
+    with pytest.raises(InvariantError, match="at-most-one"):
+        truth.resume_node(N1, "second")
 
 
 def stopped(node: NodeName, code: ExitCode = ExitCode.SUCCESS) -> Record:
@@ -135,14 +139,14 @@ def stopped(node: NodeName, code: ExitCode = ExitCode.SUCCESS) -> Record:
 
 def test_coming_up_elsewhere_without_proof_is_a_crime() -> None:
     """Even if it happens to be gone where it was."""
-    judge = ProofBeforeStart(EXCLUSIVE, Excuses(Reality(), EXCLUSIVE))
-    judge.appeared(VIP, N1, 3)
-    judge.committed(stopped(N1, ExitCode.GENERIC_ERROR))
-    judge.committed(Release(node=N1, session=2, proof=Proof.LEASE))
-    judge.committed(Clear(node=N1, session=3, release=ReleaseClass.PROCESS))
+    checker = ProofBeforeStart(EXCLUSIVE, Exemptions(GroundTruth(), EXCLUSIVE))
+    checker.appeared(VIP, N1, 3)
+    checker.committed(stopped(N1, ExitCode.GENERIC_ERROR))
+    checker.committed(Release(node=N1, session=2, proof=Proof.LEASE))
+    checker.committed(Clear(node=N1, session=3, release=ReleaseClass.PROCESS))
 
-    with pytest.raises(LawBroken, match="proof-before-start"):
-        judge.appeared(VIP, N2, 1)
+    with pytest.raises(InvariantError, match="proof-before-start"):
+        checker.appeared(VIP, N2, 1)
 
 
 @pytest.mark.parametrize(
@@ -158,30 +162,30 @@ def test_with_proof_it_may_come_up_elsewhere(
     proof: Record | Release | Clear,
 ) -> None:
     """Stopped there, or the session is over, or the class of the resource is."""
-    judge = ProofBeforeStart(EXCLUSIVE, Excuses(Reality(), EXCLUSIVE))
-    judge.appeared(VIP, N1, 3)
+    checker = ProofBeforeStart(EXCLUSIVE, Exemptions(GroundTruth(), EXCLUSIVE))
+    checker.appeared(VIP, N1, 3)
 
-    judge.committed(proof)
+    checker.committed(proof)
 
-    judge.appeared(VIP, N2, 1)
+    checker.appeared(VIP, N2, 1)
 
 
 def test_an_answer_repeated_later_proves_nothing_new() -> None:
     """It was about the time before the address came up again."""
-    judge = ProofBeforeStart(EXCLUSIVE, Excuses(Reality(), EXCLUSIVE))
-    judge.appeared(VIP, N1, 3)
-    judge.committed(stopped(N1))
-    judge.appeared(VIP, N1, 3)
-    judge.committed(stopped(N1))
+    checker = ProofBeforeStart(EXCLUSIVE, Exemptions(GroundTruth(), EXCLUSIVE))
+    checker.appeared(VIP, N1, 3)
+    checker.committed(stopped(N1))
+    checker.appeared(VIP, N1, 3)
+    checker.committed(stopped(N1))
 
-    with pytest.raises(LawBroken, match="proof-before-start"):
-        judge.appeared(VIP, N2, 1)
+    with pytest.raises(InvariantError, match="proof-before-start"):
+        checker.appeared(VIP, N2, 1)
 
 
 def test_promising_what_nobody_has_applied_is_a_crime() -> None:
     """A refusal promises nothing."""
-    judge = Acknowledged(CommittedStays())
-    judge.answered(N1, ClearHold(), Refused(why=Refusal.NO_QUORUM, text=""))
+    checker = Acknowledged(CommittedStays())
+    checker.answered(N1, ClearHold(), Refused(why=Refusal.NO_QUORUM, text=""))
 
-    with pytest.raises(LawBroken, match="acknowledged"):
-        judge.answered(N1, ClearHold(), Accepted(index=3))
+    with pytest.raises(InvariantError, match="acknowledged"):
+        checker.answered(N1, ClearHold(), Accepted(index=3))

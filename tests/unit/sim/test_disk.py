@@ -2,24 +2,26 @@
 
 from clusterd.node.effects import Persist
 from clusterd.raft.entry import ConfState, Entry, HardState, Snapshot
-from clusterd.sim.dice import SeededDice
-from clusterd.sim.disk import Disk, DiskHabits
-from clusterd.sim.world import World
+from clusterd.sim.disk import Disk, DiskBehavior
+from clusterd.sim.event_loop import EventLoop
+from clusterd.sim.rng import SeededRandom
 
 
 class Bench:
     """A disk, and the tickets it has answered."""
 
     def __init__(self, seed: int = 1) -> None:
-        self.world = World()
+        self.loop = EventLoop()
         self.saved: list[int] = []
-        self.disk = Disk(self.world, SeededDice(seed, "disk"), self.saved.append)
+        self.disk = Disk(self.loop, SeededRandom(seed, "disk"), self.saved.append)
 
-    def save(self, ticket: int, *indexes: int, term: int = 1) -> None:
+    def save(self, correlation_id: int, *indexes: int, term: int = 1) -> None:
         """Save entries."""
         entries = tuple(Entry(term=term, index=index) for index in indexes)
         state = HardState(term=term)
-        self.disk.save(Persist(ticket=ticket, entries=entries, hard_state=state))
+        self.disk.save(
+            Persist(correlation_id=correlation_id, entries=entries, hard_state=state)
+        )
 
     def names(self) -> list[tuple[int, int]]:
         """Return (term, index) of what a restart would find."""
@@ -32,7 +34,7 @@ def test_a_save_is_durable_when_it_is_answered() -> None:
     bench.save(1, 1, 2)
     before = bench.names()
 
-    bench.world.run(1.0)
+    bench.loop.run(1.0)
 
     assert before == []
     assert bench.saved == [1]
@@ -42,10 +44,10 @@ def test_a_save_is_durable_when_it_is_answered() -> None:
 def test_what_waits_is_synced_together_and_in_order() -> None:
     """Group commit, as the log writer does it."""
     bench = Bench()
-    for ticket in (1, 2, 3):
-        bench.save(ticket, ticket)
+    for correlation_id in (1, 2, 3):
+        bench.save(correlation_id, correlation_id)
 
-    bench.world.run(1.0)
+    bench.loop.run(1.0)
 
     assert bench.saved == [1, 2, 3]
 
@@ -59,7 +61,7 @@ def test_a_crash_loses_what_waited() -> None:
         bench.save(2, 2)
 
         bench.disk.crash()
-        bench.world.run(1.0)
+        bench.loop.run(1.0)
 
         assert bench.saved == []
         ends.add(tuple(bench.names()))
@@ -73,7 +75,7 @@ def test_entries_replace_what_stood_there() -> None:
     bench.save(1, 1, 2, 3)
     bench.save(2, 2, term=5)
 
-    bench.world.run(1.0)
+    bench.loop.run(1.0)
 
     assert bench.names() == [(1, 1), (5, 2)]
     assert bench.disk.restored().hard_state.term == 5
@@ -84,9 +86,9 @@ def test_a_leaders_snapshot_stands_for_the_whole_log() -> None:
     bench = Bench()
     bench.save(1, 1, 2, 3)
     snapshot = Snapshot(index=2, term=4, conf_state=ConfState(voters=(1,)))
-    bench.disk.save(Persist(ticket=2, snapshot=snapshot))
+    bench.disk.save(Persist(correlation_id=2, snapshot=snapshot))
 
-    bench.world.run(1.0)
+    bench.loop.run(1.0)
 
     assert bench.names() == []
     assert bench.disk.restored().snapshot == snapshot
@@ -97,9 +99,9 @@ def test_an_own_snapshot_keeps_the_tail() -> None:
     bench = Bench()
     bench.save(1, 1, 2, 3, 4)
     snapshot = Snapshot(index=3, term=1, conf_state=ConfState(voters=(1,)))
-    bench.disk.save(Persist(ticket=0, snapshot=snapshot, compact_to=2))
+    bench.disk.save(Persist(correlation_id=0, snapshot=snapshot, compact_to=2))
 
-    bench.world.run(1.0)
+    bench.loop.run(1.0)
 
     assert bench.names() == [(1, 4)]
     assert bench.disk.entry(3) is not None
@@ -109,10 +111,10 @@ def test_an_own_snapshot_keeps_the_tail() -> None:
 def test_a_lying_disk_answers_first() -> None:
     """A deliberate bug for the judge."""
     bench = Bench()
-    bench.disk.habits = DiskHabits(fastest=0.5, slowest=0.5, lies=True)
+    bench.disk.behavior = DiskBehavior(fastest=0.5, slowest=0.5, lies=True)
     bench.save(1, 1)
 
-    bench.world.run(0.1)
+    bench.loop.run(0.1)
 
     assert bench.saved == [1]
     assert bench.names() == []
@@ -124,11 +126,11 @@ def test_a_full_disk_says_so_and_keeps_what_it_has() -> None:
     reasons: list[str] = []
     bench.disk.on_failed = reasons.append
     bench.save(1, 1)
-    bench.world.run(1.0)
+    bench.loop.run(1.0)
     bench.disk.is_full = True
     bench.save(2, 2)
 
-    bench.world.run(2.0)
+    bench.loop.run(2.0)
 
     assert bench.saved == [1]
     assert reasons == ["no space left on device"]
@@ -140,7 +142,7 @@ def test_a_disk_that_tears_leaves_a_part() -> None:
     left = set()
     for seed in range(40):
         bench = Bench(seed)
-        bench.disk.habits = DiskHabits(tears=True)
+        bench.disk.behavior = DiskBehavior(tears=True)
         bench.save(1, 1, 2, 3)
         bench.disk.crash()
         left.add(len(bench.names()))

@@ -5,7 +5,7 @@ import pytest
 from clusterd.model.protection import StopStep
 from clusterd.model.resource import Release
 from clusterd.safety.timing import BOUNDS
-from clusterd.sim.agents import Temper
+from clusterd.sim.agents import Behavior
 from tests.unit.sim.machine import N1, Machine
 
 RULES = {"vip": "kernel", "db": "process", "route": "stop"}
@@ -23,12 +23,12 @@ def running(seed=1, watchdog=0):
     return machine
 
 
-@pytest.mark.parametrize("temper", [Temper.WELL, Temper.SLOW])
+@pytest.mark.parametrize("temper", [Behavior.NORMAL, Behavior.SLOW])
 def test_each_class_ends_within_its_bound_and_before_the_report(temper):
     for seed in range(30):
         machine = running(seed)
         for name in STOPS:
-            machine.agents.set_temper(N1, name, temper)
+            machine.agents.set_behavior(N1, name, temper)
 
         machine.world.run(20.0)
 
@@ -45,7 +45,7 @@ def test_teardown_stops_dependents_first():
         machine.lease(1.0, {"db": "stop", "route": "stop"}, STOPS)
         machine.start("route", "db")
 
-        machine.world.run(20.0)
+        machine.loop.run(20.0)
 
         assert list(machine.ended) == ["db", "route"]
 
@@ -69,7 +69,7 @@ def test_frozen_guard_loses_addresses_at_once_and_the_rest_when_it_thaws():
 
     machine.guard.process.thaw()
     machine.world.run(10.0)
-    assert machine.reality.on(N1) == []
+    assert machine.truth.on(N1) == []
 
 
 def test_thawed_guard_reads_the_newest_lease_before_its_clock():
@@ -82,7 +82,7 @@ def test_thawed_guard_reads_the_newest_lease_before_its_clock():
     machine.guard.process.thaw()
     machine.world.run(8.0)
 
-    assert machine.reality.on(N1) == ["db", "route"]
+    assert machine.truth.on(N1) == ["db", "route"]
 
 
 def test_restarted_guard_continues_from_the_state_file():
@@ -93,7 +93,7 @@ def test_restarted_guard_continues_from_the_state_file():
 
     machine.world.run(10.0)
 
-    assert machine.reality.on(N1) == []
+    assert machine.truth.on(N1) == []
 
 
 def test_guard_killed_before_a_write_does_not_add_the_address():
@@ -103,13 +103,13 @@ def test_guard_killed_before_a_write_does_not_add_the_address():
 
     assert not machine.guard.hold("vip", 1)
     assert not machine.guard.is_alive
-    assert machine.reality.on(N1) == []
+    assert machine.truth.on(N1) == []
 
 
-@pytest.mark.parametrize("temper", [Temper.STOP_FAILING, Temper.STOP_HANGING])
+@pytest.mark.parametrize("temper", [Behavior.STOP_FAILING, Behavior.STOP_HANGING])
 def test_bad_stop_resets_the_machine_in_time_despite_guard_restarts(temper):
     machine = running(watchdog=2)
-    machine.agents.set_temper(N1, "route", temper)
+    machine.agents.set_behavior(N1, "route", temper)
 
     while not machine.resets and machine.world.now < 30.0:
         machine.guard.kill()
@@ -124,23 +124,23 @@ def test_bad_stop_resets_the_machine_in_time_despite_guard_restarts(temper):
 
 def test_failed_stop_without_a_watchdog_leaves_the_resource():
     machine = running()
-    machine.agents.set_temper(N1, "route", Temper.STOP_FAILING)
+    machine.agents.set_behavior(N1, "route", Behavior.STOP_FAILING)
 
     machine.world.run(20.0)
 
     assert machine.failed_stops == ["route"]
-    assert machine.reality.on(N1) == ["route"]
+    assert machine.truth.on(N1) == ["route"]
 
 
 @pytest.mark.parametrize(("frozen", "resets"), [(2.9, 0), (4.1, 1)])
 def test_watchdog_resets_only_after_a_long_freeze(frozen, resets):
     machine = Machine(watchdog=4)
-    machine.world.run(10.0)
+    machine.loop.run(10.0)
     machine.guard.process.freeze()
-    machine.world.run(10.0 + frozen)
+    machine.loop.run(10.0 + frozen)
     machine.guard.process.thaw()
 
-    machine.world.run(60.0)
+    machine.loop.run(60.0)
 
     assert len(machine.resets) == resets
 
@@ -151,4 +151,4 @@ def test_suspended_resources_outlast_the_lease():
 
     machine.world.run(20.0)
 
-    assert machine.reality.on(N1) == sorted(RULES)
+    assert machine.truth.on(N1) == sorted(RULES)

@@ -2,9 +2,9 @@
 
 from clusterd.model.names import NodeName
 from clusterd.node.inputs import Input, Persisted
-from clusterd.sim.dice import SeededDice
-from clusterd.sim.network import Network, Weather, between
-from clusterd.sim.world import World
+from clusterd.sim.event_loop import EventLoop
+from clusterd.sim.network import Conditions, Network, between
+from clusterd.sim.rng import SeededRandom
 
 A, B, C = NodeName("a"), NodeName("b"), NodeName("c")
 
@@ -13,18 +13,18 @@ class Bench:
     """A network, and what arrived."""
 
     def __init__(self) -> None:
-        self.world = World()
+        self.loop = EventLoop()
         self.arrived: list[tuple[NodeName, int]] = []
-        self.network = Network(self.world, SeededDice(1, "net"), self._hear)
+        self.network = Network(self.loop, SeededRandom(1, "net"), self._hear)
 
     def _hear(self, to: NodeName, what: Input) -> None:
         assert isinstance(what, Persisted)
-        self.arrived.append((to, what.ticket))
+        self.arrived.append((to, what.correlation_id))
 
     def send(self, sender: NodeName, to: NodeName, number: int = 1) -> None:
         """Send a message and let everything arrive."""
-        self.network.send(sender, to, Persisted(ticket=number))
-        self.world.run(self.world.now + 10.0)
+        self.network.send(sender, to, Persisted(correlation_id=number))
+        self.loop.run(self.loop.now + 10.0)
 
 
 def test_a_cut_has_a_direction() -> None:
@@ -43,9 +43,9 @@ def test_two_cuts_of_one_way_need_two_mendings() -> None:
     bench = Bench()
     for _ in range(2):
         bench.network.cut(between([A], [B]))
-    bench.network.mend(between([A], [B]))
+    bench.network.reconnect(between([A], [B]))
     bench.send(A, B)
-    bench.network.mend(between([A], [B]))
+    bench.network.reconnect(between([A], [B]))
     bench.send(A, B, 2)
 
     assert bench.arrived == [(B, 2)]
@@ -54,10 +54,10 @@ def test_two_cuts_of_one_way_need_two_mendings() -> None:
 def test_what_was_under_way_is_cut_as_well() -> None:
     """A cable that is pulled delivers nothing more."""
     bench = Bench()
-    bench.network.send(A, B, Persisted(ticket=1))
+    bench.network.send(A, B, Persisted(correlation_id=1))
     bench.network.cut([(A, B)])
 
-    bench.world.run(1.0)
+    bench.loop.run(1.0)
 
     assert bench.arrived == []
 
@@ -65,10 +65,12 @@ def test_what_was_under_way_is_cut_as_well() -> None:
 def test_bad_weather_loses_doubles_and_reorders() -> None:
     """Each of the three is seen in enough messages."""
     bench = Bench()
-    bench.network.weather = Weather(loss=0.2, duplication=0.2, spike=0.3, spike_max=1.0)
+    bench.network.conditions = Conditions(
+        loss=0.2, duplication=0.2, spike=0.3, spike_max=1.0
+    )
     for number in range(100):
-        bench.network.send(A, C, Persisted(ticket=number))
-    bench.world.run(10.0)
+        bench.network.send(A, C, Persisted(correlation_id=number))
+    bench.loop.run(10.0)
 
     numbers = [number for _, number in bench.arrived]
     assert len(set(numbers)) < 100
@@ -79,10 +81,10 @@ def test_bad_weather_loses_doubles_and_reorders() -> None:
 def test_what_was_in_a_buffer_arrives_behind_a_dead_cable() -> None:
     """Late words of those that nobody reaches any more: leases must stand that."""
     bench = Bench()
-    bench.network.send(A, B, Persisted(ticket=1))
-    bench.network.dry_up([(A, B)])
+    bench.network.send(A, B, Persisted(correlation_id=1))
+    bench.network.block_sending([(A, B)])
     bench.send(A, B, 2)
-    bench.network.refill([(A, B)])
+    bench.network.unblock_sending([(A, B)])
     bench.send(A, B, 3)
 
     assert bench.arrived == [(B, 1), (B, 3)]

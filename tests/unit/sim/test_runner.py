@@ -5,7 +5,7 @@ import pytest
 from clusterd.executor.inputs import AgentExited, Noticed, RunnerAttached
 from clusterd.model.names import InstanceName, ResourceName
 from clusterd.model.resource import Release
-from clusterd.sim.agents import Temper
+from clusterd.sim.agents import Behavior
 from tests.unit.sim.machine import N1, Machine
 
 DB = ResourceName("db")
@@ -35,7 +35,7 @@ def test_stop_record_exists_from_start_to_successful_stop():
     assert machine.host.records.read(DB) is not None
 
     machine.order("stop", "2", leased=True)
-    machine.world.run(2.0)
+    machine.loop.run(2.0)
 
     assert machine.host.records.read(DB) is None
 
@@ -45,7 +45,7 @@ def test_a_start_makes_it_active_and_a_monitor_sees_it() -> None:
     machine = Machine()
     for number, action in enumerate(("monitor", "start", "monitor", "stop", "monitor")):
         machine.order(action, str(number))
-        machine.world.run(machine.world.now + 1.0)
+        machine.loop.run(machine.loop.now + 1.0)
 
     assert machine.results() == [("0", 7), ("1", 0), ("2", 0), ("3", 0), ("4", 7)]
 
@@ -59,7 +59,7 @@ def test_a_monitor_tells_who_is_promoted() -> None:
     )
     for number, action in enumerate(actions):
         machine.order(action, str(number))
-        machine.world.run(machine.world.now + 1.0)
+        machine.loop.run(machine.loop.now + 1.0)
 
     codes = [status for _, status in machine.results()]
     assert codes == [1, 0, 0, 8, 0, 0, 0, 0, 0, 0]
@@ -69,7 +69,7 @@ def test_a_run_is_carried_out_once() -> None:
     """Asked again, the answer is repeated; collected, it is forgotten."""
     machine = Machine()
     machine.order("start", "1")
-    machine.world.run(1.0)
+    machine.loop.run(1.0)
     machine.order("start", "1")
     repeated = machine.results()
     machine.runner.collected("1")
@@ -81,15 +81,15 @@ def test_a_run_is_carried_out_once() -> None:
 def test_a_hanging_agent_is_killed_at_its_limit() -> None:
     """What it had done by then is done."""
     machine = Machine()
-    machine.agents.set_temper(N1, DB, Temper.HANGING)
+    machine.agents.set_behavior(N1, DB, Behavior.HANGING)
     machine.order("start", "1")
 
-    machine.world.run(5.0)
+    machine.loop.run(5.0)
 
     (exited,) = machine.told
     assert isinstance(exited, AgentExited)
     assert exited.timed_out
-    assert machine.reality.is_active(DB, N1)
+    assert machine.truth.is_active(DB, N1)
 
 
 def test_a_killed_start_does_nothing_more() -> None:
@@ -98,36 +98,36 @@ def test_a_killed_start_does_nothing_more() -> None:
     machine.order("start", "1")
     machine.runner.kill_agents(DB)
 
-    machine.world.run(1.0)
+    machine.loop.run(1.0)
 
     assert machine.results() == [("1", None)]
-    assert not machine.reality.is_active(DB, N1)
+    assert not machine.truth.is_active(DB, N1)
 
 
 def test_a_start_after_its_limit_in_time_is_not_run() -> None:
     """Its lease may have ended meanwhile, and another node may run it."""
     machine = Machine()
-    machine.world.run(10.0)
+    machine.loop.run(10.0)
     machine.order("start", "1", not_after=9.0)
 
-    machine.world.run(11.0)
+    machine.loop.run(11.0)
 
     assert machine.results() == [("1", None)]
-    assert not machine.reality.is_active(DB, N1)
+    assert not machine.truth.is_active(DB, N1)
 
 
 def test_the_death_of_what_is_watched_is_noticed() -> None:
     """Of what was stopped on purpose it is not."""
     machine = Machine()
     machine.order("start", "1")
-    machine.world.run(1.0)
+    machine.loop.run(1.0)
     machine.runner.vanish(DB)
-    machine.world.run(2.0)
+    machine.loop.run(2.0)
     noticed = [each for each in machine.told if isinstance(each, Noticed)]
     machine.runner.unwatch(InstanceName(DB))
-    machine.reality.appear(DB, N1)
+    machine.truth.appear(DB, N1)
     machine.runner.vanish(DB)
-    machine.world.run(3.0)
+    machine.loop.run(3.0)
 
     assert [each.instance for each in noticed] == [InstanceName(DB)]
     assert len([each for each in machine.told if isinstance(each, Noticed)]) == 1

@@ -8,7 +8,7 @@ from clusterd.model.configuration import Configuration
 from clusterd.model.names import InstanceName, ResourceName
 from clusterd.model.resource import Clone, Release
 from clusterd.model.status import Move
-from clusterd.node.tenure import exclusive_on
+from clusterd.node.lease import exclusive_on
 from clusterd.state.command import Clear, Configure, Evict, StartMove
 from clusterd.state.held_resources import held_resources
 from clusterd.state.views.resources import resource_document

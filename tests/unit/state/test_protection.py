@@ -9,8 +9,8 @@ from clusterd.model.configuration import Configuration
 from clusterd.model.resource import Release
 from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import Hold, HoldKind
-from clusterd.node.orders import Orders
-from clusterd.node.tenure import stops_on
+from clusterd.node.lease import stops_on
+from clusterd.node.operations import OperationInbox
 from clusterd.state.command import (
     CleanUp,
     ClearHold,
@@ -233,14 +233,14 @@ def test_probe_that_ends_a_suspension_waits_for_the_lease():
     log = running(Release.PROCESS)
     log.accepted(MAINTENANCE)
     log.accepted(ClearHold(kind=HoldKind.MAINTENANCE))
-    orders = Orders(N2)
-    orders.ready(log.state, lease_valid=False)
+    orders = OperationInbox(N2)
+    orders.take_ready(log.state, lease_valid=False)
 
     probe = verify(log)
-    orders.note(Intend(operations=(probe,)))
+    orders.on_command(Intend(operations=(probe,)))
 
-    assert orders.ready(log.state, lease_valid=False) == []
-    assert orders.ready(log.state, lease_valid=True) == [Begin(operation=probe)]
+    assert orders.take_ready(log.state, lease_valid=False) == []
+    assert orders.take_ready(log.state, lease_valid=True) == [Begin(operation=probe)]
 
 
 def test_missing_agent_does_not_make_a_running_resource_stopped():

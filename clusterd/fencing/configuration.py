@@ -1,0 +1,84 @@
+"""From the configuration to what the fencer is told of it."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+from clusterd.fencing.device import Device
+from clusterd.fencing.inputs import Configure
+from clusterd.fencing.parameters import DeviceParameterError, read_device
+from clusterd.fencing.settings import Settings
+from clusterd.fencing.topology import Level, Topology
+from clusterd.fencing.traits import AgentTraits
+from clusterd.model.agent import AgentName
+from clusterd.model.configuration import Configuration, FencingLevel
+from clusterd.model.names import NodeName
+from clusterd.model.resource import Primitive
+
+_NO_AGENT = AgentTraits()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FencingConfig:
+    """What could be read, and what could not: a bad device spoils no other."""
+
+    configure: Configure
+    errors: tuple[str, ...] = ()
+
+
+def read_fencing_config(
+    configuration: Configuration,
+    traits: Mapping[AgentName, AgentTraits],
+    *,
+    nodes: frozenset[NodeName],
+) -> FencingConfig:
+    """Read devices, levels and settings. Disabled devices are left out."""
+    devices: list[Device] = []
+    errors: list[str] = []
+    for primitive in configuration.fence_devices():
+        try:
+            devices.append(_device(primitive, traits))
+        except DeviceParameterError as error:
+            errors.append(str(error))
+    levels: list[Level] = []
+    for each in configuration.fencing_levels:
+        try:
+            levels.append(_level(each))
+        except ValueError as error:
+            errors.append(str(error))
+    properties = configuration.properties
+    has_races = len(nodes) == 2  # Else one side has a majority, and only it fences.
+    settings = Settings(
+        enabled=properties.fencing is not False,
+        timeout=properties.fencing_timeout or Settings().timeout,
+        priority_delay=(has_races and properties.priority_fencing_delay) or 0.0,
+    )
+    attributes = {each.name: each.attributes for each in configuration.nodes}
+    configure = Configure(
+        devices=tuple(devices),
+        topology=Topology(tuple(levels), attributes),
+        settings=settings,
+        nodes=nodes,
+    )
+    return FencingConfig(configure=configure, errors=tuple(errors))
+
+
+def _device(primitive: Primitive, traits: Mapping[AgentName, AgentTraits]) -> Device:
+    return read_device(
+        primitive.name,
+        primitive.agent.type,
+        primitive.params,
+        traits.get(primitive.agent, _NO_AGENT),
+        priority=primitive.meta.priority or 0,
+        provides=primitive.meta.extra.get("provides", ""),
+    )
+
+
+def _level(level: FencingLevel) -> Level:
+    return Level(
+        index=level.level,
+        devices=level.devices,
+        node=level.node,
+        pattern=level.pattern,
+        attribute=level.attribute,
+        value=level.value,
+    )

@@ -1,0 +1,192 @@
+"""One fencing as a walk: level by level, device by device, try by try.
+
+Written as it would be told: a generator that yields what it wants next (a wait, a
+call) and is sent what came of it. It keeps no clock; each reply brings the time.
+"""
+
+from collections.abc import Callable, Generator
+from dataclasses import dataclass
+from typing import TypeAlias
+
+from clusterd.fencing.agent_result import (
+    Answer,
+    Power,
+    describe_failure,
+    has_succeeded,
+    power,
+)
+from clusterd.fencing.delays import delay_of
+from clusterd.fencing.device import Device
+from clusterd.fencing.settings import Settings
+from clusterd.fencing.timeouts import Chain, StepTimeouts, TierChain
+from clusterd.model.fencing import FenceAction
+from clusterd.model.names import NodeName
+from clusterd.model.random_source import RandomSource
+
+RETRY_SHARE = 0.3
+"""A further try is begun only while so much of the limit is left."""
+
+
+@dataclass(frozen=True, slots=True)
+class Wait:
+    """Go on at this time."""
+
+    until: float
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Call:
+    """Call the agent of this device; `attempt` counts from 0."""
+
+    device: Device
+    action: FenceAction
+    timeout: float
+    attempt: int
+
+
+@dataclass(frozen=True, slots=True)
+class Fenced:
+    """The node is harmless from here on; what follows is tidying up."""
+
+    delegate: str
+
+
+Action: TypeAlias = Wait | Call | Fenced
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Reply:
+    """What came of a wish. `answer` None after a wait, or if nobody could call.
+
+    `began`: when the agent was started, after any queue. `why`: what prevented it.
+    """
+
+    now: float
+    answer: Answer | None = None
+    node: NodeName | None = None
+    began: float = 0.0
+    why: str = ""
+
+
+Steps: TypeAlias = Generator[Action, Reply, str]
+"""Yields wishes, returns what went wrong; empty: nothing."""
+
+
+class Execution:
+    """Carries out a chain. `leftovers`: what failed after the node was harmless."""
+
+    def __init__(
+        self,
+        chain: Chain,
+        settings: Settings,
+        rng: RandomSource,
+        *,
+        delay: float,
+        now: float,
+    ) -> None:
+        self._chain = chain
+        self._settings = settings
+        self._rng = rng
+        self._delay = delay
+        self._now = now
+        self._delegates: list[str] = []
+        self.power_on_errors: list[str] = []
+
+    def steps(self) -> Steps:
+        """Walk. The levels in order, until one has succeeded as a whole."""
+        errors: list[str] = []
+        for place, tier in enumerate(self._chain.tiers):
+            self._delegates = []
+            error = yield from self._run_level(tier, 0.0 if place else self._delay)
+            if not error:
+                yield from self._request(Fenced(", ".join(self._delegates)))
+                yield from self._power_on(tier)
+                return ""
+            where = f"level {tier.tier.index}: " if tier.tier.index else ""
+            errors.append(where + error)
+        return "; ".join(errors)
+
+    def _run_level(self, tier: TierChain, delay: float) -> Steps:
+        for limits in tier.limits:
+            if not limits.step.is_required:
+                continue
+            error = yield from self._perform(limits, delay)
+            delay = 0.0
+            if error:
+                return error
+        return ""
+
+    def _perform(self, limits: StepTimeouts, extra: float) -> Steps:
+        device, action = limits.step.device, limits.step.action
+        delay = extra + delay_of(device, action, self._chain.target, self._rng)
+        if delay > 0:
+            yield from self._request(Wait(self._now + delay))
+        error = yield from self._try(device, action, limits.timeout, _succeeded(action))
+        if error or not limits.step.verify:
+            return error
+        return (yield from self._verify(device, limits.status))
+
+    def _verify(self, device: Device, timeout: float) -> Steps:
+        error = yield from self._try(device, FenceAction.STATUS, timeout, _reports_off)
+        if error:
+            return f"not believed, though `off` was reported as done: {error}"
+        return ""
+
+    def _try(
+        self,
+        device: Device,
+        action: FenceAction,
+        timeout: float,
+        accepts: Callable[[Answer], bool],
+    ) -> Steps:
+        """Call until it is accepted; all tries share one limit."""
+        error = ""
+        left = timeout
+        for attempt in range(device.tries_of(action)):
+            call = Call(device=device, action=action, timeout=left, attempt=attempt)
+            reply = yield from self._request(call)
+            if reply.answer is None:
+                return error or f"{device.name}: {reply.why}"
+            if accepts(reply.answer):
+                if action is not FenceAction.STATUS:
+                    self._delegates.append(f"{reply.node} with {device.name}")
+                return ""
+            error = _describe_error(device, action, reply)
+            left -= reply.now - reply.began + self._settings.pause
+            if reply.answer.timed_out or left < RETRY_SHARE * timeout:
+                return error
+            if attempt + 1 < device.tries_of(action):
+                yield from self._request(Wait(self._now + self._settings.pause))
+        return error
+
+    def _power_on(self, tier: TierChain) -> Generator[Action, Reply, None]:
+        for limits in tier.limits:
+            if limits.step.is_required:
+                continue
+            device, action = limits.step.device, limits.step.action
+            error = yield from self._try(
+                device, action, limits.timeout, _succeeded(action)
+            )
+            if error:
+                self.power_on_errors.append(error)
+
+    def _request(self, action_request: Action) -> Generator[Action, Reply, Reply]:
+        reply = yield action_request
+        self._now = reply.now
+        return reply
+
+
+def _succeeded(action: FenceAction) -> Callable[[Answer], bool]:
+    return lambda answer: has_succeeded(action, answer)
+
+
+def _reports_off(answer: Answer) -> bool:
+    return power(answer) is Power.OFF
+
+
+def _describe_error(device: Device, action: FenceAction, reply: Reply) -> str:
+    assert reply.answer is not None
+    if action is FenceAction.STATUS and power(reply.answer) is Power.ON:
+        return f"{device.name}: status, asked by {reply.node}, says `on`"
+    why = describe_failure(reply.answer)
+    return f"{device.name}: {action.value} from {reply.node} failed: {why}"

@@ -1,0 +1,281 @@
+"""The chain of timeouts: which limit every step of a fencing has, and their sum.
+
+Everyday picture: the cluster grants one minute for a level. What the user fixed
+(delays, timeouts of devices) is taken off; what is left is shared equally by the
+calls without a limit of their own. If nothing is left, the chain does not fit, and
+one learns it when configuring, not in the night of the failure.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from clusterd.fencing.delays import longest_delay
+from clusterd.fencing.device import Device, HostCheck
+from clusterd.fencing.settings import Settings
+from clusterd.fencing.topology import Tier
+from clusterd.model.fencing import FenceAction
+from clusterd.model.names import NodeName, ResourceName
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Step:
+    """One action on one device.
+
+    `decides`: the node counts as fenced only if this succeeds. Steps that do not
+    decide follow when it does: switching on again what was switched off.
+    `verify`: the device is asked afterwards whether the target is off.
+    """
+
+    device: Device
+    action: FenceAction
+    is_required: bool = True
+    verify: bool = False
+
+
+def steps_of(tier: Tier, action: FenceAction) -> tuple[Step, ...]:
+    """Return the calls for a level, in order.
+
+    A reboot by several devices is emulated: a machine with two power supplies
+    would survive one reboot after the other. All are switched off, and only then
+    on again, except those that unfence (the node asks for that itself) and those
+    that are meant to stay off.
+    """
+    if action is not FenceAction.REBOOT or len(tier.devices) == 1:
+        return tuple(
+            _step(each, each.effective_action(action)) for each in tier.devices
+        )
+    down = [_step(each, FenceAction.OFF) for each in tier.devices]
+    up = [
+        Step(device=each, action=FenceAction.ON, is_required=False)
+        for each in tier.devices
+        if _is_switched_on_again(each)
+    ]
+    return (*down, *up)
+
+
+def _step(device: Device, action: FenceAction) -> Step:
+    verify = (
+        action is FenceAction.OFF
+        and device.verify
+        and device.supports(FenceAction.STATUS)
+    )
+    return Step(device=device, action=action, verify=verify)
+
+
+def _is_switched_on_again(device: Device) -> bool:
+    if device.unfences:
+        return False
+    stays_off = device.action_overrides.get(FenceAction.REBOOT) == "off"
+    return device.supports(FenceAction.ON) and not stays_off
+
+
+_ROUNDING = 1e-6
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ChainItem:
+    """One step and its seconds. `source`: who set them, for people."""
+
+    level: int
+    device: ResourceName | None
+    what: str
+    seconds: float
+    source: str
+    counts: bool = True
+    """It is part of the time until the node counts as fenced."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class StepTimeouts:
+    """The limits of one step: of the action and of the question after it."""
+
+    step: Step
+    delay: float
+    timeout: float
+    status: float
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TierChain:
+    """One level: its steps with their limits, and whether it fits."""
+
+    tier: Tier
+    limits: tuple[StepTimeouts, ...]
+    links: tuple[ChainItem, ...]
+    total: float
+    overrun: str | None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Chain:
+    """The whole fencing of one node: every level after the other.
+
+    `total`: seconds until the last level has failed, retries included, at most;
+    time in the queue of a device that fences another node comes on top.
+    """
+
+    target: NodeName
+    action: FenceAction
+    tiers: tuple[TierChain, ...]
+    links: tuple[ChainItem, ...]
+    total: float
+    limit: float
+
+    @property
+    def overrun(self) -> str | None:
+        """Return why it does not fit the cluster's timeout, with a hint, or None."""
+        return next((each.overrun for each in self.tiers if each.overrun), None)
+
+
+def derive_chain(
+    target: NodeName,
+    action: FenceAction,
+    found: Sequence[Tier],
+    settings: Settings,
+    *,
+    delay: float = 0.0,
+) -> Chain:
+    """Derive every limit; `delay` is the longest the request may ask for."""
+    chains: list[TierChain] = []
+    links = list(_query_items(found, settings))
+    total = max((each.seconds for each in links), default=0.0)
+    for place, tier in enumerate(found):
+        chain = _tier_chain(target, action, tier, settings, 0.0 if place else delay)
+        chains.append(chain)
+        links += chain.links
+        total += chain.total
+    return Chain(
+        target=target,
+        action=action,
+        tiers=tuple(chains),
+        links=tuple(links),
+        total=total,
+        limit=settings.timeout,
+    )
+
+
+def query_timeout(device: Device, action: FenceAction, settings: Settings) -> float:
+    """Return the limit of `status`, `list` or `monitor`."""
+    own = device.timeout_of(action)
+    return own if own is not None else min(settings.status, settings.timeout)
+
+
+def _query_items(found: Sequence[Tier], settings: Settings) -> Sequence[ChainItem]:
+    """Return what is asked first, all at once: whether a device knows the node."""
+    links = []
+    for device in {each.name: each for tier in found for each in tier.devices}.values():
+        if device.check is HostCheck.DYNAMIC_LIST:
+            action = FenceAction.LIST
+        elif device.check is HostCheck.STATUS:
+            action = FenceAction.STATUS
+        else:
+            continue
+        links.append(
+            ChainItem(
+                level=0,
+                device=device.name,
+                what=f"ask whether it knows the node ({action.value})",
+                seconds=query_timeout(device, action, settings),
+                source=_source(device, action, "default of a question"),
+            )
+        )
+    return links
+
+
+def _tier_chain(
+    target: NodeName, action: FenceAction, tier: Tier, settings: Settings, delay: float
+) -> TierChain:
+    steps = steps_of(tier, action)
+    deciding = [each for each in steps if each.is_required]
+    delays = [longest_delay(each.device, each.action, target) for each in deciding]
+    checks = [_verify_timeout(each, settings) for each in steps]
+    fixed = delay + sum(delays) + sum(checks)
+    fixed += sum(each.device.timeout_of(each.action) or 0.0 for each in deciding)
+    open_ones = sum(each.device.timeout_of(each.action) is None for each in deciding)
+    share = (settings.timeout - fixed) / open_ones if open_ones else 0.0
+    granted = max(share, settings.shortest)
+    limits = []
+    links = []
+    if delay:
+        links.append(_item(tier, None, "delay of the request", delay, "request"))
+    for place, step in enumerate(steps):
+        wait = delays[place] if step.is_required else 0.0
+        own = step.device.timeout_of(step.action)
+        limit = own if own is not None else granted
+        if not step.is_required and own is None:
+            limit = settings.timeout
+        limits.append(
+            StepTimeouts(step=step, delay=wait, timeout=limit, status=checks[place])
+        )
+        links += _step_items(tier, step, wait, limit, checks[place])
+    total = sum(each.seconds for each in links if each.counts)
+    return TierChain(
+        tier=tier,
+        limits=tuple(limits),
+        links=tuple(links),
+        total=total,
+        overrun=_overrun(target, tier, total, settings),
+    )
+
+
+def _step_items(
+    tier: Tier, step: Step, wait: float, limit: float, check: float
+) -> Sequence[ChainItem]:
+    device, name = step.device, step.device.name
+    links = []
+    if wait:
+        links.append(_item(tier, name, "delay", wait, "pcmk_delay_base and _max"))
+    what = device.action_overrides.get(step.action, step.action.value)
+    tries = device.tries_of(step.action)
+    what += f" (up to {tries} tries)" if tries > 1 else ""
+    source = _source(device, step.action, "share of fencing-timeout")
+    if step.is_required:
+        links.append(_item(tier, name, what, limit, source))
+    else:
+        links.append(
+            ChainItem(
+                level=tier.index,
+                device=name,
+                what=f"{what}, after the node counts as fenced",
+                seconds=limit,
+                source=source,
+                counts=False,
+            )
+        )
+    if check:
+        source = _source(device, FenceAction.STATUS, "default of a question")
+        links.append(_item(tier, name, "verify that it is off (status)", check, source))
+    return links
+
+
+def _item(
+    tier: Tier, name: ResourceName | None, what: str, seconds: float, source: str
+) -> ChainItem:
+    return ChainItem(
+        level=tier.index, device=name, what=what, seconds=seconds, source=source
+    )
+
+
+def _verify_timeout(step: Step, settings: Settings) -> float:
+    return (
+        query_timeout(step.device, FenceAction.STATUS, settings) if step.verify else 0.0
+    )
+
+
+def _source(device: Device, action: FenceAction, default: str) -> str:
+    if device.timeout_of(action) is None:
+        return default
+    return f"pcmk_{action.value}_timeout"
+
+
+def _overrun(
+    target: NodeName, tier: Tier, total: float, settings: Settings
+) -> str | None:
+    if total <= settings.timeout + _ROUNDING:
+        return None
+    where = f"level {tier.index}" if tier.index else f"device {tier.devices[0].name}"
+    return (
+        f"{where} needs up to {total:g} s to fence {target}, but fencing-timeout is "
+        f"{settings.timeout:g} s; set fencing-timeout to {total:g} s or more, or "
+        "shorten delays and pcmk_*_timeout"
+    )

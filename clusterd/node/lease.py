@@ -1,0 +1,300 @@
+"""This node's own lease: how long it may hold what must exist only once."""
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+from clusterd.membership.machine import MembershipMachine
+from clusterd.model.membership import Member, MemberState, machine_boot_id
+from clusterd.model.names import InstanceName, NodeName, ResourceName, instance_name
+from clusterd.model.protection import GuardRule, Protection, StopStep
+from clusterd.model.resource import Clone, Release
+from clusterd.model.status import NodeHistory
+from clusterd.model.stop_plan import stop_plan
+from clusterd.node.effects import HoldLease
+from clusterd.node.inputs import GuardAttached
+from clusterd.safety.lease import Voters, lease_base
+from clusterd.safety.timing import Timing
+from clusterd.state.held_resources import guard_rules
+from clusterd.state.replicated import Replicated
+
+
+def exclusive_on(state: Replicated, node: NodeName) -> dict[InstanceName, str]:
+    """Return the guard's rule for every exclusive instance that may be on `node`."""
+    return {
+        instance: rule.value
+        for name, rule in guard_rules(state, node).items()
+        for instance in _instances(state, node, name)
+    }
+
+
+def stops_on(state: Replicated, node: NodeName) -> dict[ResourceName, StopStep]:
+    """Return how `node` stops its exclusive resources when it loses its lease.
+
+    The recorded time limit overrides the configured one: the coordinator waits for it.
+    """
+    plan = stop_plan(state.configuration)
+    steps: dict[ResourceName, StopStep] = {}
+    for name in guard_rules(state, node):
+        steps[name] = plan.get(name, StopStep())
+        history = state.status.of(node, name)
+        if history is not None and history.protection is not None:
+            within = history.protection.stop_within
+            # A resource that was removed from the configuration keeps its time.
+            step = plan.get(name, StopStep(stop_timeout=within))
+            steps[name] = _as_recorded(step, history.protection)
+    return steps
+
+
+def _as_recorded(step: StopStep, protection: Protection) -> StopStep:
+    """Fit a step into the recorded limit, which lags behind a raised timeout."""
+    within = protection.stop_within
+    own = step.stop_timeout + step.demote_timeout
+    if protection.release is not Release.STOP or own <= within:
+        return replace(step, within=within)
+    share = within / own
+    return replace(
+        step,
+        stop_timeout=step.stop_timeout * share,
+        demote_timeout=step.demote_timeout * share,
+        within=within,
+    )
+
+
+def _instances(
+    state: Replicated, node: NodeName, name: ResourceName
+) -> tuple[InstanceName, ...]:
+    """Return what processes of `name` may be called.
+
+    A copy of a clone may have been started under another number than it has by now, or
+    before it was taken out of the configuration.
+    """
+    history = state.status.of(node, name)
+    names = [] if history is None else [history.instance]
+    if history is not None and history.started is not None:
+        names.append(history.started.instance)
+    top = state.configuration.top_of(name)
+    if isinstance(top, Clone) and not top.copies:
+        names += [instance_name(name, number) for number in range(len(state.members))]
+    else:
+        names.append(InstanceName(name))
+    return tuple(dict.fromkeys(names))
+
+
+_CLOSED = frozenset({MemberState.LOST, MemberState.OFFLINE})
+
+
+class LeaseHolder:
+    """Follows the own lease, tells the guard, and sees each session to its end.
+
+    `forfeited`: the newest session in which this node begins nothing exclusive any
+    more. `released`: the newest of which certainly nothing is left. Between the two
+    lies a question to the guard: what it took away by itself may have been less than
+    there was, for an order may have been on its way to the runner.
+
+    `until` is on the boot-time clock; before the first lease it is minus infinity,
+    so that nothing exclusive can begin.
+    """
+
+    def __init__(self, node: NodeName, timing: Timing, now: float) -> None:
+        """Begin without a lease."""
+        self._node = node
+        self._timing = timing
+        self._session = 0
+        self.forfeited = 0
+        self.released = 0
+        self.is_guarded = False
+        """The guard has said what it forfeited: before, it may know better than we
+        that the session is over."""
+        self._sent_exclusive: Mapping[InstanceName, str] = {}
+        self._exclusive: Mapping[InstanceName, str] = {}
+        self._stops: Mapping[ResourceName, StopStep] = {}
+        self._sent_stops: Mapping[ResourceName, StopStep] = self._stops
+        self._ids: Mapping[NodeName, int] = {}
+        self._seen: Replicated | None = None
+        self._own: list[NodeHistory] = []
+        self._boot = ""
+        self._is_boot_known = False
+        """To the log: it has admitted this machine since it was started."""
+        self.until = float("-inf")
+        self._start_deadline = now + timing.lease
+        """From then on the runner begins nothing exclusive that it was told to; at
+        first what an earlier daemon may have told it."""
+        self._first_query_at = 0.0
+        """When the guard was first asked about the end of this session; 0: not yet."""
+        self._next_query_at = 0.0
+
+    def is_over(self, now: float) -> bool:
+        """Tell whether the present session can never hold anything again.
+
+        From the very end of its lease on: the guard is as punctual, and what vanishes
+        then was taken by it.
+        """
+        has_ended = float("-inf") < self.until <= now
+        return has_ended or 0 < self._session <= self.forfeited
+
+    def is_valid(self, now: float) -> bool:
+        """Tell whether the lease is in force."""
+        return now < self.until
+
+    def may_start(self, now: float) -> bool:
+        """Tell whether something exclusive may begin.
+
+        Not after a reboot that the log has yet to hear of: others take it for proof
+        that nothing of this session runs here any more.
+        """
+        return self._is_boot_known and self.is_valid(now)
+
+    def forfeit(self, session: int) -> None:
+        """Begin nothing exclusive any more in this session, nor in earlier ones."""
+        self.forfeited = max(self.forfeited, session)
+
+    def on_guard_attached(self, guard: GuardAttached, own: Member | None) -> None:
+        """Take in what the guard knows and can do.
+
+        The others wait for what the guard of this session could do (`own`, as the log
+        has this node): one that can do less must not serve it.
+        """
+        self.is_guarded = True
+        self.forfeit(guard.forfeited)
+        if own is not None and (
+            own.has_filter > guard.has_filter
+            or (own.watchdog and not 0 < guard.watchdog <= own.watchdog)
+        ):
+            self.forfeit(own.session)
+
+    def reserve_start_deadline(self) -> float:
+        """Return when an order that is given now must have been begun at the latest."""
+        self._start_deadline = max(self._start_deadline, self.until)
+        return self.until
+
+    def renew(
+        self,
+        membership: MembershipMachine,
+        voters: Voters,
+        state: Replicated,
+        now: float,
+    ) -> list[HoldLease]:
+        """Prolong the lease by what the voters have acknowledged by now.
+
+        One that has ended stays ended: the guard keeps to that, so do we.
+        """
+        self._refresh(state, membership.boot)
+        if membership.session != self._session:
+            self._session = membership.session
+            self.until = float("-inf")
+            self._sent_exclusive = {}
+            self._first_query_at = self._next_query_at = 0.0
+        if float("-inf") < self.until <= now or self._is_closed(state):
+            self.forfeit(self._session)
+        if self._session <= self.forfeited or not self.is_guarded:
+            self.until = float("-inf")
+            return self._release_session(state, membership.boot, now)
+        ids = self._ids
+        acked = {ids[n]: at for n, at in membership.acked.items() if n in ids}
+        base = lease_base(voters, acked)
+        if base is None:
+            return []
+        until = base + self._timing.lease
+        exclusive = self._exclusive
+        if self._boot and not self._is_boot_known:
+            # The reboot has ended these, and none begins yet. Told of them, the guard
+            # would have the machine reset at the end of this session, for nothing.
+            exclusive = {n: r for n, r in exclusive.items() if r != GuardRule.FENCE}
+        is_same = exclusive == self._sent_exclusive and self._stops is self._sent_stops
+        if until <= self.until and is_same:
+            return []
+        self.until = max(until, self.until)
+        self._sent_exclusive, self._sent_stops = exclusive, self._stops
+        return [
+            HoldLease(
+                until=self.until,
+                session=self._session,
+                exclusive=exclusive,
+                stops=self._stops,
+            )
+        ]
+
+    @property
+    def is_releasing(self) -> bool:
+        """Whether the session has ended, and the guard is not done with it yet."""
+        return self.released < self._session <= self.forfeited
+
+    def is_leased(self, instance: InstanceName) -> bool:
+        """Tell whether this instance ends with the lease."""
+        return self._exclusive.get(instance) not in (None, GuardRule.SUSPENDED)
+
+    def is_suspended(self, instance: InstanceName) -> bool:
+        """Tell whether maintenance has taken this instance out of the lease."""
+        return self._exclusive.get(instance) == GuardRule.SUSPENDED
+
+    def on_guard_released(self, session: int, asked: float) -> None:
+        """Take in the guard's word that everything of `session` is gone."""
+        self.forfeit(session)
+        if 0 < self._first_query_at <= asked:
+            self.released = max(self.released, session)
+
+    def _is_closed(self, state: Replicated) -> bool:
+        """Tell whether the log says that this session is over."""
+        member = state.member(self._node)
+        return member is not None and member.state in _CLOSED
+
+    def _release_session(
+        self, state: Replicated, boot: str, now: float
+    ) -> list[HoldLease]:
+        """Let the guard end all of a session in which this node begins nothing more.
+
+        At once; and again, as a question, when no order can be on its way any more.
+        """
+        if (
+            self._session <= self.released
+            or not self.is_guarded
+            or now < self._next_query_at
+        ):
+            return []
+        member = state.member(self._node)
+        # A runner that began anew has forgotten what the earlier one was told.
+        is_same_runner = member is not None and member.boot == boot
+        is_last = now >= self._start_deadline or not is_same_runner
+        if is_last:
+            self._first_query_at = self._first_query_at or now
+            self._next_query_at = (
+                now + self._timing.loss
+            )  # It may stand still, and not read.
+        else:
+            self._next_query_at = self._start_deadline
+        return [
+            HoldLease(
+                until=now - 1.0,
+                session=self._session,
+                exclusive=self._exclusive,
+                stops=self._stops,
+                asked=now if is_last else 0.0,
+            )
+        ]
+
+    def _refresh(self, state: Replicated, boot: str) -> None:
+        """Note what a new state means: most renewals come while nothing changes."""
+        seen = self._seen
+        if seen is state and boot == self._boot:
+            return
+        self._seen, self._boot = state, boot
+        member = state.member(self._node)
+        known = member.boot if member is not None else ""
+        self._is_boot_known = bool(boot) and machine_boot_id(boot) == machine_boot_id(
+            known
+        )
+        if seen is None or seen.members is not state.members:
+            self._ids = {each.name: each.raft_id for each in state.members}
+        # What other nodes do is most of what happens, and changes nothing here.
+        histories = state.status.history.values()
+        own = [each for each in histories if each.node == self._node]
+        if (
+            seen is None
+            or seen.members is not state.members
+            or seen.configuration is not state.configuration
+            or own != self._own
+        ):
+            self._own = own
+            self._exclusive = exclusive_on(state, self._node)
+            if (stops := stops_on(state, self._node)) != self._stops:
+                self._stops = stops

@@ -1,0 +1,150 @@
+"""All judges together: what they hear of a run, and in which order."""
+
+import traceback
+from collections.abc import Mapping
+
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.resource import Release
+from clusterd.node.effects import Effect, Persist, SendLink, SendRaft
+from clusterd.node.machine import NodeMachine
+from clusterd.raft.entry import Entry, EntryKind, Snapshot
+from clusterd.sim.checkers import (
+    Acknowledged,
+    AtMostOne,
+    CommittedStays,
+    InvariantError,
+    OneLeader,
+    ProofBeforeStart,
+    SurvivesMaintenance,
+)
+from clusterd.sim.codec import SharedCodec
+from clusterd.sim.environment import NodeView
+from clusterd.sim.eviction_checker import EvictionChecker
+from clusterd.sim.exemptions import Exemptions
+from clusterd.sim.ground_truth import GroundTruth
+from clusterd.state.command import Command, Evict
+from clusterd.state.replicated import Replicated
+from clusterd.state.reply import Reply
+
+
+class CheckerSet:
+    """Fulfils `computers.Judge`; the checkers do the judging."""
+
+    def __init__(
+        self,
+        truth: GroundTruth,
+        exclusive: Mapping[ResourceName, Release],
+        writers: Mapping[ResourceName, Release],
+        codec: SharedCodec,
+        losses: EvictionChecker,
+    ) -> None:
+        self._codec = codec
+        self._evictions = losses
+        self._leaders = OneLeader()
+        self._exemptions = Exemptions(truth, {**exclusive, **writers})
+        self._maintenance = SurvivesMaintenance(truth)
+        self.evictions = 0
+        """How many were committed."""
+        self.log = CommittedStays()
+        self._proof = ProofBeforeStart(exclusive, self._exemptions)
+        self._at_most_one = AtMostOne(truth, {**exclusive, **writers}, self._exemptions)
+        self.acknowledged = Acknowledged(self.log)
+        self._seen: dict[NodeName, tuple[NodeMachine, int]] = {}
+        truth.watch(self._appeared)
+
+    def stepped(
+        self, place: NodeView, machine: NodeMachine, effects: list[Effect]
+    ) -> None:
+        """Look at one step of a node. Raises LawBroken."""
+        unsaved = 0
+        for effect in effects:
+            match effect:
+                case SendLink(to=to, message=message):
+                    self._evictions.sent(place.name, to, message)
+                case SendRaft():
+                    self._leaders.sent(place.name, effect)
+                case Persist(snapshot=Snapshot(data=data), compact_to=None):
+                    # One of two that goes on alone has its proof here, in no entry.
+                    state = self._codec.state_from_bytes(data)
+                    self._proof.saved_state(state)
+                    unsaved = state.index
+                case Persist(entries=entries):
+                    self._saved(place, machine, entries)
+                case _:
+                    pass
+        known, index = self._seen.get(place.name, (None, 0))
+        if known is not machine:
+            # A new life: whatever it restored is looked at again.
+            index = place.disk.snapshot_index
+            self._seen[place.name] = (machine, index)
+        if machine.state.index != index:
+            self._applied(place, machine, index)
+            if machine.state.index != unsaved:  # A crash may take that one back.
+                self.log.reached(place.name, machine.state)
+
+    def planner_failed(self, place: NodeView, error: Exception) -> None:
+        """Hear that a plan could not be made: a bug by definition."""
+        where = traceback.extract_tb(error.__traceback__)[-1]
+        text = f"{type(error).__name__}: {error} ({where.name}, line {where.lineno})"
+        raise InvariantError("planner", f"on {place.name}: {text}")
+
+    def begin_exemption(self, node: NodeName, release: Release) -> None:
+        """Let what `node` has of this class be late: it stands still."""
+        self._exemptions.begin(node, release)
+
+    def end_exemption(self, node: NodeName, release: Release) -> None:
+        """End an excuse, and look at what the node has by now. Raises LawBroken."""
+        if self._exemptions.end(node, release):
+            self._at_most_one.recheck_node(node)
+
+    def stop_failed(self, node: NodeName, name: ResourceName) -> None:
+        """Record that the teardown on a node without a watchdog left a resource."""
+        self._exemptions.stop_failed(node, name)
+
+    def renewed(self, node: NodeName, state: Replicated) -> None:
+        """Record that the guard of `node` served a lease derived from `state`."""
+        self._maintenance.renewed(node, state)
+
+    def ending(self, node: NodeName, name: ResourceName) -> None:
+        """Check a resource that is about to end with the lease. Raises LawBroken."""
+        self._maintenance.ending(node, name)
+
+    def answered(self, node: NodeName, command: Command, reply: Reply) -> None:
+        """Look at the answer to a user."""
+        self.acknowledged.answered(node, command, reply)
+
+    def _saved(
+        self, place: NodeView, machine: NodeMachine, entries: tuple[Entry, ...]
+    ) -> None:
+        """Look at entries that come into a log."""
+        for entry in entries:
+            if entry.kind is EntryKind.NORMAL and entry.data:
+                proposal = self._codec.proposal_from_bytes(entry.data)
+                self._evictions.proposed(
+                    place.name, proposal, machine.state, machine.voters
+                )
+
+    def _applied(self, place: NodeView, machine: NodeMachine, since: int) -> None:
+        state = machine.state
+        self._seen[place.name] = (machine, state.index)
+        if state.index < since:
+            text = f"{place.name} went back from entry {since} to {state.index}"
+            raise InvariantError("committed-stays", text)
+        for index in range(since + 1, state.index + 1):
+            entry = place.disk.entry(index)
+            if entry is not None and self.log.applied(place.name, entry):
+                self._committed(entry, state)
+
+    def _committed(self, entry: Entry, state: Replicated) -> None:
+        self._maintenance.committed(state)
+        if entry.kind is EntryKind.NORMAL and entry.data:
+            command = self._codec.proposal_from_bytes(entry.data).command
+            self._exemptions.committed(command, state)
+            self._proof.committed(command)
+            self.evictions += isinstance(command, Evict)
+
+    def _appeared(self, name: ResourceName, node: NodeName) -> None:
+        self._at_most_one.appeared(name, node)
+        machine, _ = self._seen[node]
+        member = machine.state.member(node)
+        self._proof.appeared(name, node, member.session if member else 0)

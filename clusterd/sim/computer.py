@@ -1,0 +1,470 @@
+"""A machine of the cluster: disk, kernel, guard, runner, and a daemon that may die."""
+
+from dataclasses import replace
+from functools import partial
+from typing import TypeAlias, assert_never
+
+from clusterd.executor.effects import CollectedAgent, KillAgent, RunAgent, Unwatch
+from clusterd.executor.inputs import RunnerAttached, RunnerLost
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.note import Level
+from clusterd.model.resource import Release
+from clusterd.node.effects import (
+    CallFenceAgent,
+    Connect,
+    DescribeFenceAgents,
+    Effect,
+    HoldLease,
+    KillFenceAgent,
+    LogNote,
+    Persist,
+    RequestPlan,
+    Respond,
+    SendLink,
+    SendRaft,
+    Stop,
+)
+from clusterd.node.inputs import (
+    Input,
+    LinkReceived,
+    Persisted,
+    PersistFailed,
+    PlanFailed,
+    Planned,
+    RaftReceived,
+)
+from clusterd.node.machine import NodeMachine
+from clusterd.node.settings import NodeSettings
+from clusterd.policy.plan import plan
+from clusterd.safety.timing import BOUNDS
+from clusterd.sim.clocks import Clock
+from clusterd.sim.daemon import Daemon
+from clusterd.sim.disk import Disk
+from clusterd.sim.environment import Environment, NodeView, Observer
+from clusterd.sim.event_loop import EventLoop
+from clusterd.sim.fault import Heal
+from clusterd.sim.ground_truth import GroundTruth
+from clusterd.sim.guard import Guard
+from clusterd.sim.guard_link import CONNECT_EVERY, GuardLink
+from clusterd.sim.host import Host
+from clusterd.sim.power_switch import REBOOT_MAX, REBOOT_MIN
+from clusterd.sim.rng import SeededRandom
+from clusterd.sim.runner import Runner
+from clusterd.sim.scenario import STOP_TIMEOUTS
+from clusterd.sim.watchdog import Watchdog
+
+MAX_PLAN_TIME = 0.03
+"""Seconds it takes at most."""
+PLAN_FAILURE_DELAY = 1.0
+"""Seconds the daemon waits before it passes on that a plan failed."""
+
+
+def _run_planner(
+    request: RequestPlan, place: NodeView, observer: Observer, rng: SeededRandom
+) -> tuple[float, Input]:
+    """Return the answer and the seconds until it is there. Raises LawBroken."""
+    delay = rng.between(0.002, MAX_PLAN_TIME)
+    try:
+        transition = plan(request.state)
+    except Exception as error:  # noqa: BLE001  # The judge decides.
+        observer.planner_failed(place, error)
+        answer = PlanFailed(correlation_id=request.correlation_id, error=str(error))
+        return delay + PLAN_FAILURE_DELAY, answer
+    return delay, Planned(correlation_id=request.correlation_id, transition=transition)
+
+
+GUARD_STARTUP = (0.05, 0.3)
+"""Seconds until a guard that the daemon has spawned runs."""
+SPAWN_EVERY = 1.0
+"""Seconds between two spawns of a guard, as in `host.guard_client`."""
+_CATCH_UP = {
+    Release.KERNEL: BOUNDS.kernel_lifetime,
+    Release.PROCESS: BOUNDS.process,
+    Release.STOP: BOUNDS.stop_startup + max(STOP_TIMEOUTS) + BOUNDS.process,
+}
+"""Seconds in which a node that resumes has ended each class."""
+
+_Rare: TypeAlias = (
+    Persist
+    | RunAgent
+    | KillAgent
+    | CollectedAgent
+    | Unwatch
+    | RequestPlan
+    | CallFenceAgent
+    | KillFenceAgent
+    | DescribeFenceAgents
+    | Connect
+    | Respond
+    | LogNote
+    | Stop
+)
+
+
+class Computer:
+    """One machine. Faults are verbs: power_off, boot, crash, pause ..."""
+
+    def __init__(
+        self,
+        env: Environment,
+        settings: NodeSettings,
+        *,
+        has_filter: bool,
+        serial: int,
+    ) -> None:
+        """Stand ready; `serial` tells machines of one name from each other."""
+        self.name: NodeName = settings.name
+        self.settings = settings
+        self._env = env
+        self.has_filter = has_filter
+        self._serial = serial
+        self._rng = SeededRandom(env.seed, f"computer-{serial}")
+        self._boots = self._runners = 0
+        self._daemon_starts = 0
+        self._peers: frozenset[NodeName] = frozenset()
+        self.is_decommissioned = False
+        self.has_mains = True
+        self.disk = Disk(
+            env.loop,
+            SeededRandom(env.seed, f"disk-{serial}"),
+            self._on_saved,
+            env.pace,
+        )
+        self.disk.on_failed = lambda why: self.feed(PersistFailed(reason=why))
+        self.clock = Clock(0.0, 1.0, 0.0)
+        self.daemon: Daemon | None = None
+        self.host: Host | None = None
+        self.guard: Guard | None = None
+        self.runner: Runner | None = None
+        self._guard_link: GuardLink | None = None
+        self._runner_link: Daemon | None = None
+
+    @property
+    def observer(self) -> Observer:
+        """Who is told of excuses."""
+        return self._env.observer
+
+    @property
+    def loop(self) -> EventLoop:
+        """The time."""
+        return self._env.loop
+
+    @property
+    def truth(self) -> GroundTruth:
+        """What is active where."""
+        return self._env.truth
+
+    @property
+    def is_on(self) -> bool:
+        """Tell whether the machine has power."""
+        return self.runner is not None
+
+    @property
+    def machine(self) -> NodeMachine | None:
+        """The node machine of the running daemon, if it runs."""
+        return self.daemon.machine if self.daemon is not None else None
+
+    # Faults and their healing.
+
+    def boot(self) -> None:
+        """Give it power: new clocks, an empty kernel, a new guard, runner, daemon."""
+        env, rng = self._env, self._rng
+        if self.is_decommissioned or self.is_on or not self.has_mains:
+            return
+        self._boots += 1
+        loop, drift = env.loop, self.settings.timing.drift
+        self.clock = Clock(
+            # It has been up for a while: no two machines' clocks agree.
+            loop.now - rng.between(0.0, 1000.0),
+            rng.between(1 - drift, 1 + drift),
+            rng.between(-2.0, 2.0),
+        )
+        host = self.host = Host(
+            node=self.name,
+            loop=loop,
+            clock=self.clock,
+            rng=rng,
+            truth=env.truth,
+            agents=env.agents,
+            kinds=env.kinds,
+            has_filter=self.has_filter,
+            kill_agents=self._kill_agents,
+            end_resource=self._end_with_lease,
+            on_failed_stop=self._on_failed_stop,
+            log=self.log,
+        )
+        watchdog = Watchdog(loop, self.clock, env.watchdog, self._reset)
+        guard = self.guard = Guard(host, watchdog, env.guard)
+        guard.on_death = partial(self._replace_guard, guard)
+        self.runner = self._new_runner(host, guard)
+        if not self.settings.is_witness:
+            guard.start()
+        self.start_daemon()
+
+    def power_off(self) -> None:
+        """Cut the power: processes, addresses and unsynced writes are gone."""
+        self.kill_daemon()
+        if self.guard is not None:
+            self.guard.power_off()
+        if self.host is not None:
+            self.host.kernel.kill()
+        self.host = self.guard = None
+        if self.runner is not None:
+            self.runner.die()
+        self.runner = None
+        for name in self._env.truth.on(self.name):
+            self._env.truth.vanish(name, self.name)
+        self._env.truth.resume_node(self.name)
+
+    def _reset(self) -> None:
+        self.log("the watchdog resets the machine")
+        self.power_off()
+        self.loop.after(self._rng.between(REBOOT_MIN, REBOOT_MAX), self.boot)
+
+    def decommission(self) -> None:
+        """Take the machine away for good."""
+        self.power_off()
+        self.is_decommissioned = True
+
+    def start_daemon(self) -> None:
+        """Start the daemon from what the disk has."""
+        host, guard, env = self.host, self.guard, self._env
+        if host is None or guard is None or self.daemon is not None:
+            return
+        if self.disk.is_corrupt:
+            self.log("the daemon cannot read its log")
+            return
+        self._daemon_starts += 1
+        instance = f"{self._serial}.{self._daemon_starts}"
+        now = self.clock.boot_time(env.loop.now)
+        settings = replace(self.settings, instance=instance)
+        rng = SeededRandom(env.seed, f"node-{self.name}-{instance}")
+        machine = env.build(settings, env.codec, self.disk.restored(), rng, now)
+        daemon = Daemon(machine, env.loop, self.clock, self._perform, self._stepped)
+        self.daemon = daemon
+        daemon.start()
+        if settings.is_witness:  # It has no companions (`daemon.engine`).
+            daemon.feed(RunnerAttached(boot=f"{self.name}-{self._boots}.{instance}"))
+            return
+        self._guard_link = GuardLink(host, guard, daemon)
+        self._guard_link.connect()
+        self._attach_runner(daemon)
+
+    def kill_daemon(self) -> None:
+        """Kill the daemon; everything else goes on."""
+        if self.daemon is not None:
+            self.daemon.end()
+            self.daemon = self._guard_link = None
+            self.disk.crash()
+
+    def pause(self) -> None:
+        """Stop the daemon without killing it."""
+        if self.daemon is not None:
+            self.daemon.pause()
+
+    def resume(self) -> None:
+        """Let the daemon go on."""
+        if self.daemon is not None and self.daemon.is_paused:
+            self.daemon.resume(timer_first=self._rng.chance(0.5))
+
+    def kill_guard(self, *, mid_step: bool = False) -> None:
+        """Kill the guard, now or just before it next writes its state file.
+
+        One that has only just started is spared: the daemon would delay the next.
+        """
+        guard = self.guard
+        if guard is None or not guard.is_responsive:
+            return
+        if self.loop.now < guard.started_at + SPAWN_EVERY:
+            return
+        if mid_step:
+            guard.state_file.kills_writer = True
+        else:
+            guard.kill()
+
+    def exempt(self, release: Release) -> Heal:
+        """Excuse a class; it ends after the result is called and the node caught up."""
+        self.observer.begin_exemption(self.name, release)
+        end = partial(self.observer.end_exemption, self.name, release)
+        delay = _CATCH_UP[release] / self.clock.rate + 0.05
+        return lambda: self.loop.after(delay, end)
+
+    def exempt_guard(self) -> Heal:
+        """Excuse the classes that depend on a running guard; see `excuse`."""
+        exemptions = [self.exempt(Release.PROCESS)]
+        if not self._env.watchdog:
+            exemptions.append(self.exempt(Release.STOP))
+
+        def end() -> None:
+            for each in exemptions:
+                each()
+
+        return end
+
+    def restart_runner(self) -> None:
+        """Kill the runner; the next one follows, with another boot."""
+        old = self.runner
+        if old is None or self.settings.is_witness:
+            return
+        self._runners += 1
+        old.die()  # The next one kills the agents it left.
+        runner = self._new_runner(old.host, old.guard)
+        runner.watched = old.watched
+        self.runner = runner
+        self._runner_link = None
+        self.feed(RunnerLost())
+        daemon = self.daemon
+        if daemon is not None:
+            self._env.loop.after(0.1, lambda: self._attach_runner(daemon))
+
+    def kill_service(self, name: ResourceName) -> None:
+        """Let a resource die on this machine."""
+        if self.runner is not None:
+            self.runner.vanish(name)
+
+    # Inputs.
+
+    def feed(self, event: Input) -> None:
+        """Tell the daemon something, if it runs."""
+        if self.daemon is not None:
+            self.daemon.feed(event)
+
+    def _attach_runner(self, daemon: Daemon) -> None:
+        runner = self.runner
+
+        def greet() -> None:
+            if runner is not None and runner is self.runner and not daemon.is_dead:
+                self._runner_link = daemon
+                for each in runner.attach():
+                    daemon.feed(each)
+
+        def knock() -> None:
+            if runner is not None:
+                runner.process.do(greet)
+
+        self._env.loop.after(self._rng.between(0.0, 0.05), knock)
+
+    def _from_runner(self, event: Input) -> None:
+        if self._runner_link is self.daemon:
+            self.feed(event)
+
+    def _on_saved(self, correlation_id: int) -> None:
+        self.feed(Persisted(correlation_id=correlation_id))
+
+    # Effects.
+
+    def _stepped(self, machine: NodeMachine, effects: list[Effect]) -> None:
+        self._env.observer.stepped(self, machine, effects)
+
+    def _perform(self, effect: Effect) -> None:
+        # By far the most frequent kinds first.
+        if isinstance(effect, SendLink):
+            if effect.to in self._peers:
+                event: Input = LinkReceived(sender=self.name, message=effect.message)
+                self._env.network.send(self.name, effect.to, event)
+        elif isinstance(effect, SendRaft):
+            network = self._env.network
+            if effect.to in self._peers or network.has_reverse_connection(
+                self.name, effect.to
+            ):
+                event = RaftReceived(sender=self.name, message=effect.message)
+                network.send(self.name, effect.to, event)
+        elif isinstance(effect, HoldLease):
+            self._hold_lease(effect)
+        else:
+            self._perform_rare(effect)
+
+    def _hold_lease(self, lease: HoldLease) -> None:
+        link, guard, daemon = self._guard_link, self.guard, self.daemon
+        if link is None or guard is None or daemon is None:
+            return
+        link.hold_lease(lease)
+        if link.is_attached and guard.has_served(lease.until):
+            self.observer.renewed(self.name, daemon.machine.state)
+
+    def _perform_rare(self, effect: _Rare) -> None:  # A table.
+        match effect:
+            case Persist():
+                self.disk.save(effect)
+            case RunAgent() | KillAgent() | CollectedAgent() | Unwatch():
+                self._send_to_runner(effect)
+            case RequestPlan():
+                self._plan(effect)
+            case CallFenceAgent() | KillFenceAgent() | DescribeFenceAgents():
+                self._env.power.perform(effect, self.feed)
+            case Connect(peers=peers):
+                self._peers = frozenset(peers)
+            case Respond():
+                self._env.on_answer(effect)
+            case LogNote(note=note):
+                if note.level > Level.DEBUG:
+                    self.log(f"{note.name}: {note.text}")
+            case Stop(reason=reason):
+                self.log(f"the daemon stops: {reason}")
+                self.kill_daemon()
+            case _:
+                assert_never(effect)
+
+    def _send_to_runner(
+        self, effect: RunAgent | KillAgent | CollectedAgent | Unwatch
+    ) -> None:
+        runner = self.runner
+        if runner is None:
+            return
+        match effect:
+            case RunAgent(run=run, action=action):
+                if action != "monitor":
+                    self.log(f"runs {action} of {effect.instance} ({run})")
+                runner.run(effect)
+            case KillAgent(run=run):
+                runner.kill(run)
+            case CollectedAgent(run=run):
+                runner.collected(run)
+            case Unwatch(instance=instance):
+                runner.unwatch(instance)
+            case _:
+                assert_never(effect)
+
+    def _plan(self, request: RequestPlan) -> None:
+        daemon = self.daemon
+        delay, answer = _run_planner(request, self, self.observer, self._rng)
+        if daemon is not None:
+            self.loop.after(delay, lambda: daemon.feed(answer))
+
+    def log(self, text: str) -> None:
+        """Add a line about this machine to the story."""
+        self._env.trace.add(self._env.loop.now, self.name, text)
+
+    # Companions.
+
+    def _new_runner(self, host: Host, guard: Guard) -> Runner:
+        boot = f"{self.name}-{self._serial}-{self._boots}.{self._runners}"
+        return Runner(host, guard, self._from_runner, boot)
+
+    def _replace_guard(self, guard: Guard, end_exemption: Heal | None = None) -> None:
+        """Start the next guard as soon as a daemon runs to spawn it."""
+        daemon, link = self.daemon, self._guard_link
+        if guard is self.guard and (daemon is None or daemon.is_paused):
+            again = partial(
+                self._replace_guard, guard, end_exemption or self.exempt_guard()
+            )
+            self.loop.after(CONNECT_EVERY, again)
+            return
+        if end_exemption is not None:
+            end_exemption()
+        if guard is self.guard and link is not None:
+            link.connect()
+            delay = self._rng.between(*GUARD_STARTUP)
+            self.loop.after(delay, lambda: guard.process.do(guard.start))
+
+    def _kill_agents(self, name: ResourceName) -> bool:
+        return self.runner is not None and self.runner.kill_agents(name)
+
+    def _end_with_lease(self, name: ResourceName) -> None:
+        self.observer.ending(self.name, name)
+        self.kill_service(name)
+
+    def _on_failed_stop(self, name: ResourceName) -> None:
+        host = self.host
+        if host is not None and not self._env.watchdog and not host.has_process(name):
+            self.observer.stop_failed(self.name, name)

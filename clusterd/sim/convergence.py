@@ -1,0 +1,139 @@
+"""The end of a run: the cluster is as it is wanted, and knows that."""
+
+from collections.abc import Iterator, Mapping
+
+from clusterd.model.membership import MemberState
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.resource import Clone, Primitive
+from clusterd.node.machine import NodeMachine
+from clusterd.policy.plan import plan
+from clusterd.sim.checker_set import CheckerSet
+from clusterd.sim.checkers import Acknowledged, CommittedStays, InvariantError
+from clusterd.sim.codec import SharedCodec
+from clusterd.sim.computer import Computer
+from clusterd.sim.event_loop import EventLoop
+from clusterd.sim.ground_truth import GroundTruth, promoted_role
+from clusterd.sim.scenario import Scenario
+from clusterd.state.replicated import Replicated
+
+
+def convergence_problems(
+    scenario: Scenario,
+    machines: dict[NodeName, NodeMachine],
+    truth: GroundTruth,
+    walls: Mapping[NodeName, float],
+) -> list[str]:
+    """Return what is not as it should be; empty: the cluster is at rest.
+
+    `walls`: what the wall clock of each node shows.
+    """
+    missing = [each for each in scenario.nodes if each not in machines]
+    if missing:
+        return [f"{' '.join(missing)} does not run"]
+    newest = max(machines.values(), key=lambda m: m.state.index).state
+    found = [
+        f"{name} has entry {machine.state.index}, another {newest.index}"
+        for name, machine in machines.items()
+        if machine.state.index != newest.index
+    ]
+    found.extend(_members(scenario, newest))
+    found.extend(_operations(newest))
+    if not found:
+        # Whoever coordinates knows no other time than its own.
+        own = newest.coordinator
+        found.extend(_plan(newest, walls[own] if own else max(walls.values())))
+        found.extend(_resources(scenario, newest, truth))
+    return found
+
+
+def _members(scenario: Scenario, state: Replicated) -> Iterator[str]:
+    if len(state.members) != len(scenario.nodes):
+        yield f"{len(state.members)} of {len(scenario.nodes)} nodes are members"
+    for member in state.members:
+        if member.state is not MemberState.ONLINE:
+            yield f"{member.name} is {member.state.value}"
+
+
+def _operations(state: Replicated) -> Iterator[str]:
+    for history in state.status.history.values():
+        for each in history.pending:
+            yield f"{each.operation} of {each.instance} on {each.node} is pending"
+    for move in state.status.moves:
+        yield f"{move.resource} is still being moved"
+
+
+def _plan(state: Replicated, wall: float) -> Iterator[str]:
+    wanted = plan(state.view(has_quorum=True, now_wall=wall))
+    for action in wanted.actions:
+        yield f"left to do: {action.kind.value} {action.instance} on {action.node}"
+
+
+def _resources(
+    scenario: Scenario, state: Replicated, truth: GroundTruth
+) -> Iterator[str]:
+    """Compare the machines with the configuration, in which nothing is stopped."""
+    for top in state.configuration.resources:
+        if isinstance(top, Primitive) and top.agent.is_fence:
+            continue  # Its start is a look at the device, its stop is nothing at all.
+        copies = len(scenario.hosts) if isinstance(top, Clone) else 1
+        name = top.child.name if isinstance(top, Clone) else top.name
+        where = truth.where(ResourceName(name))
+        if len(where) != copies:
+            yield f"{name} is active on [{' '.join(where)}], not on {copies}"
+        if isinstance(top, Clone) and top.promotable:
+            promoted = truth.where(promoted_role(name))
+            if len(promoted) != 1:
+                yield f"{name} is promoted on [{' '.join(promoted)}], not on one"
+
+
+def check_end(
+    machines: dict[NodeName, NodeMachine],
+    log: CommittedStays,
+    acknowledged: Acknowledged,
+    codec: SharedCodec,
+) -> None:
+    """Judge a run that came to rest. Raises LawBroken."""
+    states = [machine.state for machine in machines.values()]
+    for state in states:
+        if state.index < log.last:
+            text = f"the log ends at {state.index}, but {log.last} was applied"
+            raise InvariantError("committed-stays", text)
+        if state != states[0]:
+            raise InvariantError("same-state", "nodes at rest differ")
+    for command, index in acknowledged.answers():
+        entry = log.entry(index)
+        found = None
+        if entry is not None and entry.data:
+            found = codec.proposal_from_bytes(entry.data).command
+        if found != command:
+            text = f"entry {index} was promised to {command}, but holds {found}"
+            raise InvariantError("acknowledged", text)
+
+
+RESTART_DOWNTIME = 0.1
+"""Seconds without a daemon, less than any `loss`."""
+
+
+def check_daemon_restart(
+    scenario: Scenario,
+    loop: EventLoop,
+    computers: dict[NodeName, Computer],
+    truth: GroundTruth,
+    checkers: CheckerSet,
+) -> None:
+    """Disturb a cluster at rest and look on. Raises LawBroken."""
+    changes, evictions = truth.changes, checkers.evictions
+    victim = next(each for each in computers.values() if _leads(each))
+    victim.kill_daemon()
+    loop.after(RESTART_DOWNTIME, victim.start_daemon)
+    loop.run(loop.now + 3 * scenario.timing.loss + 1.0)
+    what = f"though only the daemon of {victim.name} was restarted"
+    if checkers.evictions != evictions:
+        raise InvariantError("needless-loss", f"a node was evicted, {what}")
+    if truth.changes != changes:
+        raise InvariantError("needless-move", f"{truth.last_change}, {what}")
+
+
+def _leads(computer: Computer) -> bool:
+    machine = computer.machine
+    return machine is not None and machine.state.coordinator == computer.name

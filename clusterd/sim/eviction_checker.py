@@ -1,0 +1,109 @@
+"""Nobody is taken for lost whom enough others hear, nor fenced while it is healthy.
+
+Each answer to a renewal shows that its sender has heard a node. The judge notes them,
+and looks at every eviction in the moment in which it is proposed.
+"""
+
+from dataclasses import dataclass
+
+from clusterd.membership.heartbeat import LinkMessage, RenewAck
+from clusterd.model.names import NodeName
+from clusterd.safety.lease import majority
+from clusterd.safety.timing import Timing
+from clusterd.sim.checkers import InvariantError
+from clusterd.sim.event_loop import EventLoop
+from clusterd.state.command import Evict, Proposal, Record
+from clusterd.state.replicated import Replicated
+
+REPORT_DELAY = 4.0
+"""Loss times: what others say of a silence is known late, and may be over."""
+
+
+@dataclass(slots=True)
+class _Contact:
+    """When one node heard another: the last time, and at the end of a long silence."""
+
+    heard_at: float
+    silent_until: float
+
+
+class EvictionChecker:
+    """An eviction for silence needs a majority that has not heard the node."""
+
+    def __init__(self, loop: EventLoop, timing: Timing) -> None:
+        self._loop = loop
+        # Clocks run differently, and a heartbeat takes a moment.
+        self._loss = (0.99 - 2 * timing.drift) * timing.loss
+        self._report_delay = REPORT_DELAY * timing.loss
+        self._contacts: dict[tuple[NodeName, NodeName], _Contact] = {}
+        self._forfeited: dict[int, int] = {}
+        """The newest session that each member ever gave up, by its number."""
+        self._checked: set[str] = set()
+        self._stuck: set[tuple[NodeName, int]] = set()
+        """The sessions in which something did not stop."""
+
+    def sent(self, node: NodeName, to: NodeName, message: LinkMessage) -> None:
+        """Take in what `node` tells `to`."""
+        if not isinstance(message, RenewAck):
+            # Its next life may not know of it, but who heard it does.
+            before = self._forfeited.get(message.raft_id, 0)
+            self._forfeited[message.raft_id] = max(before, message.forfeited)
+            return
+        now = self._loop.now
+        ear = self._contacts.get((node, to))
+        if ear is None:
+            self._contacts[node, to] = _Contact(heard_at=now, silent_until=now)
+            return
+        if now - ear.heard_at > self._loss:
+            ear.silent_until = now
+        ear.heard_at = now
+
+    def proposed(
+        self,
+        node: NodeName,
+        proposal: Proposal,
+        state: Replicated,
+        voters: frozenset[int],
+    ) -> None:
+        """Look at what comes into the log of `node`. Raises LawBroken.
+
+        `state`, `voters`: as this node has them.
+        """
+        command = proposal.command
+        if isinstance(command, Record):
+            self._note_failed_stops(command, state)
+        if not isinstance(command, Evict) or proposal.request in self._checked:
+            return  # Seen: proposed again, or on its way to the others.
+        self._checked.add(proposal.request)
+        target = command.node
+        member = state.member(target)
+        given_up = self._forfeited.get(member.raft_id, 0) if member else 0
+        if node == target or given_up >= command.session:
+            return  # It asks for a new session.
+        if (fencing := state.fencing_of(target)) is not None:
+            if fencing.by_operator or (target, command.session) in self._stuck:
+                return  # For what it runs, not for its silence.
+            text = f"{node} fences {target}, which is online: {fencing.reason}"
+            raise InvariantError("needless-fencing", text)
+        names = [each.name for each in state.members if each.raft_id in voters]
+        silent = [each for each in names if self._may_be_silent(each, target)]
+        hearing = [each for each in names if each not in silent and each != target]
+        # While voters change there are more of them than members.
+        if hearing and len(silent) < majority(len(names)):
+            heard = f"whom {' '.join(hearing)} heard all the time"
+            raise InvariantError("needless-loss", f"{node} evicts {target}, {heard}")
+
+    def _note_failed_stops(self, record: Record, state: Replicated) -> None:
+        for result in record.results:
+            member = state.member(result.node)
+            if member is not None and result.operation == "stop" and result.is_failure:
+                self._stuck.add((member.name, member.session))
+
+    def _may_be_silent(self, witness: NodeName, target: NodeName) -> bool:
+        """Tell whether `witness` may lately have missed `target`; never itself."""
+        ear = self._contacts.get((witness, target))
+        if ear is None:
+            return witness != target
+        now = self._loop.now
+        is_silent = now - ear.heard_at > self._loss
+        return is_silent or now - ear.silent_until < self._report_delay

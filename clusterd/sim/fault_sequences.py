@@ -1,0 +1,116 @@
+"""Faults in a row of which each alone would be harmless."""
+
+from collections.abc import Sequence
+
+from clusterd.model.names import NodeName
+from clusterd.safety.timing import Timing
+from clusterd.sim.computer import Computer
+from clusterd.sim.event_loop import EventLoop
+from clusterd.sim.fault import Fault
+from clusterd.sim.host_faults import freeze_guard
+from clusterd.sim.network import Network, between
+from clusterd.sim.rng import SeededRandom
+
+HUNG_DISK_SLOWDOWN = 1000.0
+"""How many times slower a disk is that hangs: a sync takes seconds."""
+TAKEOVER_TIME = 8.0
+"""Seconds in which a survivor fences, takes over and goes on."""
+
+
+class FaultSequences:
+    """Picks on `one` of the machines, which holds something, or on all in turn."""
+
+    def __init__(
+        self,
+        loop: EventLoop,
+        network: Network,
+        computers: dict[NodeName, Computer],
+        timing: Timing,
+    ) -> None:
+        self._loop = loop
+        self._network = network
+        self._computers = computers
+        self._timing = timing
+
+    def stuck_disk(
+        self, one: NodeName, others: Sequence[NodeName], rng: SeededRandom
+    ) -> Fault:
+        """Lose the path to the others and the storage behind it; the path comes back.
+
+        So `one` is heard again long before it can read in its log that it was evicted.
+        """
+        disk, loss = self._computers[one].disk, self._timing.loss
+        disk.slowness = HUNG_DISK_SLOWDOWN
+        links = between([one], others)
+        self._network.cut(links)
+        is_cut = [True]
+
+        def mend() -> None:
+            if is_cut[0]:
+                is_cut[0] = False
+                self._network.reconnect(links)
+
+        def heal() -> None:
+            disk.slowness = 1.0
+            mend()
+
+        self._loop.after(rng.between(1.2, 1.8) * loss, mend)
+        return Fault(
+            text=f"disk of {one} hangs, and it is cut off for a moment",
+            heal=heal,
+            at_least=3.0 * self._timing.lease,
+        )
+
+    def stuck_guard(
+        self, one: NodeName, others: Sequence[NodeName], rng: SeededRandom
+    ) -> Fault:
+        """Stop the guard of `one`, which then takes over from a machine that fails."""
+        thaw = freeze_guard(self._computers[one])
+        other = self._computers[rng.pick(others)]
+        other.power_off()
+
+        def heal() -> None:
+            thaw()
+            other.boot()
+
+        return Fault(
+            text=f"guard of {one} stopped, then power cut of {other.name}",
+            heal=heal,
+            at_least=2.0 * self._timing.lease + TAKEOVER_TIME,
+        )
+
+    def rolling_power_loss(self, rng: SeededRandom) -> Fault:
+        """Let the mains of all fail in turn, each soon after the one before is back.
+
+        So that one has heard the others, but not what they decided without it. No
+        fence device can switch a machine on that has no mains.
+        """
+        left = rng.sample(list(self._computers), len(self._computers))
+        pause = 4.0 * self._timing.loss + TAKEOVER_TIME
+        dark: list[Computer] = []
+
+        def fail() -> None:
+            if left:
+                computer = self._computers[left.pop(0)]
+                computer.has_mains = False
+                computer.power_off()
+                dark.append(computer)
+                self._loop.after(pause, go_on)
+
+        def go_on() -> None:
+            while dark:
+                computer = dark.pop()
+                computer.has_mains = True
+                computer.boot()
+            self._loop.after(rng.between(0.0, 0.4) * self._timing.loss, fail)
+
+        def heal() -> None:
+            left.clear()
+            go_on()
+
+        fail()
+        return Fault(
+            text="the mains of all fail, one after the other",
+            heal=heal,
+            at_least=(len(self._computers) + 0.5) * pause,
+        )

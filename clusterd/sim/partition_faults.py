@@ -1,0 +1,85 @@
+"""Nodes that fall silent in the most awkward way: where leases must hold.
+
+What counts is when each voter has heard a node last, and when that node heard of it.
+"""
+
+from collections.abc import Sequence
+
+from clusterd.model.names import NodeName
+from clusterd.sim.event_loop import EventLoop
+from clusterd.sim.fault import Fault
+from clusterd.sim.network import Link, Network, between
+from clusterd.sim.rng import SeededRandom
+
+TAKEOVER_TIME = 2.0
+"""Seconds from the end of a lease until what it held certainly runs elsewhere."""
+
+
+class PartitionFaults:
+    """Makes `one` fall silent to the `others`; `lease` in seconds."""
+
+    def __init__(self, loop: EventLoop, network: Network, lease: float) -> None:
+        self._loop = loop
+        self._network = network
+        self._lease = lease
+
+    def delay_then_cut(
+        self, one: NodeName, others: Sequence[NodeName], rng: SeededRandom
+    ) -> Fault:
+        """Let all that `one` hears be late, and soon cut it off.
+
+        What was on its way to it still arrives, as from a full buffer before a dead
+        cable: what was granted while it was heard comes when it is not any more.
+        """
+        network, seconds = self._network, rng.between(0.2, 0.95) * self._lease
+        away, back = [(one, each) for each in others], [(each, one) for each in others]
+        network.lag(back, seconds)
+        is_over, is_cut = [False], [False]
+
+        def cut() -> None:
+            if not is_over[0]:
+                is_cut[0] = True
+                network.cut(away)
+                network.block_sending(back)
+
+        def heal() -> None:
+            is_over[0] = True
+            network.lag(back, 0.0)
+            if is_cut[0]:
+                network.reconnect(away)
+                network.unblock_sending(back)
+
+        self._loop.after(0.5 * seconds, cut)
+        return Fault(
+            text=f"{one} hears everything {seconds:.1f} s late, then is cut off",
+            heal=heal,
+            at_least=0.5 * seconds + 1.2 * self._lease + TAKEOVER_TIME,
+        )
+
+    def cut_gradually(
+        self, one: NodeName, others: Sequence[NodeName], rng: SeededRandom
+    ) -> Fault:
+        """Cut `one` off from each of the others in turn, up to a lease apart.
+
+        As when a switch fails port by port: the first misses it long before the last.
+        """
+        gone: list[Link] = []
+        left = list(others)
+
+        def cut() -> None:
+            if left:
+                links = between([one], [left.pop(0)])
+                gone.extend(links)
+                self._network.cut(links)
+                self._loop.after(rng.between(0.1, 1.0) * self._lease, cut)
+
+        def heal() -> None:
+            left.clear()
+            self._network.reconnect(gone)
+
+        cut()
+        return Fault(
+            text=f"{one} is cut off from one after the other",
+            heal=heal,
+            at_least=2.2 * self._lease + TAKEOVER_TIME,
+        )

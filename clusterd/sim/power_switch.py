@@ -1,0 +1,145 @@
+"""Power switches: what fence agents reach, and how that can go wrong."""
+
+from collections.abc import Callable, Mapping
+from enum import Enum
+from typing import Protocol
+
+from clusterd.fencing.agent_result import Answer
+from clusterd.model.agent import AgentName
+from clusterd.model.fencing import FenceAction
+from clusterd.model.names import NodeName, ResourceName
+from clusterd.model.resource import OperationSpec, Primitive
+from clusterd.node.effects import (
+    CallFenceAgent,
+    DescribeFenceAgents,
+    KillFenceAgent,
+)
+from clusterd.node.inputs import FenceAgentAnswered, FenceAgentsDescribed, Input
+from clusterd.sim.event_loop import EventLoop
+from clusterd.sim.rng import SeededRandom
+from clusterd.sim.trace import Trace
+
+SWITCH = ResourceName("power")
+REBOOT_MIN, REBOOT_MAX = 0.5, 8.0
+"""Seconds until a machine is up again."""
+
+
+class SwitchBehavior(Enum):
+    """How a switch behaves in one call."""
+
+    WORKING = "working"
+    FAILING = "failing"
+    HANGING = "hanging"
+    """It switches, perhaps, and never answers."""
+    LYING = "lying"
+    """It says that it is done and does nothing; its status tells the truth."""
+
+
+class Machine(Protocol):
+    """What hangs on an outlet."""
+
+    @property
+    def is_on(self) -> bool:
+        """Tell whether it has power."""
+        ...
+
+    def power_off(self) -> None:
+        """Take its power."""
+        ...
+
+    def boot(self) -> None:
+        """Give it power, if it has none."""
+        ...
+
+
+class PowerSwitch:
+    """One switch with an outlet for each machine; agents on any node call it."""
+
+    def __init__(
+        self,
+        loop: EventLoop,
+        rng: SeededRandom,
+        machines: Mapping[NodeName, Machine],
+        trace: Trace,
+    ) -> None:
+        self._loop = loop
+        self._rng = rng
+        self._machines = machines
+        self._trace = trace
+        self._is_unreliable = rng.chance(0.5)
+
+    def perform(
+        self,
+        effect: CallFenceAgent | KillFenceAgent | DescribeFenceAgents,
+        feed: Callable[[Input], None],
+    ) -> None:
+        """Have an agent called; `feed` takes what it answers.
+
+        Agents end by themselves, and can what most can.
+        """
+        if isinstance(effect, CallFenceAgent):
+            self._call(effect, feed)
+        elif isinstance(effect, DescribeFenceAgents):
+            feed(FenceAgentsDescribed(traits={}))
+
+    def _call(self, call: CallFenceAgent, feed: Callable[[Input], None]) -> None:
+        """Let the agent run on `call.node`."""
+        place = self._machines.get(call.node)
+
+        def answer(what: Answer) -> None:
+            feed(FenceAgentAnswered(run=call.run, answer=what))
+
+        def act() -> None:
+            if place is None or not place.is_on:
+                answer(Answer(error=f"{call.node} does not answer"))
+                return
+            behavior = self._draw_behavior(call.instruction.action)
+            said = self._switch(call, behavior)
+            if behavior is SwitchBehavior.HANGING:
+                late = Answer(timed_out=True, duration=call.timeout)
+                self._loop.after(call.timeout, lambda: answer(late))
+            else:
+                answer(said)
+
+        self._loop.after(self._rng.between(0.01, 1.0), act)
+
+    def _draw_behavior(self, action: FenceAction) -> SwitchBehavior:
+        if not self._is_unreliable:
+            return SwitchBehavior.WORKING
+        # A lie about a reboot could be found out by nobody.
+        lies = 1 if action is FenceAction.OFF else 0
+        moods = (
+            (6, SwitchBehavior.WORKING),
+            (2, SwitchBehavior.FAILING),
+            (1, SwitchBehavior.HANGING),
+        )
+        return self._rng.weighted((*moods, (lies, SwitchBehavior.LYING)))
+
+    def _switch(self, call: CallFenceAgent, behavior: SwitchBehavior) -> Answer:
+        action = call.instruction.action
+        machine = self._machines.get(call.target) if call.target else None
+        if behavior is SwitchBehavior.FAILING or machine is None:
+            return Answer(status=1, stderr="refused")
+        if action is FenceAction.STATUS:
+            return Answer(status=0 if machine.is_on else 2)
+        if behavior is SwitchBehavior.LYING:
+            return Answer(status=0)
+        text = f"{call.node} switches {call.target}: {action.value}"
+        self._trace.add(self._loop.now, "power", text)
+        if action in (FenceAction.OFF, FenceAction.REBOOT):
+            machine.power_off()
+        if action in (FenceAction.ON, FenceAction.REBOOT):
+            delay = self._rng.between(REBOOT_MIN, REBOOT_MAX)
+            self._loop.after(delay, machine.boot)
+        return Answer(status=0)
+
+
+def switch() -> Primitive:
+    """Return the device that stands for it in the configuration."""
+    monitor = OperationSpec(name="monitor", interval=10.0, timeout=3.0)
+    return Primitive(
+        name=SWITCH,
+        agent=AgentName("fence", "", "fence_sim"),
+        params={"pcmk_host_check": "none", "pcmk_off_timeout": "3s"},
+        operations=(monitor,),
+    )

@@ -1,0 +1,68 @@
+"""A database of which one copy writes: a promotable clone, and what follows it."""
+
+from clusterd.model.agent import AgentName
+from clusterd.model.constraint import Colocation, Constraint, Location, Order
+from clusterd.model.names import ConstraintName, NodeName, ResourceName
+from clusterd.model.resource import Clone, OperationSpec, Primitive, Role
+from clusterd.sim.agents import SERVICE
+from clusterd.sim.rng import SeededRandom
+
+DB = ResourceName("db")
+DBS = ResourceName("dbs")
+MONITORS = (2.0, 5.0, 10.0)
+"""Seconds between two looks at a resource in the profile `fast`."""
+
+
+def draw_database(rng: SeededRandom, pace: float) -> Clone:
+    """Return a copy for every node; those of some are told of each other."""
+    limits = {"start": 4.0, "stop": 4.0, "promote": 3.0, "demote": 3.0, "notify": 2.0}
+    every = round(rng.pick(MONITORS) * pace)
+    child = Primitive(
+        name=DB,
+        agent=AgentName.parse(SERVICE),
+        params={"mark": str(rng(2))},
+        operations=(
+            *(OperationSpec(name=n, timeout=limit) for n, limit in limits.items()),
+            OperationSpec(
+                name="monitor", interval=every, timeout=3.0, role=Role.PROMOTED
+            ),
+            OperationSpec(
+                name="monitor", interval=every + 1, timeout=3.0, role=Role.UNPROMOTED
+            ),
+        ),
+    )
+    return Clone(name=DBS, child=child, promotable=True, notify=rng.chance(0.5))
+
+
+def promotion_preferences(
+    nodes: tuple[NodeName, ...], rng: SeededRandom
+) -> list[Constraint]:
+    """Return how good each node is for the promoted copy: that may change."""
+    return [
+        Location(
+            name=ConstraintName(f"writes-on-{node}"),
+            resource=DBS,
+            node=node,
+            role=Role.PROMOTED,
+            score=rng.pick((5, 10, 20)),
+        )
+        for node in nodes
+    ]
+
+
+def with_promoted(name: ResourceName) -> list[Constraint]:
+    """Let `name` run where a copy is promoted, and not before."""
+    return [
+        Colocation(
+            name=ConstraintName(f"{name}-with-writer"),
+            resource=name,
+            with_resource=DBS,
+            with_role=Role.PROMOTED,
+        ),
+        Order(
+            name=ConstraintName(f"writer-then-{name}"),
+            first=DBS,
+            first_action="promote",
+            then=name,
+        ),
+    ]

@@ -1,0 +1,45 @@
+"""The judge can convict: a deliberate bug breaks the law that forbids it.
+
+A handful that fall quickly; `python -m clusterd.sim --mutants` tries the whole list.
+"""
+
+import pytest
+
+from clusterd.sim.mutants import MUTANTS
+from clusterd.sim.run import RunResult, run_scenario
+from clusterd.sim.seeds import scenario_of
+
+SEEDS_MAX = 24
+
+
+def _first_conviction(name: str) -> RunResult | None:
+    product = MUTANTS[name]
+    for seed in range(SEEDS_MAX):
+        scenario = scenario_of(3, product, seed)
+        if product.needs is not None and not product.needs(scenario):
+            continue
+        result = run_scenario(scenario, product)
+        if result.violation is not None:
+            return result
+    return None
+
+
+@pytest.mark.parametrize(
+    ("mutant", "laws"),
+    [
+        ("starts-before-proof", {"at-most-one"}),
+        ("tells-no-guard", {"at-most-one"}),
+        ("commits-alone", {"committed-stays", "same-state", "no-exception"}),
+        ("answers-too-soon", {"acknowledged", "linearizable"}),
+        ("guard-leaves-addresses", {"at-most-one"}),
+        ("guard-forgets-starving", {"at-most-one"}),
+    ],
+)
+def test_a_deliberate_bug_is_convicted(mutant: str, laws: set[str]) -> None:
+    """A judge that acquits everybody acquits nobody."""
+    result = _first_conviction(mutant)
+
+    assert result is not None
+    assert result.violation is not None
+    assert result.violation.invariant in laws
+    assert result.lines[-1].endswith(result.violation.text)

@@ -1,0 +1,164 @@
+"""Which limit every step has, and whether it fits."""
+
+import pytest
+
+from clusterd.fencing.device import Delay, Device, HostCheck
+from clusterd.fencing.settings import Settings
+from clusterd.fencing.timeouts import Chain, derive_chain, query_timeout, steps_of
+from clusterd.fencing.topology import Tier
+from clusterd.model.fencing import FenceAction
+from tests.unit.fencing.site import node, switch
+
+
+def _chain(
+    *groups: tuple[Device, ...],
+    action: FenceAction = FenceAction.REBOOT,
+    delay: float = 0.0,
+    settings: Settings | None = None,
+) -> Chain:
+    found = [Tier(index=i, devices=group) for i, group in enumerate(groups, 1)]
+    chosen = settings if settings is not None else Settings()
+    return derive_chain(node(1), action, found, chosen, delay=delay)
+
+
+def _steps(chain: Chain) -> list[tuple[str, float]]:
+    return [(f"{e.level} {e.device or '-'} {e.what}", e.seconds) for e in chain.links]
+
+
+def test_a_device_without_limits_gets_the_whole_of_a_level() -> None:
+    """As if nothing had been derived: Pacemaker's default too."""
+    chain = _chain((switch("a"),))
+
+    assert _steps(chain) == [("1 a reboot (up to 2 tries)", 60.0)]
+    assert chain.overrun is None
+
+
+def test_delays_and_questions_are_taken_off_first() -> None:
+    """What is left is shared by the calls without a limit of their own."""
+    slow = switch("a", delay=Delay(base=5.0))
+    fixed = switch("b", timeouts={FenceAction.OFF: 12.0, FenceAction.STATUS: 3.0})
+    chain = _chain((slow, fixed), action=FenceAction.OFF, delay=10.0)
+
+    assert _steps(chain) == [
+        ("1 - delay of the request", 10.0),
+        ("1 a delay", 5.0),
+        ("1 a off (up to 2 tries)", 20.0),
+        ("1 a verify that it is off (status)", 10.0),
+        ("1 b off (up to 2 tries)", 12.0),
+        ("1 b verify that it is off (status)", 3.0),
+    ]
+    assert chain.total == 60.0
+    assert chain.overrun is None
+
+
+def test_switching_on_again_does_not_count() -> None:
+    """The node is harmless before."""
+    chain = _chain((switch("a"), switch("b")))
+
+    assert [each.counts for each in chain.links] == [True] * 4 + [False] * 2
+    assert chain.total == 60.0
+
+
+def test_every_level_has_the_whole_limit() -> None:
+    """And the request's delay is waited for once."""
+    chain = _chain((switch("a"),), (switch("b"),), delay=20.0)
+
+    assert [each.total for each in chain.tiers] == [60.0, 60.0]
+    assert _steps(chain)[-1] == ("2 b reboot (up to 2 tries)", 60.0)
+
+
+def test_a_chain_that_does_not_fit_says_what_would() -> None:
+    """Configured longer than the cluster waits."""
+    chain = _chain((switch("a", timeouts={FenceAction.REBOOT: 120.0}),))
+
+    assert chain.overrun == (
+        "level 1 needs up to 120 s to fence node1, but fencing-timeout is 60 s; set "
+        "fencing-timeout to 120 s or more, or shorten delays and pcmk_*_timeout"
+    )
+
+
+def test_a_share_too_short_for_any_switch_does_not_fit() -> None:
+    """A delay of nearly a minute leaves the agent no time."""
+    chain = _chain((switch("a", delay=Delay(base=59.0)),))
+
+    assert chain.tiers[0].limits[0].timeout == 3.0
+    assert chain.overrun is not None
+
+
+def test_questions_are_asked_at_once_and_come_first() -> None:
+    """The longest one counts."""
+    listing = switch(
+        "a", check=HostCheck.DYNAMIC_LIST, timeouts={FenceAction.LIST: 25.0}
+    )
+    asking = switch("b", check=HostCheck.STATUS)
+    chain = _chain((listing,), (asking,))
+
+    assert _steps(chain)[:2] == [
+        ("0 a ask whether it knows the node (list)", 25.0),
+        ("0 b ask whether it knows the node (status)", 10.0),
+    ]
+    assert chain.total == 25.0 + 60.0 + 60.0
+
+
+@pytest.mark.parametrize("delay", [0.0, 7.0, 30.0])
+@pytest.mark.parametrize("count", [1, 2, 3])
+@pytest.mark.parametrize("action", [FenceAction.OFF, FenceAction.REBOOT])
+def test_derived_limits_use_the_level_up_and_no_more(
+    delay: float, count: int, action: FenceAction
+) -> None:
+    """The law of the shares, where nothing is configured too long."""
+    devices = tuple(switch(name) for name in "abc"[:count])
+    settings = Settings(timeout=120.0)
+    chain = _chain(devices, action=action, delay=delay, settings=settings)
+
+    assert chain.total == pytest.approx(120.0)
+    assert chain.overrun is None
+
+
+def test_a_question_never_takes_longer_than_a_level() -> None:
+    """With a very short fencing-timeout."""
+    assert query_timeout(switch("a"), FenceAction.LIST, Settings(timeout=4.0)) == 4.0
+
+
+def _words(action: FenceAction, *devices: Device) -> list[str]:
+    return [
+        f"{each.action.value} {each.device.name}"
+        + ("" if each.is_required else " after")
+        + (" verified" if each.verify else "")
+        for each in steps_of(Tier(index=1, devices=devices), action)
+    ]
+
+
+def test_one_device_reboots_by_itself() -> None:
+    """The agent's own reboot verifies its off part."""
+    assert _words(FenceAction.REBOOT, switch("a")) == ["reboot a"]
+
+
+def test_several_devices_switch_off_first_and_on_afterwards() -> None:
+    """The emulated reboot."""
+    assert _words(FenceAction.REBOOT, switch("a"), switch("b")) == [
+        "off a verified",
+        "off b verified",
+        "on a after",
+        "on b after",
+    ]
+
+
+def test_some_devices_stay_off_after_an_emulated_reboot() -> None:
+    """Meant to (pcmk_reboot_action=off), unable to, or unfencing."""
+    devices = (
+        switch("meant", words={FenceAction.REBOOT: "off"}),
+        switch("unable", actions=("off", "status")),
+        switch("fabric", unfences=True),
+    )
+
+    assert _words(FenceAction.REBOOT, *devices) == [
+        "off meant verified",
+        "off unable verified",
+        "off fabric verified",
+    ]
+
+
+def test_verification_can_be_switched_off() -> None:
+    """For devices whose status is slower than their switch."""
+    assert _words(FenceAction.OFF, switch("a", verify=False)) == ["off a"]

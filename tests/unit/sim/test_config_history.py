@@ -1,0 +1,68 @@
+"""Changes of the configuration, judged as one register."""
+
+import pytest
+
+from clusterd.model.configuration import Configuration
+from clusterd.sim.checkers import InvariantError
+from clusterd.sim.config_history import ConfigHistory
+from clusterd.state.command import Configure
+from clusterd.state.reply import Accepted, Refusal, Refused
+
+
+def configure(base: int | None) -> Configure:
+    """Return a change based on a version."""
+    return Configure(text="", configuration=Configuration(), base=base)
+
+
+def conflict(version: int) -> Refused:
+    """Return the refusal of a change that came too late."""
+    text = f"configuration is now v{version}, you based your change on v1"
+    return Refused(why=Refusal.CONFLICT, text=text)
+
+
+def test_changes_that_build_on_each_other_are_right() -> None:
+    """And the one that came too late was told so."""
+    register = ConfigHistory()
+    register.called(1, configure(None), 0.0)
+    register.answered(1, Accepted(index=9, detail=1), 1.0)
+    register.called(2, configure(1), 2.0)
+    register.called(3, configure(1), 2.5)
+    register.answered(3, Accepted(index=10, detail=2), 3.0)
+    register.answered(2, conflict(2), 4.0)
+
+    register.check()
+
+
+def test_one_version_written_twice_is_a_crime() -> None:
+    """One of the two changes is lost, and nobody was told."""
+    register = ConfigHistory()
+    for correlation_id in (1, 2):
+        register.called(correlation_id, configure(None), float(correlation_id))
+        register.answered(
+            correlation_id,
+            Accepted(index=correlation_id, detail=1),
+            correlation_id + 0.5,
+        )
+
+    with pytest.raises(InvariantError, match="linearizable"):
+        register.check()
+
+
+def test_what_nobody_answered_explains_a_gap() -> None:
+    """It may have been done all the same."""
+    register = ConfigHistory()
+    register.called(1, configure(None), 0.0)
+    register.called(2, configure(None), 1.0)
+    register.answered(2, Accepted(index=5, detail=2), 2.0)
+
+    register.check()
+
+
+def test_a_conflict_with_a_version_that_never_was_is_a_crime() -> None:
+    """The answer must be true."""
+    register = ConfigHistory()
+    register.called(1, configure(1), 0.0)
+    register.answered(1, conflict(4), 1.0)
+
+    with pytest.raises(InvariantError, match="linearizable"):
+        register.check()

@@ -1,0 +1,60 @@
+"""Nodes that fall silent: who hears them, and for how long."""
+
+from clusterd.model.names import NodeName
+from clusterd.node.inputs import Input, Persisted
+from clusterd.sim.event_loop import EventLoop
+from clusterd.sim.network import Network
+from clusterd.sim.partition_faults import PartitionFaults
+from clusterd.sim.rng import SeededRandom
+
+NODES = (A, B, C) = NodeName("a"), NodeName("b"), NodeName("c")
+
+
+class Bench:
+    """Three nodes that speak to each other ten times a second."""
+
+    def __init__(self) -> None:
+        self.loop = EventLoop()
+        self.heard: dict[tuple[NodeName, NodeName], float] = {}
+        """When each sender was last heard by each receiver."""
+        self.network = Network(self.loop, SeededRandom(1, "net"), self._hear)
+        self.silences = PartitionFaults(self.loop, self.network, lease=1.0)
+        self._speak()
+
+    def _speak(self) -> None:
+        for number, sender in enumerate(NODES):
+            for to in NODES:
+                if to != sender:
+                    self.network.send(sender, to, Persisted(correlation_id=number))
+        self.loop.after(0.1, self._speak)
+
+    def _hear(self, to: NodeName, what: Input) -> None:
+        assert isinstance(what, Persisted)
+        self.heard[NODES[what.correlation_id], to] = self.loop.now
+
+
+def test_who_falls_silent_late_still_hears_what_was_on_its_way() -> None:
+    """Its lease is renewed by words of voters that do not hear it any more."""
+    bench = Bench()
+    bench.loop.run(1.0)
+    bench.silences.delay_then_cut(A, [B, C], SeededRandom(1, "late"))
+
+    bench.loop.run(9.0)
+
+    assert bench.heard[B, A] > bench.heard[A, B] + 0.1
+    assert bench.heard[B, A] < 3.0
+    assert bench.heard[B, C] > 8.8
+
+
+def test_who_falls_silent_by_degrees_is_missed_by_one_before_the_other() -> None:
+    """The first of the others is the first to miss it."""
+    bench = Bench()
+    bench.loop.run(1.0)
+    fault = bench.silences.cut_gradually(A, [C, B], SeededRandom(1, "degrees"))
+
+    bench.loop.run(5.0)
+    assert 1.0 <= bench.heard[A, C] + 0.1 < bench.heard[A, B] + 0.1 < 3.0
+
+    fault.heal()
+    bench.loop.run(6.0)
+    assert min(bench.heard.values()) > 5.8

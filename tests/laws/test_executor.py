@@ -194,7 +194,7 @@ class Executions(RuleBasedStateMachine):
 
     @invariant()
     def it_wants_to_be_woken_later(self) -> None:
-        """The deadline is never in the past, which would cause a busy loop."""
+        """Check that the deadline is not in the past, which would cause a busy loop."""
         self.tell(Wake())
         due = self.machine.deadline()
         assert due is None or due > self.now

@@ -51,14 +51,19 @@ def test_drift_option_lengthens_the_wait() -> None:
 @pytest.mark.parametrize(
     ("text", "why"),
     [
-        ("quick", 'no timing profile "quick"; there are fastest, fast, default, slow'),
-        ("fast,drift=5", 'a drift is a part from 0 to 0.2, not "5"'),
-        ("fast,drift=much", 'a drift is a part from 0 to 0.2, not "much"'),
-        ("fast,lease=3", 'no timing profile "fast,lease=3"'),
+        (
+            "quick",
+            'unknown timing profile "quick"; choose from fastest, fast, default, slow',
+        ),
+        ("fast,drift=5", 'drift must be a number from 0 to 0.2, not "5"'),
+        ("fast,drift=much", 'drift must be a number from 0 to 0.2, not "much"'),
+        ("fast,lease=3", 'unknown timing profile "fast,lease=3"'),
     ],
 )
 def test_invalid_profile_is_rejected_with_a_message(text: str, why: str) -> None:
-    with pytest.raises(ValueError, match=r"no timing profile|a drift") as caught:
+    with pytest.raises(
+        ValueError, match=r"unknown timing profile|drift must"
+    ) as caught:
         parse_timing(text)
 
     assert why in str(caught.value)

@@ -242,13 +242,13 @@ def test_online_node_with_resources_cannot_be_removed(log: Log) -> None:
     refused = log.refused(RemoveMember(node=N1))
 
     assert refused.why is Refusal.NOT_SAFE
-    assert refused.text == "n1 may run vip"
+    assert refused.text == "n1 may still be running vip"
 
 
 def test_unprobed_node_cannot_be_removed() -> None:
     log = admitted(N1, N2)
 
-    assert "may run db, vip" in log.refused(RemoveMember(node=N1)).text
+    assert "may still be running db, vip" in log.refused(RemoveMember(node=N1)).text
 
 
 def test_node_needed_for_quorum_cannot_be_removed() -> None:

@@ -122,7 +122,7 @@ def test_cut_off_node_says_that_maintenance_keeps_resources_running():
 
 @pytest.mark.parametrize(
     ("evidence", "text"),
-    [(Release.STOP, "fails over by itself"), (Release.FENCE, "confirm-off n2")],
+    [(Release.STOP, "fails over automatically"), (Release.FENCE, "confirm-off n2")],
 )
 def test_waiting_resource_says_whether_the_operator_must_act(evidence, text):
     log = running(evidence)

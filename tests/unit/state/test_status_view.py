@@ -159,7 +159,7 @@ def test_lost_node_is_reported_during_and_after_the_failover() -> None:
     assert (waiting["health"], after["health"]) == ("FAILED", "DEGRADED")
     assert after["resources"][0]["nodes"] == ["n2"]
     causes = [each["cause"] for each in waiting["problems"]]
-    assert "waits for proof that n1 has released it (it ran there)" in causes
+    assert "it may still be running on lost node n1" in causes
 
 
 def test_node_without_quorum_reports_failed() -> None:
@@ -190,7 +190,7 @@ def test_election_with_a_majority_is_not_a_quorum_loss() -> None:
     assert document["quorum"]["has"]
     assert (document["health"], document["coordinator"]) == ("DEGRADED", None)
     (problem,) = document["problems"]
-    assert problem["text"] == "no coordinator: 2 of 3 votes are electing one"
+    assert problem["text"] == "no coordinator: 2 of 3 voters are electing one"
 
 
 def test_one_of_two_nodes_reports_running_resources_and_confirm_off() -> None:
@@ -200,8 +200,11 @@ def test_one_of_two_nodes_reports_running_resources_and_confirm_off() -> None:
 
     lost, kept = status_document(door.state(), door.live(), NOW)["problems"]
 
-    assert lost["next"] == "if it is off for certain: clusterctl node confirm-off n2"
-    assert kept["text"].startswith("n1 lets run on what it runs")
+    assert (
+        lost["next"]
+        == "if you are certain that it is off: clusterctl node confirm-off n2"
+    )
+    assert kept["text"].startswith("n1 keeps its resources running")
 
 
 def test_clones_affected_by_one_lost_node_are_one_problem() -> None:
@@ -221,7 +224,7 @@ def test_clones_affected_by_one_lost_node_are_one_problem() -> None:
     node, clones_short = status_document(door.state(), door.live(), NOW)["problems"]
 
     assert node["text"] == "node n3 is offline"
-    assert clones_short["text"] == "apis, caches and 1 more have not all their copies"
+    assert clones_short["text"] == "apis, caches and 1 more are missing instances"
     assert clones_short["cause"] == "n3 is offline"
 
 

@@ -21,8 +21,8 @@ def test_recreated_user_loses_the_old_certificate() -> None:
     assert state.user("aa") is None
     assert state.user("bb") == again
     assert [each.text for each in state.history] == [
-        "alice may read",
-        "alice may admin",
+        "user alice has role read",
+        "user alice has role admin",
     ]
 
 
@@ -33,7 +33,7 @@ def test_removing_an_unknown_user_is_refused() -> None:
 
     assert isinstance(reply, Refused)
     assert reply.why is Refusal.UNKNOWN_USER
-    assert reply.hint == "there are: alice"
+    assert reply.hint == "existing users: alice"
     assert same.users == (ALICE,)
 
 

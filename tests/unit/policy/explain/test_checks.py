@@ -106,7 +106,7 @@ def test_colocation_check_includes_the_partners_failed_check() -> None:
     assert found is not None
     assert found.subject is Subject.COLOCATION
     assert found.source == "vip-with-db"
-    assert found.text == "db is to be on n1, and it must be with it"
+    assert found.text == "must run with db, which is placed on n1"
     assert found.behind is not None
     assert (found.behind.subject, found.behind.source) == (Subject.LOCATION, "db-n2")
 
@@ -149,7 +149,7 @@ def test_quorum_check_fails_and_names_the_policy() -> None:
     subject, text = _blocking(told, "vip", "n1")
 
     assert subject is Subject.QUORUM
-    assert text == "no quorum, and the policy is stop"
+    assert text == "no quorum, and no-quorum-policy is stop"
 
 
 def test_clone_is_checked_through_its_unplaced_instance() -> None:

@@ -143,7 +143,9 @@ def test_attribute_cannot_override_a_hold() -> None:
 
 
 @pytest.mark.parametrize("held", [True, False])
-def test_cluster_maintenance_comes_from_a_hold_or_the_configuration(held: bool) -> None:  # noqa: FBT001  # A case.
+def test_cluster_maintenance_comes_from_a_hold_or_the_configuration(
+    *, held: bool
+) -> None:
     """Rule INP-45."""
     told = cluster(["n1"], [], properties=Properties(maintenance=not held))
     if held:

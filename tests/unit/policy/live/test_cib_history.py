@@ -203,8 +203,8 @@ def test_pending_probe_has_no_entry() -> None:
     ],
 )
 def test_pending_stop_implies_a_start_entry(
-    history: NodeHistory, assumed: bool
-) -> None:  # noqa: FBT001  # A case.
+    history: NodeHistory, *, assumed: bool
+) -> None:
     stopping = replace(history, pending=(an_order("stop"),))
 
     ids = [each.get("id") for each in entries(stopping)]
@@ -222,8 +222,8 @@ def test_pending_stop_implies_a_start_entry(
     ],
 )
 def test_digests_match_exactly_when_the_recorded_ones_do(
-    digest: str, matches: bool
-) -> None:  # noqa: FBT001  # A case.
+    digest: str, *, matches: bool
+) -> None:
     """Rule HIS-104."""
     history = replace(BLANK, last=replace(STARTED, digest=digest))
 
@@ -243,5 +243,5 @@ def test_removed_resource_keeps_the_agent_it_started_with() -> None:
 
 
 def test_removed_resource_without_a_recorded_operation_raises() -> None:
-    with pytest.raises(ValueError, match="nobody knows the agent of vip"):
+    with pytest.raises(ValueError, match="the agent of vip is unknown"):
         recorded_agent(BLANK)

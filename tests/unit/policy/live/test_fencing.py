@@ -68,8 +68,8 @@ def test_non_exclusive_resource_never_waits(resource: Resource) -> None:
     ],
 )
 def test_cleared_release_class_does_not_wait(
-    cleared: list[Release], waits: bool
-) -> None:  # noqa: FBT001  # A case.
+    cleared: list[Release], *, waits: bool
+) -> None:
     state = state_of(primitive("vip"))
 
     assert awaits_proof(state, VIP, member(state, *cleared)) is waits
@@ -127,7 +127,8 @@ def a_history(
 )
 def test_only_a_stop_or_probe_result_proves_a_resource_stopped(
     history: NodeHistory,
-    stopped: bool,  # noqa: FBT001  # A case.
+    *,
+    stopped: bool,
 ) -> None:
     assert is_surely_stopped(history) is stopped
 

@@ -54,7 +54,7 @@ def test_successors_wait_for_a_pending_start() -> None:
 
     assert lines(transition) == []
     (app,) = transition.summary
-    assert app.reasons[0].text == "waits: start of db on n1 is under way"
+    assert app.reasons[0].text == "waiting for the pending start of db on n1"
 
 
 def test_optional_order_waits_for_a_pending_start() -> None:
@@ -119,7 +119,7 @@ def test_start_waits_for_a_pending_probe() -> None:
 
     assert lines(transition) == []
     assert transition.summary[0].reasons[0].text == (
-        "waits: probe of db on n2 is under way"
+        "waiting for the pending probe of db on n2"
     )
 
 

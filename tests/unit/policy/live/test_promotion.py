@@ -234,9 +234,12 @@ def test_promotion_reason_includes_the_score() -> None:
 
     (promoting,) = dbs.plan().summary
 
-    assert (starting.verb, starting.reasons[0].text) == (Verb.START, "it shall run")
+    assert (starting.verb, starting.reasons[0].text) == (
+        Verb.START,
+        "it is enabled and not running",
+    )
     assert promoting.verb is Verb.PROMOTE
-    assert promoting.reasons[0].text == "its promotion score is the best (10)"
+    assert promoting.reasons[0].text == "it has the highest promotion score (10)"
 
 
 def test_demotion_reason_mentions_the_higher_score() -> None:
@@ -245,4 +248,4 @@ def test_demotion_reason_mentions_the_higher_score() -> None:
 
     told = {each.verb: each.reasons[0].text for each in dbs.plan().summary}
 
-    assert told[Verb.DEMOTE] == "another has a better promotion score than 5"
+    assert told[Verb.DEMOTE] == "another instance has a promotion score above 5"

@@ -128,7 +128,7 @@ def test_placement_has_a_score_for_every_node() -> None:
 
     scores = placed(plan(told.state()), "b")
 
-    assert scores["n1"] == (500, "with a")
+    assert scores["n1"] == (500, "colocated with a")
     assert scores["n2"] == (-1_000_000, "lost")
 
 

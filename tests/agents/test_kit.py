@@ -126,8 +126,8 @@ def test_who_never_says_its_score_is_found(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("old", "new", "test"),
     [
-        ("runs && return 0\n    mkdir", "mkdir", "a_stop_leaves_nothing"),
-        ("runs || return 7", "return 0", "a_life"),
+        ("is_running && return 0\n    mkdir", "mkdir", "a_stop_leaves_nothing"),
+        ("is_running || return 7", "return 0", "a_life"),
         ("</dev/null >/dev/null 2>&1 &", "&", "keeps_none_of_its_pipes"),
         ("exit 3 ;;", "exit 0 ;;", "nobody_knows"),
         ('rm -f "$pidfile"\n}', "return 1\n}", "never_ran_can_be_stopped"),
@@ -159,7 +159,7 @@ def test_an_agent_that_prints_megabytes_does_not_stop(tmp_path: Path) -> None:
 def test_an_agent_that_hangs_gets_the_time_it_advises(tmp_path: Path) -> None:
     """And is then killed as a cluster does it, whatever it traps."""
     text = agent_template("shell", "Shop")
-    hanging = text.replace("runs && return 0", "trap '' TERM; sleep 60", 1)
+    hanging = text.replace("is_running && return 0", "trap '' TERM; sleep 60", 1)
     limit = 'name="start" timeout="'
     before, found, after = hanging.partition(limit)
     assert found

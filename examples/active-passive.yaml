@@ -1,5 +1,5 @@
-# A service that may run once: an address and a process that move together, with a
-# preferred node and one node that is only for emergencies.
+# Active/passive: a virtual IP and a process that move together, with a preferred node
+# and one node that is only a last resort.
 
 cluster:
   name: backoffice
@@ -11,7 +11,7 @@ nodes:
     attributes: {disk: slow}
 
 defaults:
-  # Stay after a failover until somebody moves it back.
+  # Do not fail back automatically.
   stickiness: strongly
 
 resources:

@@ -4,21 +4,21 @@
 #   client -> 203.0.113.10:80 (vip) -> haproxy on the same node -> api on any node
 #
 # Check it with `clusterctl config validate -f control-plane.yaml`, see what would
-# happen with `config apply --dry-run`, and make it so with `config apply`.
+# happen with `config apply --dry-run`, and apply it with `config apply`.
 
 cluster:
   name: control-plane
 
 defaults:
-  # A resource stays where it is unless something outweighs one point. These three
-  # are the built-in defaults, written out to be seen.
+  # These are the default values, shown for reference. With stickiness 1, a resource
+  # stays on its node unless another node scores higher.
   stickiness: 1
   migration-threshold: 3
   failure-timeout: 10m
 
 resources:
-  # The address clients talk to. The kernel takes it away by itself when this node
-  # loses touch with the majority, so it is never on two nodes.
+  # The virtual IP for clients. The kernel removes it when this node loses quorum, so it
+  # is never on two nodes.
   vip:
     agent: clusterd:VIP
     params:
@@ -28,7 +28,7 @@ resources:
     operations:
       monitor: {interval: 10s}
 
-  # A copy on every node: those go on whatever happens to the others.
+  # Cloned on every node; each instance runs independently of the others.
   haproxy:
     agent: clusterd:HAProxy
     params:
@@ -52,7 +52,7 @@ clones:
 
 constraints:
   colocation:
-    # The address is only where HAProxy works.
+    # Run the virtual IP only where HAProxy is running.
     - resource: vip
       with: haproxy-clone
       score: mandatory

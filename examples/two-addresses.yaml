@@ -1,5 +1,5 @@
-# Two addresses that share the work of two nodes: apart while both are there,
-# together on the survivor when one is lost.
+# Two virtual IPs that share the load: on different nodes while both are online, and
+# both on the survivor when one is lost.
 
 resources:
   vip-a:
@@ -18,5 +18,5 @@ constraints:
   colocation:
     - {resource: vip-a, with: haproxy-clone}
     - {resource: vip-b, with: haproxy-clone}
-    # 100 points, not mandatory: better together than one of them nowhere.
+    # Not mandatory, so that both can still run on a single node.
     - {resource: vip-b, apart-from: vip-a, score: 100}

@@ -1,1 +1,1 @@
-"""How agents are called and understood: environment, exit codes, metadata."""
+"""Agent calling conventions: environment, exit codes and metadata."""

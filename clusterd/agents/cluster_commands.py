@@ -1,4 +1,4 @@
-"""The commands with which agents ask the cluster, and change what it knows of them."""
+"""Names of the Pacemaker-compatible commands that agents can call."""
 
 CLUSTER_COMMANDS = (
     "attrd_updater",
@@ -16,4 +16,4 @@ CLUSTER_COMMANDS = (
     "pacemakerd",
     "stonith_admin",
 )
-"""Also what an agent in a container may have carried out, and nothing else."""
+"""Also the allowlist of commands that an agent in a container may run on the host."""

@@ -1,4 +1,4 @@
-"""Fence agents: parameters on standard input, one per line, and no arguments.
+"""The fence agent calling convention: `name=value` lines on standard input.
 
 Source: FenceAgentAPI of fence-agents, and what Pacemaker's fencer sends.
 """
@@ -13,12 +13,12 @@ from clusterd.model.status import Operation
 ENVIRONMENT: Mapping[str, str] = {
     "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
     "LC_ALL": "C",
-    # The library of these agents then leaves all time limits to us.
+    # Makes the fence agent library leave timeouts to the caller.
     "PCMK_service": "pacemaker-fenced",
 }
 
 PREFIX = "fence_"
-"""How the name of every fence agent begins."""
+"""The name prefix of every fence agent."""
 
 DIRECTORIES = ("/usr/sbin", "/sbin")
 
@@ -26,36 +26,36 @@ TARGET = "fence_target"
 """The meta attribute of an operation that names the node to be fenced."""
 
 HOST_ARGUMENT = "pcmk_host_argument"
-"""Parameter of a device: which one of the agent's takes the node; `none`: none."""
+"""Device parameter that names the agent parameter for the target, or `none`."""
 
 CLUSTER_PARAMETERS = frozenset(
     {"action", "provides", "stonith-timeout", "stonith_timeout", "crm_feature_set"}
 )
-"""Parameters of a device that are for the cluster and not for the agent."""
+"""Device parameters that the cluster interprets and does not pass on."""
 
 METADATA_REQUEST = "action=metadata\n"
-"""What an agent reads that shall say what it is."""
+"""The standard input that makes an agent print its metadata."""
 
 DEFAULT_OPERATIONS = (
     OperationAdvice(name="start", timeout=20.0),
     OperationAdvice(name="stop", timeout=20.0),
     OperationAdvice(name="monitor", timeout=20.0, interval=60.0),
 )
-"""How a device is looked after where nothing else is said."""
+"""The default operations of a fence device resource."""
 
 _ACTIONS = {"start": "monitor", "meta-data": "metadata"}
 
 
 def action(operation: str) -> str:
-    """Return the agent's word for an operation: a device that starts is looked at."""
+    """Return the fence action for an operation; `start` runs `monitor`."""
     return _ACTIONS.get(operation, operation)
 
 
 def fixed_result(operation: Operation) -> ExitCode | None:
-    """Return the answer to what needs no call of the agent, or None.
+    """Return the result of a stop or probe, which need no agent call, or None.
 
-    A device runs where somebody looks after it, and nowhere else: nothing has to be
-    done to end that, and nothing can be found.
+    A "started" device is only being monitored, so there is nothing to stop and nothing
+    for a probe to find.
     """
     if operation.operation == "stop":
         return ExitCode.SUCCESS
@@ -66,10 +66,9 @@ def fixed_result(operation: Operation) -> ExitCode | None:
 
 
 def standard_input(operation: Operation) -> str:
-    """Return what the agent reads for `operation`.
+    """Return the agent's standard input for `operation`.
 
-    A value can hold no line break here: what stands behind one would be taken for
-    a parameter of its own, so it ends there.
+    Values are truncated at the first newline, which would otherwise inject a parameter.
     """
     lines = {"action": action(operation.operation)}
     target = operation.meta.get(TARGET, "")
@@ -89,9 +88,10 @@ def standard_input(operation: Operation) -> str:
 
 
 def adapt_metadata(metadata: AgentMetadata) -> AgentMetadata:
-    """Return the metadata as users see it: what the cluster supplies is not theirs.
+    """Adapt a fence agent's metadata for use as a resource.
 
-    As a resource a device is started, stopped, and looked at every minute.
+    Parameters that the cluster supplies become optional, and the default start, stop
+    and monitor operations are added.
     """
     given = ("plug", "port", "nodename")
     parameters = tuple(
@@ -106,7 +106,7 @@ def adapt_metadata(metadata: AgentMetadata) -> AgentMetadata:
 
 
 def to_ocf_code(operation: str, status: int) -> ExitCode:
-    """Return what an exit status says: `status` has 2 for off, all else 0 or not."""
+    """Map an exit status to an OCF code; for `status`, 2 means powered off."""
     if status == 0:
         return ExitCode.SUCCESS
     if operation == "status" and status == 2:

@@ -1,7 +1,4 @@
-"""How an agent of any standard is called, and what its end meant.
-
-The one place where the standards meet; each has its own file.
-"""
+"""Build an agent's input and interpret its exit status, for every agent standard."""
 
 import re
 from collections.abc import Mapping
@@ -15,16 +12,16 @@ from clusterd.model.result import ExitCode, Outcome
 from clusterd.model.status import Operation
 
 _STAMP = re.compile(r"^[0-9-]{10} [0-9:,]{12} [A-Z]+: (Failed: )?")
-"""What the library of fence agents puts before every line."""
+"""The timestamp and level that the fence agent library puts on each line."""
 _NOISE = frozenset({"", "Please use '-h' for usage"})
-"""What it says last, whatever was wrong."""
+"""Lines that the fence agent library prints after every error."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AgentInput:
-    """What an agent is given beside its file: the host finds that.
+    """The environment and standard input for one agent call.
 
-    `environment` is complete but for what the host adds. `stdin` may hold secrets.
+    The host finds the executable and may add variables. `stdin` may contain secrets.
     """
 
     environment: Mapping[str, str]
@@ -32,7 +29,7 @@ class AgentInput:
 
 
 def standard_of(agent: AgentName) -> Standard | None:
-    """Return the standard of an agent, or None if there is no such standard."""
+    """Return the agent's standard, or None if it is unknown."""
     try:
         return Standard(agent.standard)
     except ValueError:
@@ -40,7 +37,7 @@ def standard_of(agent: AgentName) -> Standard | None:
 
 
 def agent_input(operation: Operation, node: NodeName) -> AgentInput:
-    """Return what the agent of `operation` is told on `node`."""
+    """Return the input for running `operation` on `node`."""
     match standard_of(AgentName.parse(operation.agent)):
         case Standard.OCF | None:
             return AgentInput(environment=ocf.environment(operation, node))
@@ -54,14 +51,14 @@ def agent_input(operation: Operation, node: NodeName) -> AgentInput:
 
 
 def fixed_result(operation: Operation) -> ExitCode | None:
-    """Return the exit code of what is known without calling the agent, or None."""
+    """Return the exit code if it is known without running the agent, or None."""
     if not AgentName.parse(operation.agent).is_fence:
         return None
     return fence.fixed_result(operation)
 
 
 def interpret_exit(operation: Operation, returncode: int, stderr: str) -> AgentResult:
-    """Say what an agent that ended by itself meant; `returncode` as in asyncio."""
+    """Interpret an agent's exit; a negative `returncode` is a signal."""
     standard = standard_of(AgentName.parse(operation.agent))
     if standard is None or standard is Standard.OCF:
         return ocf.interpret(returncode, stderr)
@@ -76,7 +73,7 @@ def interpret_exit(operation: Operation, returncode: int, stderr: str) -> AgentR
 
 
 def _last_line(text: str) -> str:
-    """Return the last line that says something, without its time."""
+    """Return the last meaningful line, without its timestamp."""
     lines = [_STAMP.sub("", each.strip()) for each in text.splitlines()]
     told = [each for each in lines if each not in _NOISE]
     return told[-1][: ocf.REASON_MAX] if told else ""

@@ -1,6 +1,6 @@
-"""Metadata against the rules of OCF, for authors: all findings at once, with lines.
+"""Lint OCF agent metadata and report all findings with line numbers.
 
-Source: OCF resource agent API 1.1, `ra-api.rng` and the text beside it.
+Source: OCF resource agent API 1.1, `ra-api.rng` and its specification.
 """
 
 import re
@@ -15,17 +15,17 @@ from clusterd.model.agent import AgentName
 
 
 class Weight(Enum):
-    """What a finding means for users of the agent."""
+    """The severity of a finding, shown as `weight` in JSON output."""
 
     ERROR = "error"
-    """Against the standard, or runners cannot use it."""
+    """Violates the standard, or makes the agent unusable."""
     ADVICE = "advice"
-    """Allowed, but somebody will suffer."""
+    """Allowed, but likely to cause problems."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Finding:
-    """One thing to mend; `line` counts from 1 in the metadata, 0: no line."""
+    """One problem; `line` counts from 1 in the metadata, or is 0 if unknown."""
 
     weight: Weight
     text: str
@@ -59,7 +59,7 @@ _ALLOWED_CHILDREN = {
 
 
 def lint_metadata(xml: str, name: AgentName) -> list[Finding]:
-    """Return what is wrong with the output of `meta-data`, in order of lines."""
+    """Return the problems in the output of `meta-data`, sorted by line."""
     try:
         parse_metadata(xml, name)
         root = metadata_root(xml, name)
@@ -76,19 +76,23 @@ def lint_metadata(xml: str, name: AgentName) -> list[Finding]:
 
 def _check_root(root: etree._Element, name: AgentName) -> Iterator[Finding]:
     if root.get("name") != name.type:
-        text = f"`name` is `{root.get('name', '')}`, the file is `{name.type}`"
+        text = (
+            f"`name` is `{root.get('name', '')}`, but the file is named `{name.type}`"
+        )
         yield _error(text, _line(root))
     version = root.findtext("version")
     if version is None:
-        text = "no `<version>`: say which OCF version it follows, such as 1.1"
+        text = "missing `<version>`: give the OCF version, such as 1.1"
         yield _error(text, _line(root))
     elif version.strip() not in VERSIONS:
-        yield _error(f"`<version>` is `{version.strip()}`, not 1.0 or 1.1", _line(root))
+        yield _error(
+            f"`<version>` must be 1.0 or 1.1, not `{version.strip()}`", _line(root)
+        )
     if not root.get("version"):
-        yield _advice("no `version` of the agent itself", _line(root))
+        yield _advice("`<resource-agent>` has no `version` attribute", _line(root))
     for tag in ("longdesc", "shortdesc", "parameters", "actions"):
         if root.find(tag) is None:
-            yield _error(f"no `<{tag}>`", _line(root))
+            yield _error(f"missing `<{tag}>`", _line(root))
 
 
 def _check_elements(root: etree._Element) -> Iterator[Finding]:
@@ -96,7 +100,7 @@ def _check_elements(root: etree._Element) -> Iterator[Finding]:
         allowed = _ALLOWED_CHILDREN.get(str(element.tag))
         for child in element if allowed is not None else ():
             if str(child.tag) not in (allowed or ()):
-                text = f"`<{child.tag}>` has no place in `<{element.tag}>`"
+                text = f"`<{child.tag}>` is not allowed in `<{element.tag}>`"
                 yield _error(text, _line(child))
 
 
@@ -105,10 +109,10 @@ def _check_parameters(root: etree._Element) -> Iterator[Finding]:
     for each in root.iterfind(".//parameter"):
         name = each.get("name", "")
         if name in seen:
-            yield _error(f"parameter `{name}` is described twice", _line(each))
+            yield _error(f"duplicate parameter `{name}`", _line(each))
         seen.add(name)
         if not _VARIABLE.fullmatch(name):
-            text = f"parameter `{name}` cannot be the name of a shell variable"
+            text = f"parameter `{name}` is not a valid shell variable name"
             yield _error(text, _line(each))
         yield from _check_flags(each, name)
         yield from _check_content(each, name)
@@ -118,13 +122,12 @@ def _check_flags(element: etree._Element, name: str) -> Iterator[Finding]:
     for flag in ("required", "unique", "reloadable", "private"):
         if element.get(flag, "0") not in ("0", "1"):
             text = (
-                f"`{flag}` of parameter `{name}` is `{element.get(flag)}`, not 0 or 1"
+                f"`{flag}` of parameter `{name}` must be 0 or 1, not"
+                f" `{element.get(flag)}`"
             )
             yield _error(text, _line(element))
     if element.get("unique") == "1" and not element.get("unique-group"):
-        text = (
-            f"parameter `{name}`: OCF 1.1 says `unique-group` where 1.0 said `unique`"
-        )
+        text = f"parameter `{name}`: OCF 1.1 replaces `unique` with `unique-group`"
         yield _advice(text, _line(element))
     for tag in ("longdesc", "shortdesc"):
         if not (element.findtext(tag) or "").strip():
@@ -138,16 +141,16 @@ def _check_content(element: etree._Element, name: str) -> Iterator[Finding]:
         return
     kind, default = content.get("type", ""), content.get("default")
     if kind not in TYPES:
-        yield _error(f"parameter `{name}`: no type is `{kind}`", _line(content))
+        yield _error(f"parameter `{name}`: unknown type `{kind}`", _line(content))
     if default is not None and element.get("required") == "1":
         text = f"parameter `{name}` is required, so its default is never used"
         yield _advice(text, _line(content))
     if default and kind == "integer" and not re.fullmatch(r"[+-]?\d+", default):
-        text = f"parameter `{name}`: the default `{default}` is no integer"
+        text = f"parameter `{name}`: default `{default}` is not an integer"
         yield _error(text, _line(content))
     options = [each.get("value") for each in content.iterfind("option")]
     if kind == "select" and default is not None and default not in options:
-        text = f"parameter `{name}`: the default `{default}` is none of its options"
+        text = f"parameter `{name}`: default `{default}` is not one of its options"
         yield _error(text, _line(content))
 
 
@@ -156,16 +159,18 @@ def _check_actions(root: etree._Element) -> Iterator[Finding]:
     names = {each.get("name", "") for each in actions}
     for name in REQUIRED_ACTIONS:
         if name not in names:
-            yield _error(f"the action `{name}` is not listed", _line(root))
+            yield _error(f"required action `{name}` is not listed", _line(root))
     if "validate-all" not in names:
-        yield _advice("the action `validate-all` is not listed", _line(root))
+        yield _advice("action `validate-all` is not listed", _line(root))
     for one, other in PAIRS:
         if (one in names) != (other in names):
-            text = f"of `{one}` and `{other}` only one is listed"
+            text = f"actions `{one}` and `{other}` must be listed together"
             yield _error(text, _line(root))
     reloadable = root.xpath("boolean(.//parameter[@reloadable='1'])")
     if reloadable and "reload-agent" not in names:
-        yield _error("parameters are reloadable without `reload-agent`", _line(root))
+        yield _error(
+            "reloadable parameters require the action `reload-agent`", _line(root)
+        )
     for each in actions:
         yield from _check_action(each)
 
@@ -173,13 +178,13 @@ def _check_actions(root: etree._Element) -> Iterator[Finding]:
 def _check_action(element: etree._Element) -> Iterator[Finding]:
     name, role = element.get("name", ""), element.get("role", "").lower()
     if not element.get("timeout"):
-        yield _error(f"the action `{name}` advises no timeout", _line(element))
+        yield _error(f"action `{name}` has no `timeout`", _line(element))
     if name == "monitor" and not element.get("interval"):
-        yield _advice("`monitor` advises no interval", _line(element))
+        yield _advice("action `monitor` has no `interval`", _line(element))
     if role and role not in ROLES:
-        yield _error(f"no role is `{element.get('role')}`", _line(element))
+        yield _error(f"unknown role `{element.get('role')}`", _line(element))
     elif role in _OLD_ROLES:
-        text = f"OCF 1.1 calls the role `{element.get('role')}` `{_OLD_ROLES[role]}`"
+        text = f"OCF 1.1 renames role `{element.get('role')}` to `{_OLD_ROLES[role]}`"
         yield _advice(text, _line(element))
 
 

@@ -1,8 +1,8 @@
-"""Init scripts: what they are told, what their exit codes mean, their metadata.
+"""The LSB init script convention: arguments, exit codes and metadata.
 
-Source: LSB 5.0, "Init Script Actions" and "Comment Conventions for Init Scripts".
-systemd units follow the same convention here: the program that asks systemd speaks
-it, so that `service:NAME` means one thing, whichever of the two a node has.
+Source: LSB 5.0, "Init Script Actions" and "Comment Conventions for Init Scripts". The
+systemd helper uses the same exit codes, so `service:NAME` behaves the same whether a
+node has a unit or a script.
 """
 
 import re
@@ -23,7 +23,7 @@ OPERATIONS = (
     OperationAdvice(name="stop", timeout=100.0),
     OperationAdvice(name="monitor", timeout=100.0, interval=60.0),
 )
-"""What a service without limits of its own is given; as Pacemaker's tools do."""
+"""Default operations of a service; the same values as Pacemaker's tools use."""
 
 _STATUS = {
     0: ExitCode.SUCCESS,
@@ -39,19 +39,19 @@ _FIELD = re.compile(r"#\s*([A-Za-z-]+):[ \t]*(.*)")
 
 
 def argument(operation: str) -> str:
-    """Return what a script is called with for an operation."""
+    """Return the script argument for an operation."""
     return "status" if operation == "monitor" else operation
 
 
 def to_ocf_code(operation: str, status: int) -> ExitCode:
-    """Return what an exit status says; only `status` has codes of its own."""
+    """Map an exit status to an OCF code; only `status` has different codes."""
     if argument(operation) == "status":
         return _STATUS.get(status, ExitCode.GENERIC_ERROR)
     return ExitCode(status) if 0 <= status <= 7 else ExitCode.GENERIC_ERROR
 
 
 def metadata(name: AgentName, script: str) -> AgentMetadata:
-    """Read the comment block of an init script; one without it has no summary."""
+    """Build metadata from an init script's `INIT INFO` block, if it has one."""
     found = _BLOCK.search(script.replace("\r\n", "\n"))
     fields = dict(_fields(found[1])) if found else {}
     return AgentMetadata(
@@ -64,7 +64,7 @@ def metadata(name: AgentName, script: str) -> AgentMetadata:
 
 
 def _fields(block: str) -> Iterator[tuple[str, str]]:
-    """Yield the fields; a line that begins with a tab or two blanks goes on."""
+    """Yield the fields; a line indented by a tab or two spaces is a continuation."""
     key, value = "", ""
     for line in block.splitlines():
         found = _FIELD.fullmatch(line.rstrip())

@@ -1,7 +1,7 @@
-"""XML of `meta-data` to `AgentMetadata`.
+"""Parse the XML output of an agent's `meta-data` action into `AgentMetadata`.
 
-The text comes from a program that may be broken or hostile: its size is bounded,
-nothing outside it is ever loaded, and entities are refused instead of expanded.
+The input is untrusted: its size is bounded, no external resource is loaded, and
+entities are rejected.
 """
 
 import re
@@ -20,7 +20,7 @@ RELEASE_TAG = "clusterd-release"
 """The `tag` of the `<special>` element, OCF's place for vendor extensions."""
 
 _PRIVATE = frozenset({"password", "passwd", "user"})
-"""Secret if an agent marks nothing as private. Source: Pacemaker."""
+"""Treated as secret if the agent marks no parameter private. Source: Pacemaker."""
 
 _RELEASE_CLASSES = ("kernel", "process", "stop", "fence")
 
@@ -44,7 +44,7 @@ _TIME = re.compile(r"([0-9]{1,9}(?:\.[0-9]{1,9})?)\s*([a-z]*)")
 
 
 class MetadataError(Exception):
-    """What an agent said about itself cannot be used; `line` counts from 1."""
+    """An agent's metadata is invalid; `line` counts from 1."""
 
     def __init__(self, agent: AgentName, message: str, line: int) -> None:
         super().__init__(f"metadata of `{agent}`, line {line}: {message}")
@@ -71,7 +71,7 @@ def parse_metadata(xml: bytes | str, agent: AgentName) -> AgentMetadata:
 
 
 def metadata_root(xml: bytes | str, agent: AgentName) -> etree._Element:
-    """Return the outermost element of harmless metadata. Raises MetadataError."""
+    """Parse the metadata safely and return its root element. Raises MetadataError."""
     data = (xml.encode("utf-8", "replace") if isinstance(xml, str) else xml).strip()
     _reject_unsafe(data, agent)
     parser = etree.XMLParser(
@@ -86,10 +86,10 @@ def metadata_root(xml: bytes | str, agent: AgentName) -> etree._Element:
     try:
         root = etree.fromstring(data, parser)
     except etree.XMLSyntaxError as error:
-        message = f"not well-formed: {error.msg}"
+        message = f"not well-formed XML: {error.msg}"
         raise MetadataError(agent, message, error.lineno or 1) from None
     if root.tag != "resource-agent":
-        message = f"`<resource-agent>` expected, not `<{root.tag}>`"
+        message = f"the root element is `<{root.tag}>`, not `<resource-agent>`"
         raise MetadataError(agent, message, _line(root))
     if sum(1 for _ in root.iter()) > ELEMENTS_MAX:
         raise MetadataError(agent, f"more than {ELEMENTS_MAX} elements", 1)
@@ -100,10 +100,12 @@ def _reject_unsafe(data: bytes, agent: AgentName) -> None:
     if not data:
         raise MetadataError(agent, "the agent printed nothing", 1)
     if len(data) > SIZE_MAX:
-        raise MetadataError(agent, f"{len(data)} bytes; at most {SIZE_MAX} are read", 1)
+        raise MetadataError(
+            agent, f"the output has {len(data)} bytes; the limit is {SIZE_MAX}", 1
+        )
     if b"\0" in data:
-        # UTF-16 would hide the next sign from us but not from the XML parser.
-        raise MetadataError(agent, "not text in UTF-8", 1)
+        # UTF-16 would hide `<!ENTITY` from the check below, but not from the parser.
+        raise MetadataError(agent, "the output is not UTF-8 text", 1)
     place = data.find(b"<!ENTITY")
     if place >= 0:
         line = data.count(b"\n", 0, place) + 1
@@ -171,13 +173,15 @@ def _advice(element: etree._Element, agent: AgentName) -> OperationAdvice:
 
 
 def _seconds(element: etree._Element, key: str, agent: AgentName) -> float:
-    """Read a time with or without unit; absent is 0, bare numbers are seconds."""
+    """Read a duration in seconds; the default unit is seconds, and absent is 0."""
     text = element.get(key, "").strip().lower()
     if not text:
         return 0.0
     found = _TIME.fullmatch(text)
     if found is None or found[2] not in _UNITS:
-        message = f"`{key}` of action `{element.get('name')}`: `{text}` is no time"
+        message = (
+            f"`{key}` of action `{element.get('name')}`: `{text}` is not a duration"
+        )
         raise MetadataError(agent, message, _line(element))
     unit = _UNITS[found[2]]
     number = float(found[1])
@@ -188,7 +192,9 @@ def _seconds(element: etree._Element, key: str, agent: AgentName) -> float:
 def _depth(element: etree._Element, agent: AgentName) -> int:
     text = element.get("depth", "0").strip() or "0"
     if not (text.isascii() and text.isdigit() and len(text) < 10):
-        message = f"`depth` of action `{element.get('name')}`: `{text}` is no number"
+        message = (
+            f"`depth` of action `{element.get('name')}`: `{text}` is not an integer"
+        )
         raise MetadataError(agent, message, _line(element))
     return int(text)
 
@@ -196,7 +202,7 @@ def _depth(element: etree._Element, agent: AgentName) -> int:
 def _required(element: etree._Element, key: str, agent: AgentName) -> str:
     value = (element.get(key) or "").strip()
     if not value:
-        message = f"`<{element.tag}>` without `{key}`"
+        message = f"`<{element.tag}>` has no `{key}` attribute"
         raise MetadataError(agent, message, _line(element))
     return value
 

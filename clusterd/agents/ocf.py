@@ -1,4 +1,4 @@
-"""The OCF calling convention: where an agent is, what it is told, what it meant.
+"""The OCF calling convention: agent environment, exit codes and exit reasons.
 
 Source: OCF resource agent API 1.1, and what Pacemaker's executor adds to it.
 """
@@ -17,22 +17,22 @@ OCF_ROOT = "/usr/lib/ocf"
 AGENT_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
 
 FEATURE_SET = "3.19.7"
-"""Agents choose between old and new forms of the helper commands by it."""
+"""Agents use this to choose between old and new forms of the `crm_*` commands."""
 
 EXIT_REASON_PREFIX = "ocf-exit-reason:"
 
 CHECK_LEVEL = "OCF_CHECK_LEVEL"
 
 REASON_MAX = 1000
-"""Characters of an exit reason: it goes into the log and into every status."""
+"""Characters of an exit reason; it is stored in the log and shown in status."""
 
 UNIQUE = "globally_unique"
-"""The meta attribute of clones whose copies are told apart by number."""
+"""The meta attribute that marks a globally unique clone."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AgentResult:
-    """What an execution meant. `reason` is for people; empty: none was given."""
+    """The result of one agent call. `reason` is the exit reason, or empty."""
 
     outcome: Outcome
     code: ExitCode
@@ -42,10 +42,10 @@ class AgentResult:
 def environment(
     operation: Operation, node: NodeName, *, path: str = AGENT_PATH
 ) -> dict[str, str]:
-    """Return the whole environment of one execution; nothing else is inherited.
+    """Return the complete environment of an agent call; nothing is inherited.
 
-    `path` is the PATH of the agent. Parameters and meta attributes are passed on
-    as they are; what the cluster itself knows wins over a meta attribute.
+    `path` is the agent's PATH. Parameters and meta attributes are passed unchanged,
+    except that the cluster sets the interval, timeout and node.
     """
     agent = AgentName.parse(operation.agent)
     variables = {"PATH": path, "LC_ALL": "C", **_constants(agent)}
@@ -71,14 +71,14 @@ def _constants(agent: AgentName) -> dict[str, str]:
 
 
 def _instance(operation: Operation) -> InstanceName | str:
-    """Return the name the agent goes by: copies are told apart only if unique."""
+    """Return the resource name; only a unique clone keeps its instance number."""
     if operation.meta.get(UNIQUE, "false") == "true":
         return operation.instance
     return history_name(operation.instance)
 
 
 def _parameters(params: Mapping[str, str]) -> dict[str, str]:
-    """Name each parameter; the check level alone goes without the prefix."""
+    """Prefix each parameter with OCF_RESKEY_, except OCF_CHECK_LEVEL."""
     return {
         name if name == CHECK_LEVEL else f"OCF_RESKEY_{name}": value
         for name, value in params.items()
@@ -87,8 +87,8 @@ def _parameters(params: Mapping[str, str]) -> dict[str, str]:
 
 def _meta_values(operation: Operation, node: NodeName) -> dict[str, str]:
     values = dict(operation.meta)
-    # Agents take a monitor with an interval, even "0", for a recurring one or a
-    # probe; so the variable is absent wherever nothing recurs.
+    # Agents use this variable to tell a recurring monitor from a probe, so it is set
+    # only for recurring operations.
     values.pop("interval", None)
     if operation.interval:
         values["interval"] = _milliseconds(operation.interval)
@@ -99,7 +99,7 @@ def _meta_values(operation: Operation, node: NodeName) -> dict[str, str]:
 
 
 def _meta(values: Mapping[str, str]) -> dict[str, str]:
-    """Name meta attributes; those with `#` or `:` have no name in a shell."""
+    """Prefix meta attributes; drop names with `#` or `:`, which a shell rejects."""
     return {
         f"OCF_RESKEY_CRM_meta_{name.replace('-', '_')}": value
         for name, value in values.items()
@@ -112,10 +112,9 @@ def _milliseconds(seconds: float) -> str:
 
 
 def interpret(returncode: int, stderr: str) -> AgentResult:
-    """Say what an agent that ended by itself meant.
+    """Interpret the exit of an OCF agent.
 
-    `returncode` is as in asyncio: an exit status, or minus the signal that killed
-    it.
+    `returncode` is as in asyncio: an exit status, or the negated signal number.
     """
     if returncode < 0:
         name = _SIGNALS.get(-returncode, f"signal {-returncode}")
@@ -129,7 +128,7 @@ def interpret(returncode: int, stderr: str) -> AgentResult:
 
 
 def exit_reason(stderr: str) -> str:
-    """Return what stands behind the last `ocf-exit-reason:`, to the end of line."""
+    """Return the rest of the line after the last `ocf-exit-reason:`."""
     _, found, rest = stderr.rpartition(EXIT_REASON_PREFIX)
     return rest.partition("\n")[0].strip()[:REASON_MAX] if found else ""
 
@@ -140,7 +139,7 @@ def log_lines(stderr: str) -> Iterable[str]:
 
 
 def _undefined(status: int) -> str:
-    """Explain statuses that OCF does not define: the shell or the loader speaks."""
+    """Describe an exit status that OCF does not define, such as the shell's 127."""
     if status == 126:
         return "exit status 126: a command in the agent is not executable"
     if status == 127:
@@ -151,7 +150,7 @@ def _undefined(status: int) -> str:
 
 
 def timed_out(timeout: float) -> AgentResult:
-    """Say that an agent had to be killed after `timeout` seconds."""
+    """Return the result for an agent that was killed after `timeout` seconds."""
     return AgentResult(
         outcome=Outcome.TIMEOUT,
         code=ExitCode.GENERIC_ERROR,
@@ -160,7 +159,7 @@ def timed_out(timeout: float) -> AgentResult:
 
 
 def not_started(number: int, path: str) -> AgentResult:
-    """Say why exec failed; `number` is the errno."""
+    """Return the result for a failed exec; `number` is the errno."""
     code = ExitCode.GENERIC_ERROR
     if number in _NOT_INSTALLED:
         code = ExitCode.NOT_INSTALLED
@@ -199,4 +198,4 @@ _SIGNALS = {
     25: "SIGXFSZ",
     31: "SIGSYS",
 }
-"""Linux numbers; the rest has no name an agent's author would look for."""
+"""Linux signal numbers; other signals are shown by number."""

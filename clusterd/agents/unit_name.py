@@ -1,18 +1,18 @@
-"""Names of systemd units. Source: systemd.unit(5)."""
+"""Validate and complete systemd unit names. Source: systemd.unit(5)."""
 
 import re
 
 SUFFIXES = (".service", ".socket", ".mount", ".timer", ".path", ".target")
-"""Kinds a resource may be; any other word is the name of a service."""
+"""Unit types that can be resources; any other name is taken as a service."""
 
 _ALLOWED = re.compile(r"[A-Za-z0-9:_.\\@-]{1,255}")
 
 _INSTANCE = "clusterd"
-"""What a template is instantiated with where the user names none."""
+"""The instance name for a template unit that is configured without one."""
 
 
 def full_name(name: str) -> str | None:
-    """Return `NAME.service` for `NAME`; None for what no unit can be called."""
+    """Return `NAME.service` for `NAME`, or None if it is not a valid unit name."""
     if not _ALLOWED.fullmatch(name) or name.startswith((".", "-")):
         return None
     whole = name if name.endswith(SUFFIXES) else f"{name}.service"

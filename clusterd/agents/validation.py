@@ -1,4 +1,4 @@
-"""Parameters against what an agent says it understands."""
+"""Validate agent parameters against the agent's metadata."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
@@ -13,7 +13,7 @@ _TRUE_OR_FALSE = frozenset(
 
 @dataclass(frozen=True, slots=True)
 class ParameterProblem:
-    """What is wrong with one parameter, as a sentence without a full stop."""
+    """A problem with one parameter; `text` has no final full stop."""
 
     parameter: str
     text: str
@@ -22,10 +22,10 @@ class ParameterProblem:
 def validate_parameters(
     metadata: AgentMetadata, params: Mapping[str, str]
 ) -> list[ParameterProblem]:
-    """Return everything wrong with `params` at once; values of secrets are not told."""
+    """Return all problems with `params`, without revealing secret values."""
     known = {each.name: each for each in metadata.parameters}
     found = [
-        ParameterProblem(name, f'parameter "{name}" unknown{_suggestion(name, known)}')
+        ParameterProblem(name, f'unknown parameter "{name}"{_suggestion(name, known)}')
         for name in params
         if name not in known and not _is_cluster_parameter(name)
     ]
@@ -40,17 +40,17 @@ def validate_parameters(
 
 
 def _check_value(parameter: Parameter, value: str) -> Iterator[ParameterProblem]:
-    """Judge a value by its kind; kinds nobody defined accept everything."""
-    shown = "that value" if parameter.private else f'"{value[:80]}"'
+    """Check a value against its type; unknown types accept any value."""
+    shown = "the given value" if parameter.private else f'"{value[:80]}"'
     if parameter.required and not value:
         yield ParameterProblem(
-            parameter.name, f'"{parameter.name}" is required, and it is empty'
+            parameter.name, f'"{parameter.name}" is required and must not be empty'
         )
     elif parameter.kind == "integer" and not _is_integer(value):
-        text = f'parameter "{parameter.name}" is an integer, not {shown}'
+        text = f'parameter "{parameter.name}" must be an integer, not {shown}'
         yield ParameterProblem(parameter.name, text)
     elif parameter.kind == "boolean" and value.lower() not in _TRUE_OR_FALSE:
-        text = f'parameter "{parameter.name}" is true or false, not {shown}'
+        text = f'parameter "{parameter.name}" must be true or false, not {shown}'
         yield ParameterProblem(parameter.name, text)
 
 
@@ -63,7 +63,7 @@ def _is_integer(value: str) -> bool:
 
 
 def _is_cluster_parameter(name: str) -> bool:
-    """Tell whether the cluster, not the agent, understands a parameter."""
+    """Return whether the parameter is for the cluster rather than the agent."""
     return name.startswith(("CRM_meta_", "pcmk_")) or name in (
         "OCF_CHECK_LEVEL",
         "trace_ra",

@@ -1,1 +1,1 @@
-"""Text to and from `Configuration`: one YAML file, every fault with its place."""
+"""Load, validate, write, compare and edit the YAML cluster configuration."""

@@ -1,4 +1,4 @@
-"""Whether each agent exists and takes the parameters it is given."""
+"""Validate resources against agent metadata: agents, parameters and operations."""
 
 import re
 from collections.abc import Collection, Iterator, Mapping
@@ -18,16 +18,16 @@ from clusterd.model.replicas import addresses_of
 from clusterd.model.resource import Bundle, Primitive, primitives_of
 
 COMMON_PARAMETERS = frozenset({"trace_ra", "trace_file", "OCF_CHECK_LEVEL"})
-"""Parameters that the shell library of OCF agents takes for all of them."""
+"""Parameters that the OCF shell library accepts for every agent."""
 
 _UNSCHEDULED_ACTIONS = frozenset({"meta-data", "validate-all"})
-"""Actions for tools and people; a cluster never schedules them."""
+"""Actions that only tools and administrators call."""
 
 _FLAG_WORDS = frozenset({"true", "yes", "on", "y", "1", "false", "no", "off", "n", "0"})
-"""What `ocf_is_true` and its opposite know. Source: OCF agent API 1.1."""
+"""Boolean spellings that agents accept. Source: OCF agent API 1.1."""
 
 _PATTERNS = {
-    "integer": (r"[+-]?[0-9]+", "a whole number"),
+    "integer": (r"[+-]?[0-9]+", "an integer"),
     "percentage": (r"[0-9]+%?", "a percentage"),
     "score": (r"[+-]?([0-9]+|INFINITY)", "a score"),
     "time": (r"[0-9]+ *(us|usec|ms|msec|s|sec|m|min|h|hr)?", "a time such as `10s`"),
@@ -37,10 +37,10 @@ _PATTERNS = {
 
 @dataclass(frozen=True, slots=True)
 class AgentInventory:
-    """What is known of agents without metadata.
+    """Agents for which no metadata was loaded.
 
-    `installed` are names for suggestions; `unusable` says why one that is there
-    cannot be used.
+    `installed` supplies names for suggestions. `unusable` maps an installed agent to
+    the reason why its metadata could not be read.
     """
 
     installed: Collection[str]
@@ -53,7 +53,7 @@ def check_agents(
     inventory: AgentInventory,
     report: Report,
 ) -> None:
-    """Compare every resource with what its agent says of itself."""
+    """Report unknown agents, invalid parameters and unsupported operations."""
     known = sorted({*metadata, *inventory.installed})
     for each in _host_primitives(configuration):
         agent_metadata = metadata.get(str(each.agent))
@@ -72,9 +72,9 @@ def check_agents(
 def _check_bundle_child(
     bundle: Bundle, metadata: Mapping[str, AgentMetadata], report: Report
 ) -> None:
-    """Compare what is in a bundle with the agent of that name here, if there is one.
+    """Check a bundle's resource against the host's agent of that name, if any.
 
-    The one that counts is in the image, and may be another version.
+    The agent that actually runs is in the image and may be another version.
     """
     if bundle.child is None:
         return
@@ -85,7 +85,7 @@ def _check_bundle_child(
 
 
 def _host_primitives(configuration: Configuration) -> Iterator[Primitive]:
-    """Yield the resources whose agents are here: those in a bundle are its image's."""
+    """Yield the primitives whose agents run on the host, not inside a bundle."""
     for top in configuration.resources:
         if not isinstance(top, Bundle):
             yield from primitives_of(top)
@@ -97,16 +97,16 @@ def _unknown_agent(
     at = report.span_of("resources", primitive.name, "agent")
     name = primitive.agent
     if problem is not None:
-        text = f"the agent `{name}` cannot be used: {problem}"
-        hint = "run its file by hand with the one word `meta-data`"
+        text = f"agent `{name}` cannot be used: {problem}"
+        hint = "run the agent by hand with the argument `meta-data`"
         report.error(Code.UNKNOWN_AGENT, text, at, hint)
         return
-    text = f"no agent `{name}` is installed"
+    text = f"agent `{name}` is not installed"
     report.error(Code.UNKNOWN_AGENT, text, at, _suggest_agents(name, known))
 
 
 def _suggest_agents(agent: AgentName, known: list[str]) -> str | None:
-    """Name the agents whose type is nearest; the provider is the smaller half."""
+    """Suggest the agents with the most similar type, from any provider."""
     types = {each.rpartition(":")[2].lower(): each for each in known}
     near = get_close_matches(agent.type.lower(), types, n=1)
     if near:
@@ -139,7 +139,7 @@ def _check_params(primitive: Primitive, agent: AgentMetadata, report: Report) ->
 
 
 def _is_for_fencer(primitive: Primitive, name: str) -> bool:
-    """Tell whether the cluster itself reads it; `fencing` knows which ones exist."""
+    """Return whether this is a `pcmk_*` parameter, which `fencing` validates."""
     return primitive.agent.is_fence and name.startswith("pcmk_")
 
 
@@ -156,7 +156,7 @@ def _unknown_parameter(
 
 
 def _is_missing(parameter: Parameter, primitive: Primitive) -> bool:
-    # Many agents mark a parameter as required that has a default all the same.
+    # Many agents mark a parameter as required although it has a default.
     needed = parameter.required and parameter.default is None
     return needed and not {parameter.name, parameter.replaces} & {*primitive.params}
 
@@ -166,9 +166,9 @@ def _parameter_hint(parameter: Parameter) -> str:
 
 
 def _expected_type(parameter: Parameter, value: str) -> str | None:
-    """Return what `value` should be ("a whole number"), or None if it is fine.
+    """Return the expected type ("an integer") if `value` is invalid, else None.
 
-    Kinds that are not checked here (string, select) take any text.
+    Other types, such as string and select, accept any value.
     """
     if parameter.kind == "boolean":
         return None if value.lower() in _FLAG_WORDS else "true or false"
@@ -186,7 +186,7 @@ def _check_operations(
         if name not in able:
             report.unknown_name(
                 Code.UNKNOWN_OPERATION,
-                f"`{primitive.agent}` has no operation `{name}`",
+                f"`{primitive.agent}` does not support the operation `{name}`",
                 report.span_of("resources", primitive.name, "operations", name),
                 name=name,
                 known=able,
@@ -196,7 +196,7 @@ def _check_operations(
 def _check_unique(
     configuration: Configuration, metadata: Mapping[str, AgentMetadata], report: Report
 ) -> None:
-    """Warn when two resources claim what only one should have, such as an address."""
+    """Warn if two resources share a parameter value that the agent marks unique."""
     claims: dict[tuple[str, str, tuple[str | None, ...]], ResourceName] = {}
     for each in _host_primitives(configuration):
         agent_metadata = metadata.get(str(each.agent))
@@ -210,13 +210,14 @@ def _check_unique(
             if other != each.name:
                 report.warn(
                     Code.NOT_UNIQUE,
-                    f"`{other}` has the same `{written[0]}`; it should be unique",
+                    f"`{other}` has the same value for `{written[0]}`, which should be"
+                    " unique",
                     report.span_of("resources", each.name, "params", written[0]),
                 )
 
 
 def _check_addresses(configuration: Configuration, report: Report) -> None:
-    """Warn when a bundle gives its copies an address that another resource has."""
+    """Warn if a bundle replica gets an IP address that another resource uses."""
     claims = {
         each.params["ip"]: each.name
         for each in _host_primitives(configuration)
@@ -228,7 +229,7 @@ def _check_addresses(configuration: Configuration, report: Report) -> None:
             if other != top.name:
                 report.warn(
                     Code.NOT_UNIQUE,
-                    f"`{other}` has the address {ip}, too; it should be unique",
+                    f"`{other}` also uses the address {ip}, which should be unique",
                     report.span_of("bundles", top.name, "network", "ip-range-start"),
                 )
 
@@ -236,5 +237,5 @@ def _check_addresses(configuration: Configuration, report: Report) -> None:
 def _addresses(bundle: Bundle) -> tuple[str, ...]:
     try:
         return addresses_of(bundle)
-    except ValueError:  # Said elsewhere.
+    except ValueError:  # Reported by `live_bundles.unsupported_reason`.
         return ()

@@ -1,4 +1,4 @@
-"""What an agent advises about its operations, where the user said nothing."""
+"""Default operation timeouts and intervals, taken from agent metadata."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -7,10 +7,10 @@ from clusterd.model.agent import AgentMetadata, OperationAdvice
 from clusterd.model.resource import OperationSpec
 
 DEFAULT_MONITOR_INTERVAL = 10.0
-"""Seconds between monitors where neither user nor agent name an interval."""
+"""Seconds; used if neither the configuration nor the agent gives an interval."""
 
 DEFAULT_TIMEOUT = 20.0
-"""Seconds for an operation nobody names a limit for. Source: OCF."""
+"""Seconds; used if neither the configuration nor the agent gives a timeout (OCF)."""
 
 CHECK_LEVEL = "OCF_CHECK_LEVEL"
 
@@ -26,12 +26,12 @@ CLUSTER_OPERATIONS = (
     "reload",
     "reload-agent",
 )
-"""What a cluster may ask of an agent. Source: OCF resource agent API 1.1."""
+"""The actions a cluster can schedule. Source: OCF resource agent API 1.1."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WrittenOperation:
-    """An operation as the user wrote it; None where the user said nothing."""
+    """An operation as configured; omitted values are None."""
 
     spec: OperationSpec
     interval: float | None
@@ -42,9 +42,9 @@ class WrittenOperation:
 def apply_agent_defaults(
     written: Sequence[WrittenOperation], metadata: AgentMetadata | None
 ) -> tuple[OperationSpec, ...]:
-    """Return the written operations with advice filled in, then the unwritten.
+    """Fill in omitted values, then add the agent's other advertised operations.
 
-    Without metadata nothing is added: an absent operation then has no entry.
+    Without metadata, no operations are added.
     """
     advice = metadata.operations if metadata else ()
     specs = [_fill_defaults(each, advice) for each in written]
@@ -57,7 +57,7 @@ def apply_agent_defaults(
 
 
 def as_written(written: WrittenOperation) -> OperationSpec:
-    """Return the operation with nothing filled in."""
+    """Return the operation without defaults; omitted times become 0."""
     return replace(
         written.spec, timeout=written.timeout or 0.0, interval=written.interval or 0.0
     )
@@ -84,7 +84,7 @@ def _interval(name: str, advice: OperationAdvice | None) -> float:
 def _closest_advice(
     written: WrittenOperation, advice: Sequence[OperationAdvice]
 ) -> OperationAdvice | None:
-    """Return the advice for the same operation, role and depth, or nearly so."""
+    """Return the advertised action with this name and the closest role and depth."""
     same = [each for each in advice if each.name == written.spec.name]
     role = written.spec.role.value if written.spec.role else None
     return min(
@@ -97,10 +97,10 @@ def _closest_advice(
 def _basic_advice(
     name: str, advice: Sequence[OperationAdvice]
 ) -> OperationAdvice | None:
-    """Return the advice for the ordinary use of an operation.
+    """Return the advertised action for depth 0 and the default role.
 
-    Deeper checks cost something and those of a role need a promotable clone, so
-    both wait until somebody asks for them.
+    Deeper checks are expensive and promoted-role checks need a promotable clone, so
+    both must be configured explicitly.
     """
     for role in (None, "started", "unpromoted"):
         for each in advice:

@@ -1,4 +1,4 @@
-"""One entry of the section `bundles`, from YAML and to YAML."""
+"""Read and write one entry of the `bundles` section."""
 
 from collections.abc import Mapping
 
@@ -16,7 +16,7 @@ from clusterd.model.resource import Bundle, Primitive
 def read_bundle(
     name: ResourceName, entry: MappingReader, child: Primitive | None
 ) -> Bundle:
-    """Read a bundle around `child`."""
+    """Read a bundle that contains `child`."""
     return Bundle(
         name=name,
         engine=entry.plain_word("engine") or "",
@@ -66,7 +66,7 @@ def _storage(entry: MappingReader) -> list[StorageMapping]:
 
 
 def ports_tree(bundle: Bundle) -> Items:
-    """Return the list `ports` as it is written."""
+    """Return the YAML tree of the `ports` list."""
     return Items(
         tuple(
             _flow(
@@ -82,7 +82,7 @@ def ports_tree(bundle: Bundle) -> Items:
 
 
 def storage_tree(bundle: Bundle) -> Items:
-    """Return the list `storage` as it is written."""
+    """Return the YAML tree of the `storage` list."""
     return Items(
         tuple(
             _flow(

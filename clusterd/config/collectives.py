@@ -1,4 +1,4 @@
-"""The `groups`, `clones` and `bundles` sections: primitives put together."""
+"""Read the `groups`, `clones` and `bundles` sections (collective resources)."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -27,7 +27,7 @@ from clusterd.model.resource import (
 
 @dataclass(slots=True)
 class CollectiveReader:
-    """Puts groups and clones together; each resource goes into at most one."""
+    """Builds groups, clones and bundles; each resource has at most one parent."""
 
     root: MappingReader
     symbols: SymbolTable
@@ -38,11 +38,10 @@ class CollectiveReader:
     _owner: dict[ResourceName, ResourceName] = field(default_factory=dict)
 
     def read(self) -> tuple[Resource, ...]:
-        """Return the top-level resources.
+        """Return the top-level resources in placement order.
 
-        The place of a group or clone among them is that of its first member in
-        the section `resources`: the order in which places are given out is thus
-        the order of that one section.
+        A collective resource takes the position of its first primitive in `resources`,
+        so that section alone determines the order.
         """
         for name, node, path in self.root.children("groups"):
             self._group(ResourceName(name.text), node, path)
@@ -82,7 +81,7 @@ class CollectiveReader:
             self.groups[name] = group
 
     def _report_empty_group(self, entry: MappingReader) -> None:
-        # Members that were written but not understood are reported already.
+        # Invalid members have already been reported.
         if next(entry.items("members"), None) is None:
             entry.report.error(
                 Code.BAD_VALUE,
@@ -95,7 +94,7 @@ class CollectiveReader:
         if not isinstance(item, Scalar) or item.is_null:
             report.error(
                 Code.BAD_VALUE,
-                f"a member is the name of a resource, not {kind_of(item)}",
+                f"a group member must be a resource name, not {kind_of(item)}",
                 item.span,
             )
             return None
@@ -104,7 +103,7 @@ class CollectiveReader:
         if section is None:
             report.unknown_name(
                 Code.UNKNOWN_RESOURCE,
-                f"no resource is named `{name}`",
+                f"unknown resource `{name}`",
                 item.span,
                 name=name,
                 known=[k for k, v in self.symbols.sections.items() if v == "resources"],
@@ -113,9 +112,10 @@ class CollectiveReader:
         if section != "resources":
             report.error(
                 Code.WRONG_KIND,
-                f"`{name}` is a {section.rstrip('s')}; members are plain resources",
+                f"`{name}` is a {section.rstrip('s')}; group members must be primitive"
+                " resources",
                 item.span,
-                "list its resources themselves",
+                "list the resources it contains instead",
             )
             return None
         if not self._claim(name, group, path):
@@ -165,9 +165,10 @@ class CollectiveReader:
         if section != "resources":
             entry.report.error(
                 Code.WRONG_KIND,
-                f"`{name}` is a {section.rstrip('s')}; a bundle holds a resource",
+                f"`{name}` is a {section.rstrip('s')}; a bundle can only contain a"
+                " primitive resource",
                 entry.value_span("resource"),
-                "name a plain resource",
+                "name an entry of `resources`",
             )
             return None
         if not self._claim(name, bundle, (*entry.path, "resource")):
@@ -188,9 +189,9 @@ class CollectiveReader:
         if section in ("clones", "bundles"):
             entry.report.error(
                 Code.WRONG_KIND,
-                f"`{name}` is a {section[:-1]}; copies of copies do not exist",
+                f"`{name}` is a {section[:-1]} and cannot be cloned",
                 entry.value_span("resource"),
-                "name the resource or group behind it",
+                "clone the resource or group it contains instead",
             )
             return None
         if not self._claim(name, clone, (*entry.path, "resource")):
@@ -204,12 +205,12 @@ class CollectiveReader:
     def _claim(self, name: ResourceName, owner: ResourceName, path: Path) -> bool:
         other = self._owner.get(name)
         if other is not None:
-            again = f"stands twice in `{owner}`"
+            again = f"is listed twice in `{owner}`"
             self.root.report.error(
                 Code.CLAIMED_TWICE,
                 f"`{name}` {again if other == owner else f'is already in `{other}`'}",
                 self.root.report.span_of(*path),
-                "a resource belongs to one group or clone",
+                "a resource can belong to only one group, clone or bundle",
             )
             return False
         self._owner[name] = owner
@@ -219,7 +220,7 @@ class CollectiveReader:
 def _sort_key(
     resource: Resource, places: Mapping[ResourceName, int]
 ) -> tuple[int, bool]:
-    """Return the place of the first primitive inside; what has none comes before."""
+    """Return the position of the first primitive; an empty bundle sorts before it."""
     if isinstance(resource, Bundle) and resource.child is None:
         return resource.place, False
     return min(places[each.name] for each in primitives_of(resource)), True

@@ -1,4 +1,4 @@
-"""What no single line shows: loops and contradictions between constraints."""
+"""Detect cycles and contradictions between constraints."""
 
 from collections.abc import Iterator
 from itertools import pairwise
@@ -14,13 +14,13 @@ from clusterd.model.resource import Bundle, Clone, Group, Primitive, Resource
 from clusterd.model.score import INFINITY
 
 ActionStep: TypeAlias = tuple[ResourceName, str]
-"""A primitive and what is done with it: `("vip", "start")`."""
+"""A primitive and an action: `("vip", "start")`."""
 
 _ACTIONS = ("start", "stop", "promote", "demote")
 
 
 def check_constraints(configuration: Configuration, report: Report) -> None:
-    """Report what can never be carried out, whatever happens in the cluster."""
+    """Report constraints that cannot be satisfied in any cluster state."""
     chains = _chains(configuration)
     if configuration.properties.tolerant:
         report = report.lenient()
@@ -31,7 +31,7 @@ def check_constraints(configuration: Configuration, report: Report) -> None:
 
 
 Chains: TypeAlias = dict[ResourceName, list[ResourceName]]
-"""The primitives behind each name, groups in start order."""
+"""The primitives in each resource, with group members in start order."""
 
 
 def _chains(configuration: Configuration) -> Chains:
@@ -68,9 +68,9 @@ def _check_order_loops(
         steps = [_step_text(edge.source) for edge in loop]
         report.error(
             Code.ORDER_LOOP,
-            f"these wait for each other: {' → '.join([*steps, steps[0]])}",
+            f"order constraints form a cycle: {' → '.join([*steps, steps[0]])}",
             _last_span(loop, report),
-            "remove one of the orders, or turn it round",
+            "remove or reverse one of the order constraints",
         )
 
 
@@ -120,9 +120,9 @@ def _check_colocation_loops(
         shown = [f"`{edge.source}`" for edge in loop]
         report.error(
             Code.COLOCATION_LOOP,
-            f"the place of each depends on the next: {' → '.join([*shown, shown[0]])}",
+            f"colocation constraints form a cycle: {' → '.join([*shown, shown[0]])}",
             _last_span(loop, report),
-            "one of them has to be placed first: turn one colocation round",
+            "one resource must be placed first; reverse one of the colocations",
         )
 
 
@@ -145,7 +145,7 @@ def _check_locations(configuration: Configuration, report: Report) -> None:
         other = wanted.setdefault(key, each)
         if other.score != each.score:
             _contradiction(
-                f"`{each.resource}` must be and must never be on `{each.node}`",
+                f"`{each.resource}` is both required on and banned from `{each.node}`",
                 (other.name, each.name),
                 report,
             )
@@ -182,8 +182,8 @@ def _check_colocations(configuration: Configuration, report: Report) -> None:
         other = seen.setdefault(pair, each)
         if other.score != each.score:
             _contradiction(
-                f"`{each.resource}` and `{each.with_resource}` must be together and"
-                " apart",
+                f"`{each.resource}` and `{each.with_resource}` are required to run"
+                " both together and apart",
                 (other.name, each.name),
                 report,
             )

@@ -1,7 +1,7 @@
-"""Names of constraints the user did not name: made from their parts alone.
+"""Derive a name for an unnamed constraint from its contents.
 
-So a name does not change when an unrelated line is added above, and `diff` tells
-what changed instead of what was renumbered.
+Unlike a counter, such a name survives unrelated edits, so `diff` shows only real
+changes.
 """
 
 import re
@@ -21,7 +21,7 @@ from clusterd.model.names import ConstraintName
 
 
 def derived_name(constraint: Constraint) -> ConstraintName:
-    """Return the name a constraint has unless the user gives another."""
+    """Return the default name of a constraint."""
     return ConstraintName("-".join(_parts(constraint)))
 
 
@@ -50,7 +50,7 @@ def _parts(
 
 
 def _subject_names(resource: str | None, sets: tuple[ResourceSet, ...]) -> list[str]:
-    """Return the resource, or the first and the last one of sets."""
+    """Return the resource, or the first and last member of the sets."""
     if resource is not None:
         return [resource]
     members = [name for each in sets for name in each.members]
@@ -58,7 +58,7 @@ def _subject_names(resource: str | None, sets: tuple[ResourceSet, ...]) -> list[
 
 
 def _roles(colocation: Colocation) -> list[str]:
-    # Told apart, so that "promoted a with b" is not "a with promoted b".
+    # Distinguish "promoted a with b" from "a with promoted b".
     role, other = colocation.role, colocation.with_role
     own = [role.value] if role else []
     return [*own, *(["with", other.value] if other else [])]

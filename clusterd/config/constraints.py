@@ -1,4 +1,4 @@
-"""The `constraints` section: location, colocation, order and ticket entries."""
+"""Read the `constraints` section: location, colocation, order and ticket."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -41,7 +41,7 @@ UNNAMED = ConstraintName("")
 
 
 class ConstraintReader:
-    """Reads the entries one after the other; names are unique over all kinds."""
+    """Reads all constraints; names must be unique across constraint types."""
 
     def __init__(self, root: MappingReader, symbols: SymbolTable) -> None:
         self._section = root.mapping("constraints", CONSTRAINTS)
@@ -50,7 +50,7 @@ class ConstraintReader:
         self._taken: dict[str, int] = {}
 
     def read(self) -> tuple[Constraint, ...]:
-        """Return every constraint that could be understood, in file order."""
+        """Return the valid constraints, grouped by type and in file order."""
         return (
             *self._locations(),
             *self._colocations(),
@@ -101,7 +101,7 @@ class ConstraintReader:
     def _node_location(
         self, general: RuledLocation, node: NodeName, score: int
     ) -> Location | RuledLocation:
-        """Return a location of one node: the plain kind if it is of one resource."""
+        """Return a constraint for one node: a plain `Location` if possible."""
         resource = general.resource
         if resource is None or resource not in self._symbols.sections:
             return replace(general, node=node, score=score)
@@ -232,19 +232,19 @@ class ConstraintReader:
             return False
         self._report.error(
             Code.SELF_REFERENCE,
-            f"a constraint of `{left}` with itself",
+            f"the constraint relates `{left}` to itself",
             entry.span,
-            "name two resources",
+            "name two different resources",
         )
         return True
 
     def _named(self, entry: MappingReader, constraint: T, suffix: str = "") -> T:
-        """Give `constraint` the user's name, or the one made from its parts."""
+        """Give `constraint` its configured name, or else its derived name."""
         given = entry.name("name")
         name = derived_name(constraint) if given is None else given + suffix
         if name in self._taken:
             self._report_duplicate_name(entry, name, is_given=given is not None)
-            # Refused, but further checks still have to tell the two apart.
+            # Later checks still need distinct names for the two constraints.
             name = f"{name}#{entry.span.line}.{entry.span.column}"
         self._taken[name] = entry.span.line
         self._report.record_span(("constraint", name), entry.span)
@@ -257,21 +257,21 @@ class ConstraintReader:
         if is_given:
             self._report.error(
                 Code.DUPLICATE_NAME,
-                f"the constraint at line {line} is named `{name}` as well",
+                f"duplicate constraint name `{name}`; first used at line {line}",
                 entry.value_span("name"),
-                "give it another name, or none",
+                "choose another name, or omit `name`",
             )
         else:
             self._report.error(
                 Code.REPEATED_CONSTRAINT,
-                f"the constraint at line {line} is about the same",
+                f"duplicate of the constraint at line {line}",
                 entry.span,
-                "keep one of them; if both are meant, give each a `name`",
+                "remove one of them, or give each a `name` to keep both",
             )
 
 
 def _subject_key(entry: MappingReader) -> str | None:
-    """Return the key that says whose place it is."""
+    """Return which of `resource`, `pattern` and `sets` the entry uses."""
     keys = ("resource", "pattern", "sets")
     if not any(entry.has(key) for key in keys):
         _require(entry, "resource")
@@ -280,25 +280,25 @@ def _subject_key(entry: MappingReader) -> str | None:
 
 
 def _require(entry: MappingReader, key: str) -> None:
-    """Report an absent key that could only be absent beside `sets`."""
+    """Report a missing key that is required unless `sets` is used."""
     if not entry.has(key):
         entry.report_missing(key)
 
 
 def _reject_with_sets(entry: MappingReader, keys: tuple[str, ...]) -> None:
-    """Report what cannot stand beside `sets`."""
+    """Report keys that cannot be combined with `sets`."""
     for key in keys:
         if entry.has(key):
             entry.report.error(
                 Code.BAD_VALUE,
-                f"`sets` and `{key}` exclude each other",
+                f"`sets` and `{key}` cannot be used together",
                 entry.key_span(key),
-                "the sets say it",
+                "remove it; the sets already specify this",
             )
 
 
 def _exactly_one_key(entry: MappingReader, keys: tuple[str, ...]) -> str | None:
-    """Return the one key of `keys` that was written; report none and several."""
+    """Return the one key of `keys` that is set; report none or several."""
     written = [key for key in keys if entry.has(key)]
     if len(written) == 1:
         return written[0]
@@ -306,12 +306,12 @@ def _exactly_one_key(entry: MappingReader, keys: tuple[str, ...]) -> str | None:
     if written:
         entry.report.error(
             Code.BAD_VALUE,
-            f"`{written[0]}` and `{written[1]}` exclude each other",
+            f"`{written[0]}` and `{written[1]}` cannot be used together",
             entry.key_span(written[1]),
             f"keep one of {listed}",
         )
     else:
-        entry.report.error(Code.MISSING_KEY, f"one of {listed} is missing", entry.span)
+        entry.report.error(Code.MISSING_KEY, f"one of {listed} is required", entry.span)
     return None
 
 
@@ -321,7 +321,7 @@ def _location_score(entry: MappingReader, word: str | None) -> int:
     if word == "requires" and given is not None:
         entry.report.error(
             Code.BAD_VALUE,
-            "`requires` takes no score: it is mandatory",
+            "`requires` is always mandatory and takes no score",
             entry.key_span("score"),
             "remove the score, or write `prefers`",
         )
@@ -331,7 +331,7 @@ def _location_score(entry: MappingReader, word: str | None) -> int:
 
 
 def _positive(entry: MappingReader, word: str, score: int) -> int:
-    """Refuse a negative score beside a word that has the sign already."""
+    """Reject a negative score for a key that already implies the sign."""
     if score >= 0:
         return score
     opposite = {"prefers": "avoids", "avoids": "prefers", "apart-from": "with"}
@@ -339,6 +339,6 @@ def _positive(entry: MappingReader, word: str, score: int) -> int:
         Code.BAD_VALUE,
         f"`{word}` takes a positive score",
         entry.value_span("score"),
-        f"`{opposite[word]}` is the other direction",
+        f"use `{opposite[word]}` for the opposite effect",
     )
     return -score

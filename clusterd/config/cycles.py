@@ -1,4 +1,4 @@
-"""Circles in a graph of named steps, as paths a person can follow."""
+"""Find cycles in a directed graph and return them as paths."""
 
 from collections import Counter
 from collections.abc import Hashable, Iterable
@@ -10,10 +10,9 @@ Step = TypeVar("Step", bound=Hashable)
 
 @dataclass(frozen=True, slots=True)
 class Edge(Generic[Step]):
-    """`source` comes before `target`; `cause` is the constraint that says so.
+    """`source` comes before `target`; `cause` names the constraint.
 
-    An empty `cause` is an edge that lies in the nature of things, such as the
-    order of the members of a group.
+    `cause` is empty for an implicit edge, such as the order of group members.
     """
 
     source: Step
@@ -22,10 +21,10 @@ class Edge(Generic[Step]):
 
 
 def find_cycles(edges: Iterable[Edge[Step]]) -> list[list[Edge[Step]]]:
-    """Return circles that share no step, in the order of the edges given.
+    """Return vertex-disjoint cycles, in the order of the given edges.
 
-    Not every circle of a tangle is listed, but a graph with any has at least one
-    in the answer. Linear in the edges for each circle found.
+    Overlapping cycles are not all listed, but a cyclic graph yields at least one. Takes
+    time linear in the number of edges per cycle found.
     """
     remaining = list(edges)
     loops: list[list[Edge[Step]]] = []
@@ -42,7 +41,7 @@ def find_cycles(edges: Iterable[Edge[Step]]) -> list[list[Edge[Step]]]:
 
 
 def _prune_acyclic(edges: list[Edge[Step]]) -> list[Edge[Step]]:
-    """Drop, again and again, the edges that lead from a step nothing leads to."""
+    """Repeatedly remove the edges whose source has no incoming edge."""
     waiting = Counter(edge.target for edge in edges)
     leaving: dict[Step, list[Step]] = {}
     for edge in edges:
@@ -59,9 +58,9 @@ def _prune_acyclic(edges: list[Edge[Step]]) -> list[Edge[Step]]:
 
 
 def _walk(edges: list[Edge[Step]]) -> list[Edge[Step]]:
-    """Follow edges backwards until a step comes up again.
+    """Follow edges backwards until a vertex repeats.
 
-    Every source left is some edge's target, so the way back never ends.
+    After pruning, every source has an incoming edge, so the walk cannot get stuck.
     """
     into = {edge.target: edge for edge in reversed(edges)}
     path: list[Edge[Step]] = []

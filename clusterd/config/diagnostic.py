@@ -1,7 +1,7 @@
-"""What is wrong with a configuration, where, and the likely way out.
+"""Configuration diagnostics: codes, source spans and compiler-style rendering.
 
-A diagnostic carries its own line of source, so it can be rendered, sent through
-the API or stored without the file at hand.
+A diagnostic includes its source line, so it can be rendered, sent through the API or
+stored without the file.
 """
 
 import unicodedata
@@ -10,18 +10,22 @@ from dataclasses import dataclass
 from enum import Enum
 
 EXCERPT_COLUMNS = 100
-"""Longer source lines are cut around the caret."""
+"""Longer source lines are truncated around the caret."""
 
 
 class Severity(Enum):
-    """An error refuses the configuration; a warning only tells."""
+    """An error rejects the configuration; a warning does not."""
 
     ERROR = "error"
     WARNING = "warning"
 
 
 class Code(Enum):
-    """Stable code and meaning of each diagnostic. Codes are never reused."""
+    """Stable diagnostic codes. A code is never reused.
+
+    Members are pickled by value between daemon and planner, so both the number and the
+    text are frozen. `_MEANINGS` has the current wording.
+    """
 
     SYNTAX = ("C101", "The text is not valid YAML.")
     UNKNOWN_KEY = ("C102", "The schema has no such key here.")
@@ -76,13 +80,50 @@ class Code(Enum):
 
     @property
     def meaning(self) -> str:
-        """Return one sentence for the reference."""
-        return self.value[1]
+        """Return the one-sentence description for the reference page."""
+        return _MEANINGS.get(self, self.value[1])
+
+
+_MEANINGS = {
+    Code.UNKNOWN_KEY: "A key that is not allowed here.",
+    Code.UNKNOWN_RESOURCE: "A reference to an undefined resource.",
+    Code.UNKNOWN_NODE: "A reference to a node that is not listed under `nodes`.",
+    Code.DUPLICATE_KEY: "A key appears twice in one mapping.",
+    Code.MISSING_KEY: "A required key is missing.",
+    Code.BAD_NAME: "A name contains invalid characters.",
+    Code.ENCODING: "The file is not UTF-8, or contains control characters.",
+    Code.TOO_LARGE: "The file exceeds the size, depth or alias expansion limit.",
+    Code.EMPTY: "The file contains no configuration.",
+    Code.UNSUPPORTED_YAML: "Unsupported YAML, such as tags or merge keys.",
+    Code.TOO_MANY: "Further diagnostics were omitted.",
+    Code.CLAIMED_TWICE: "A resource is in more than one group, clone or bundle.",
+    Code.WRONG_KIND: "The wrong type of resource, such as a group in a group.",
+    Code.ORDER_LOOP: "Order constraints form a cycle.",
+    Code.COLOCATION_LOOP: "Colocation constraints form a cycle.",
+    Code.CONTRADICTION: "Two constraints contradict each other.",
+    Code.REPEATED_CONSTRAINT: "A constraint duplicates another one.",
+    Code.REPEATED_OPERATION: "Two operations have the same name, interval and role.",
+    Code.UNKNOWN_OPERATION: "The agent does not support an operation.",
+    Code.NO_EFFECT: "A setting has no effect.",
+    Code.UNKNOWN_AGENT: "An agent is not installed or cannot be used.",
+    Code.MISSING_PARAMETER: "A required agent parameter is missing.",
+    Code.STANDARD: "An unknown or incomplete agent standard.",
+    Code.FENCING: "A fence device or its timeouts are misconfigured.",
+    Code.CIB_UNSAFE: "A CIB has a document type declaration or exceeds a limit.",
+    Code.CIB_ROOT: "The document is not a CIB, or has no configuration.",
+    Code.CIB_NEWER: "A CIB is newer than clusterd supports.",
+    Code.CIB_ELEMENT: "A CIB has an unknown or misplaced element.",
+    Code.CIB_LACKS: "A CIB element lacks a required attribute.",
+    Code.CIB_REFERENCE: "A CIB has a dangling or circular reference.",
+    Code.CIB_VALUE: "A CIB attribute has an invalid value.",
+    Code.CIB_OBSOLETE: "A CIB resource is of a type that is no longer supported.",
+}
+"""Descriptions that replace the frozen text in the values of `Code`."""
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class Span:
-    """A stretch of one line; line and column count characters from 1."""
+    """A range within one line; line and column count characters from 1."""
 
     line: int
     column: int
@@ -91,7 +132,7 @@ class Span:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Diagnostic:
-    """One fault of one file. `excerpt` is the whole source line of `span`."""
+    """An error or warning in a file. `excerpt` is the source line of `span`."""
 
     code: Code
     message: str
@@ -102,7 +143,7 @@ class Diagnostic:
     hint: str | None = None
 
     def render(self) -> str:
-        """Draw the diagnostic for people; no colour, no final newline."""
+        """Format the diagnostic as text, without colour or a final newline."""
         number = str(self.span.line)
         margin = " " * len(number)
         shown, lead = _window(self.excerpt, self.span)
@@ -133,13 +174,13 @@ class Diagnostic:
 
 
 def render_all(diagnostics: tuple[Diagnostic, ...]) -> str:
-    """Draw several diagnostics with a blank line between them."""
+    """Format several diagnostics, separated by blank lines."""
     return "\n\n".join(each.render() for each in diagnostics)
 
 
 def _window(excerpt: str, span: Span) -> tuple[str, int]:
-    """Return the part of the line to show and the cells left of the caret."""
-    # A tab has no width of its own: one cell keeps the caret below its character.
+    """Return the visible part of the line and the caret's offset in cells."""
+    # Replace tabs and control characters so that the caret stays aligned.
     line = "".join(char if char.isprintable() else " " for char in excerpt)
     start = 0
     if len(line) > EXCERPT_COLUMNS:

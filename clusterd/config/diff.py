@@ -1,4 +1,4 @@
-"""Two configurations to the ordered changes between them."""
+"""Compute the ordered list of changes between two configurations."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -36,7 +36,7 @@ from clusterd.model.resource import (
 
 
 class ChangeKind(Enum):
-    """What happened to an object or to one of its fields."""
+    """Whether an object or field was added, changed or removed."""
 
     ADDED = "added"
     CHANGED = "changed"
@@ -48,10 +48,10 @@ SIGNS = {ChangeKind.ADDED: "+", ChangeKind.CHANGED: "~", ChangeKind.REMOVED: "-"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Change:
-    """One change. `field` None: the whole object came or went.
+    """One change. If `field` is None, a whole object was added or removed.
 
-    `subject` is `cluster`, `node`, `resource`, `group`, `clone` or `constraint`.
-    `before` and `after` are as written in YAML; None: it was not, or is not, set.
+    `subject` is the object type, such as `node`, `resource` or `constraint`. `before`
+    and `after` are YAML text, or None if unset.
     """
 
     kind: ChangeKind
@@ -62,7 +62,7 @@ class Change:
     after: str | None = None
 
     def render(self) -> str:
-        """Return one line for people: `~ resource vip  params.ip 1.1.1.1 → 2.2.2.2`."""
+        """Return one line, such as `~ resource vip  params.ip 1.1.1.1 → 2.2.2.2`."""
         line = f"{SIGNS[self.kind]} {self.subject} {self.name}".rstrip()
         if self.field is None:
             words = self.after if self.before is None else self.before
@@ -74,7 +74,7 @@ class Change:
 
 @dataclass(frozen=True, slots=True)
 class _Object:
-    """One object as `diff` sees it: identity, a word for people, flat fields."""
+    """A configuration object flattened for comparison."""
 
     subject: str
     name: str
@@ -83,12 +83,12 @@ class _Object:
 
 
 def diff(old: Configuration, new: Configuration) -> tuple[Change, ...]:
-    """Return the changes that lead from `old` to `new`; none if they are equal.
+    """Return the changes from `old` to `new`; empty if they are equal.
 
-    Ordered as in the file: cluster, nodes, resources, groups, clones,
-    constraints; what was removed stands after what is there.
+    Changes are in file order (cluster, nodes, resources, groups, clones, constraints),
+    with removals last within each type.
     """
-    # Most of a large configuration is as it was: only the rest is put into words.
+    # Skip unchanged resources; flattening them dominates the cost.
     known = {each.name: each for each in old.resources}
     same = {each.name for each in new.resources if known.get(each.name) == each}
     before = {(each.subject, each.name): each for each in _objects(old, same)}
@@ -146,9 +146,9 @@ def _changed_fields(old: _Object, new: _Object) -> Iterator[Change]:
 
 
 def _reordered(old: Configuration, new: Configuration) -> Iterator[Change]:
-    """Yield a change per list whose common members changed places.
+    """Yield a change for each list whose common members were reordered.
 
-    The order of resources decides who gets a place first, so it is a change.
+    The order matters: earlier resources are placed first.
     """
     for subject, before, after in (
         ("nodes", _names(old.nodes), _names(new.nodes)),

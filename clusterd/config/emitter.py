@@ -1,4 +1,4 @@
-"""Writes YAML in the one style of this project: blocks, and flow for short ones."""
+"""A small YAML emitter: block style, with flow style for short mappings."""
 
 import re
 from collections.abc import Iterator
@@ -11,12 +11,12 @@ FLOW_COLUMNS = 76
 _PLAIN = re.compile(r"[A-Za-z0-9_/.][A-Za-z0-9_/.:@%+=-]*( [A-Za-z0-9_/.:@%+=-]+)*")
 
 _DATE = re.compile(r"[0-9]{4}-[0-9]{1,2}-[0-9]{1,2}")
-"""What YAML readers take for a date, with anything behind it."""
+"""YAML parsers read a scalar with this prefix as a timestamp."""
 
 _SPECIAL = frozenset(
     {"", "~", "null", "true", "false", "yes", "no", "on", "off", "y", "n", "<<", "="}
 )
-"""Words that YAML readers take for something else than text."""
+"""Scalars that YAML parsers do not read as strings."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,7 +28,7 @@ class Block:
 
 @dataclass(frozen=True, slots=True)
 class Flow:
-    """A mapping of finished scalars, on one line if it fits."""
+    """A mapping of already quoted scalars, on one line if it fits."""
 
     entries: tuple[tuple[str, str], ...]
 
@@ -41,7 +41,7 @@ class Items:
 
 
 Tree: TypeAlias = str | Block | Flow | Items
-"""A `str` is a finished scalar: quoted where that is needed."""
+"""A `str` is a scalar that is already quoted where necessary."""
 
 
 def emit(tree: Block) -> str:
@@ -53,7 +53,7 @@ def emit(tree: Block) -> str:
 
 
 def inline(tree: Tree) -> str:
-    """Return `tree` on one line, for people."""
+    """Return `tree` in flow style on one line."""
     match tree:
         case str():
             return tree
@@ -72,7 +72,7 @@ def quoted(text: str) -> str:
 
 
 def is_plain(text: str) -> bool:
-    """Tell whether `text` can stand without quotes."""
+    """Return whether `text` can be written without quotes."""
     return (
         text.lower() not in _SPECIAL
         and _PLAIN.fullmatch(text) is not None

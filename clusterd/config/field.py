@@ -1,21 +1,21 @@
-"""What the description of one key consists of."""
+"""Building blocks of the configuration schema: `Field`, `Shape` and value types."""
 
 from dataclasses import dataclass
 from enum import Enum
 
 
 class Kind(Enum):
-    """What a field holds."""
+    """The type of a field; the value is its name in messages and documentation."""
 
-    FLAG = "true or false"
-    INTEGER = "whole number"
+    FLAG = "boolean"
+    INTEGER = "integer"
     DURATION = "duration"
     SCORE = "score"
     WORD = "word"
     NAME = "name"
-    NODE = "name of a node"
-    RESOURCE = "name of a resource"
-    RESOURCES = "list of names of primitives"
+    NODE = "node name"
+    RESOURCE = "resource name"
+    RESOURCES = "list of primitive resource names"
     NAMES = "list of names"
     NAME_LISTS = "mapping of names to lists of names"
     AGENT = "agent"
@@ -29,11 +29,11 @@ class Kind(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Field:
-    """One key of one mapping.
+    """The schema of one key in a mapping.
 
-    `default` is YAML text that stands for an absent key; None: absent stays
-    unset, and `unset` says what that means. `minimum` and `maximum` bound
-    numbers and durations (seconds). `shape` names the nested mapping.
+    `default` is the YAML text used if the key is omitted. If it is None, the value
+    stays unset and `unset` documents the effect. `minimum` and `maximum` bound numbers
+    and durations (in seconds). `shape` names the schema of a nested mapping.
     """
 
     key: str
@@ -47,9 +47,9 @@ class Field:
     maximum: float | None = None
     shape: str = ""
     attribute: str = ""
-    """Where the model keeps it; empty: the key with `_` for `-`."""
+    """The model attribute; if empty, the key with `-` replaced by `_`."""
     can_unset: bool = False
-    """The word `default` asks for the built-in value of the scheduler."""
+    """Whether the value `default` selects the scheduler's built-in value."""
 
     @property
     def name(self) -> str:
@@ -59,7 +59,7 @@ class Field:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Shape:
-    """The keys one kind of mapping may have."""
+    """The schema of one kind of mapping: its allowed keys."""
 
     name: str
     title: str
@@ -67,7 +67,7 @@ class Shape:
     fields: tuple[Field, ...]
 
     def field(self, key: str) -> Field:
-        """Return the field of that key. Raises KeyError for a fault of ours."""
+        """Return the field for `key`. Raises KeyError if the schema has none."""
         for each in self.fields:
             if each.key == key:
                 return each
@@ -80,5 +80,5 @@ class Shape:
 
 
 def choices_of(enum: type[Enum]) -> tuple[str, ...]:
-    """Return the values of a closed set, as users write them."""
+    """Return an enum's values as they are written in YAML."""
     return tuple(str(each.value) for each in enum)

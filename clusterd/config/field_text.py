@@ -1,7 +1,6 @@
-"""Fields of model objects as the words that stand for them in YAML.
+"""Format the fields of model objects as YAML keys and values.
 
-The writer and `diff` both speak through this file, so that what a change is
-called is what a user would write.
+Shared by the writer and `diff`, so a change is shown as a user would write it.
 """
 
 from collections.abc import Iterator
@@ -43,9 +42,9 @@ Pairs = list[tuple[str, str]]
 
 
 def fields_text(shape: Shape, model: Described) -> Pairs:
-    """Return the scalar fields of `thing` that differ from the schema's default.
+    """Return the scalar fields of `model` that differ from the schema's default.
 
-    Where a default can be undone, being unset is written as `default`.
+    An unset value that overrides a schema default is written as `default`.
     """
     return [
         (field.key, text)
@@ -90,7 +89,7 @@ def _default_text(field: Field) -> str | None:
 
 
 def operation_text(operation: OperationSpec) -> Pairs:
-    """Return the fields of an operation; time limits are always written."""
+    """Return the fields of an operation; the timeout is always included."""
     pairs = [
         (key, BUILT_IN if key == "timeout" and not operation.timeout else text)
         for key, text in fields_text(OPERATION, operation)
@@ -103,7 +102,7 @@ def operation_text(operation: OperationSpec) -> Pairs:
 
 
 def depth_of(operation: OperationSpec) -> int | None:
-    """Return the depth, if the user could have written it as `depth`."""
+    """Return OCF_CHECK_LEVEL if it can be written as `depth`."""
     level = operation.params.get(CHECK_LEVEL, "")
     plain = level.isascii() and level.isdigit() and str(int(level)) == level
     return int(level) if plain and int(level) <= 1000 else None
@@ -122,7 +121,7 @@ def extra_params(operation: OperationSpec) -> Pairs:
 def constraint_text(
     constraint: Constraint,
 ) -> Pairs:
-    """Return the keys and values of one entry, without its name."""
+    """Return the scalar fields of a constraint, without its name."""
     match constraint:
         case Location():
             return _location_text(constraint)
@@ -142,7 +141,7 @@ def constraint_text(
 
 
 def constraint_trees(constraint: Constraint) -> list[tuple[str, Tree]]:
-    """Return the keys of an entry whose values are more than one word."""
+    """Return the nested fields of a constraint: `sets` and `when`."""
     sets: tuple[ResourceSet, ...] = ()
     when: Condition | None = None
     match constraint:

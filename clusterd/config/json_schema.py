@@ -1,7 +1,7 @@
-"""The JSON Schema (draft 2020-12) of the file, for editors and other tools.
+"""Generate the JSON Schema (draft 2020-12) of the configuration file.
 
-It says what a schema can say: keys, types, words, patterns. References, loops and
-agents are checked by `load` alone.
+It covers keys, types, choices and patterns. References, cycles and agents are checked
+only by `load`.
 """
 
 import json
@@ -120,7 +120,7 @@ def _operations(field: Field) -> dict[str, Json]:
     either: Json = {"anyOf": [one, {"type": "array", "items": one}]}
     return {
         "type": ["object", "null"],
-        # An agent may have more operations than OCF knows.
+        # Agents may support operations that OCF does not define.
         "properties": dict.fromkeys(CLUSTER_OPERATIONS, either),
         "additionalProperties": either,
     }
@@ -167,11 +167,11 @@ def _scalar_definitions() -> dict[str, Json]:
     words = "|".join(re.escape(each) for each in SCORE_WORDS)
     return {
         "duration": {
-            "description": "A number with ms, s, m, h or d, such as 10s or 1m30s; 0.",
+            "description": "A number with unit ms, s, m, h or d (10s, 1m30s), or 0.",
             "anyOf": [{"type": "string", "pattern": DURATION_PATTERN}, {"const": 0}],
         },
         "score": {
-            "description": "A whole number, mandatory, strongly, inf or -inf.",
+            "description": "An integer, mandatory, strongly, inf or -inf.",
             "anyOf": [
                 {"type": "integer", "minimum": -INFINITY, "maximum": INFINITY},
                 {"type": "string", "pattern": f"^({words})$"},

@@ -1,10 +1,10 @@
-"""Bundles as a live cluster runs them.
+"""Expand bundles into clones of the `Container` agent for a live cluster.
 
-A clone of the agent `Container` with the name of the bundle, so that constraints, holds
-and commands go on to mean it. A resource inside keeps its name, too: the container is
-part of it, and the agent hands over to the one in the image. Copies with something of
-their own, such as an address, have names: `web-0`, as Pacemaker's replicas. The
-scheduler's idea of a bundle, with a node for each copy, remains for what is simulated.
+The clone has the bundle's name, so constraints, holds and commands still refer to it. A
+resource inside the bundle also keeps its name: the `Container` agent runs the container
+and delegates to the agent in the image. Replicas that differ, for example by IP
+address, get Pacemaker's replica names (`web-0`). Pacemaker's model of a bundle, with a
+guest node per replica, is used only in simulation.
 """
 
 import shlex
@@ -41,16 +41,16 @@ OPERATIONS = (
     OperationSpec(name="stop", timeout=60.0),
     OperationSpec(name="monitor", interval=10.0, timeout=20.0),
 )
-"""What the agent advises."""
+"""The operations that the `Container` agent advertises."""
 
 _AGENT_PREFIX = "agent_"
-"""How the agent knows parameters of the agent in the container."""
+"""Marks the parameters that `Container` passes to the agent in the container."""
 _HOST_NETWORK = "host"
-"""The network of a container that has no other than its node."""
+"""The container network mode that shares the node's network."""
 
 
 def expand_bundles(configuration: Configuration) -> Configuration:
-    """Return the configuration with every bundle that can run so as a clone."""
+    """Return the configuration with every supported bundle replaced by a clone."""
     resources = tuple(
         _clone_of(each)
         if isinstance(each, Bundle) and not unsupported_reason(each, configuration)
@@ -61,11 +61,13 @@ def expand_bundles(configuration: Configuration) -> Configuration:
 
 
 def unsupported_reason(bundle: Bundle, configuration: Configuration) -> str:
-    """Return why a live cluster cannot run a bundle of its; empty: it can."""
+    """Return why a live cluster cannot run the bundle, or "" if it can."""
     if bundle.child and bundle.child.agent.standard != Standard.OCF.value:
-        return f"an agent in a container that is not `ocf`: `{bundle.child.agent}`"
+        return (
+            f"the agent `{bundle.child.agent}` inside the container is not an OCF agent"
+        )
     if replicas_of(bundle) > REPLICAS_MAX:
-        return f"`replicas`: more than {REPLICAS_MAX}"
+        return f"`replicas` is above the maximum of {REPLICAS_MAX}"
     try:
         addresses_of(bundle)
         _prefix(bundle)
@@ -76,19 +78,19 @@ def unsupported_reason(bundle: Bundle, configuration: Configuration) -> str:
     ]
     twins = (each for each in names if configuration.top_of(each))
     if twin := next(twins, None):
-        return f"its copy `{twin}` has the name of another resource"
+        return f"its replica `{twin}` has the same name as another resource"
     return ""
 
 
 def _replicas_per_node(bundle: Bundle) -> int:
-    """Return how many copies may share a node (INP-71)."""
+    """Return how many replicas may share a node (INP-71)."""
     if bundle.child is not None and "control-port" in (bundle.network or {}):
         return 1
     return bundle.replicas_per_host or 1
 
 
 def _replica_numbers(bundle: Bundle) -> Sequence[int]:
-    """Return the numbers of copies of which each is somebody; none: all are alike."""
+    """Return the replica numbers, or none if the replicas are interchangeable."""
     if (
         addresses_of(bundle)
         or _replicas_per_node(bundle) > 1
@@ -99,7 +101,6 @@ def _replica_numbers(bundle: Bundle) -> Sequence[int]:
 
 
 def _clone_of(bundle: Bundle) -> Clone:
-    """Return the clone in place of a bundle."""
     numbers = _replica_numbers(bundle)
     promoted = bundle.promoted_maximum or 0
     clone = Clone(
@@ -127,7 +128,7 @@ def _clone_of(bundle: Bundle) -> Clone:
 
 
 def _replica(bundle: Bundle, number: int | None) -> Primitive:
-    """Return copy `number`; None: what all of them have in common."""
+    """Return replica `number`, or for None the settings common to all replicas."""
     name = f"{bundle.name}-container"
     if number is not None:
         name = replica_name(bundle.name, number)
@@ -147,7 +148,7 @@ def _replica(bundle: Bundle, number: int | None) -> Primitive:
 
 
 def _meta_flag(bundle: Bundle, name: str) -> bool:
-    """Read what Pacemaker has among the meta attributes of the resource inside."""
+    """Read a boolean meta attribute from the bundle or the resource inside it."""
     metas = [bundle.meta, *([bundle.child.meta] if bundle.child else [])]
     return any(each.extra.get(name) in ("true", "yes", "on", "1") for each in metas)
 
@@ -155,7 +156,7 @@ def _meta_flag(bundle: Bundle, name: str) -> bool:
 def _wrap_in_container(
     container: Primitive, inside: Primitive, params: Mapping[str, str]
 ) -> Primitive:
-    """Return the resource inside with the container around it."""
+    """Return the inner resource, rewritten to run through the `Container` agent."""
     agent = f"{inside.agent.provider}:{inside.agent.type}"
     return replace(
         inside,
@@ -179,7 +180,7 @@ def _wrap_in_container(
 
 
 def _prefix_params(params: Mapping[str, str]) -> dict[str, str]:
-    """Return parameters of the agent inside under the names that reach it."""
+    """Prefix the inner agent's parameters so that `Container` passes them on."""
     return {
         name if name in COMMON_PARAMETERS else f"{_AGENT_PREFIX}{name}": value
         for name, value in params.items()
@@ -191,9 +192,9 @@ def _prefix_rule_params(ruled: Ruled) -> Ruled:
 
 
 def _operations(inside: Primitive) -> Iterator[OperationSpec]:
-    """Yield the operations of the resource inside; the container takes time, too.
+    """Yield the inner resource's operations, with extra time for the container.
 
-    There is always a monitor: else nobody would look after the container.
+    A monitor is always included, because it also checks the container.
     """
     start, stop, monitor = OPERATIONS
     for own in (start, stop):
@@ -204,7 +205,7 @@ def _operations(inside: Primitive) -> Iterator[OperationSpec]:
 
 
 def _params(bundle: Bundle, number: int | None) -> Iterator[tuple[str, str]]:
-    """Yield the parameters of a copy's container; None: those of every copy."""
+    """Yield the container parameters of a replica, or for None the common ones."""
     ip = dict(enumerate(addresses_of(bundle))).get(-1 if number is None else number, "")
     network = bundle.network or {}
     params = {
@@ -226,18 +227,18 @@ def _params(bundle: Bundle, number: int | None) -> Iterator[tuple[str, str]]:
 
 
 def _prefix(bundle: Bundle) -> str:
-    """Return the length of the network prefix, also of a mask with dots."""
+    """Return the prefix length; `host-netmask` may also be a dotted netmask."""
     mask = (bundle.network or {}).get("host-netmask", "")
     if "." in mask:
         return str(ip_network(f"0.0.0.0/{mask}").prefixlen)
     if mask and not mask.isdecimal():
-        raise ValueError(f"`host-netmask`: `{mask}` is none")
+        raise ValueError(f"`host-netmask`: `{mask}` is not a netmask or prefix length")
     return mask
 
 
 def _published(bundle: Bundle, ip: str) -> Iterator[str]:
     if bundle.container.get("network") == _HOST_NETWORK:
-        return  # Every port is one of the node already.
+        return  # With host networking, all ports are already reachable.
     before = f"[{ip}]:" if ":" in ip else f"{ip}:" if ip else ""
     for port in bundle.ports:
         outside = port.range or port.port
@@ -250,7 +251,7 @@ def _is_per_replica(storage: StorageMapping) -> bool:
 
 
 def _volumes(bundle: Bundle, number: int | None) -> Iterator[str]:
-    """Yield the folders, quoted; those of a copy alone are made for it."""
+    """Yield the shell-quoted mounts; per-replica directories get `mkdir`."""
     for each in bundle.storage:
         source, options = each.source_dir, each.options or ""
         if _is_per_replica(each) and number is not None:
@@ -262,11 +263,11 @@ def _volumes(bundle: Bundle, number: int | None) -> Iterator[str]:
 
 
 def _options(bundle: Bundle, number: int | None) -> Iterator[str]:
-    """Yield further options of `podman run`, each quoted for a shell."""
+    """Yield additional `podman run` options, shell-quoted."""
     network = bundle.network or {}
     if bundle.child and "control-port" in network:
-        # Images made for Pacemaker run its executor. Nobody asks it here, but two of
-        # them on a node would want the same port.
+        # Images built for Pacemaker start pacemaker-remoted. clusterd does not use it,
+        # but two on one node must not listen on the same port.
         yield shlex.quote(f"--env=PCMK_remote_port={network['control-port']}")
     if number is not None and (known := addresses_of(bundle)):
         yield shlex.quote(f"--hostname={replica_name(bundle.name, number)}")

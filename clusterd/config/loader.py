@@ -1,4 +1,4 @@
-"""YAML text to `Configuration`: every fault at once, each with its place."""
+"""Load YAML text into a `Configuration`, reporting all errors with their locations."""
 
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
@@ -37,24 +37,24 @@ from clusterd.model.names import ConstraintName, NodeName, ResourceName
 from clusterd.model.resource import Primitive
 
 REMOTE_AGENT = "ocf:pacemaker:remote"
-"""Its resources are nodes."""
+"""A resource with this agent defines a remote node."""
 
 _EMPTY: Mapping[str, str] = MappingProxyType({})
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Loaded:
-    """What became of a text. No configuration if any diagnostic is an error.
+    """The result of `load`. `configuration` is None if there are errors.
 
-    `agents` are all agents the text names, sorted, also when it has faults: what
-    to fetch the metadata of before loading again with it.
+    `agents` lists the agents that the text uses, sorted, even if it has errors. The
+    caller fetches their metadata and loads again.
     """
 
     configuration: Configuration | None
     diagnostics: tuple[Diagnostic, ...] = ()
     agents: tuple[AgentName, ...] = ()
     places: Mapping[ConstraintName, Span] = field(default_factory=dict)
-    """Where each constraint stands; `requires` makes several of one entry."""
+    """The source span of each constraint; a `requires` entry yields several."""
 
 
 def load(
@@ -65,12 +65,11 @@ def load(
     installed: Collection[str] = (),
     unusable: Mapping[str, str] = _EMPTY,
 ) -> Loaded:
-    """Read a configuration. Never raises for what the text may hold.
+    """Parse and validate a configuration. Invalid input never raises.
 
-    `file` is what diagnostics call it. `metadata` maps `str(AgentName)` to what
-    the agent says; None: do not look at agents at all. `installed` are further
-    agents that exist, for suggestions. `unusable` says why there is no metadata
-    of an agent that is there, by the same name.
+    `file` is the name shown in diagnostics. `metadata` maps `str(AgentName)` to agent
+    metadata; None skips all agent checks. `installed` lists other agents, for
+    suggestions. `unusable` gives the reason why an installed agent has no metadata.
     """
     data = _original_bytes(text)
     if isinstance(data, str):
@@ -103,22 +102,22 @@ def load(
 
 
 def _original_bytes(text: str | bytes) -> str | bytes:
-    """Return the bytes of a file that was read as text: for faults of its encoding.
+    """Recover the bytes of a file read as text, to report encoding errors.
 
-    Bytes that were no UTF-8 stand in it as lone surrogates (`surrogateescape`).
+    Invalid UTF-8 appears in such text as lone surrogates (`surrogateescape`).
     """
     try:
         return (
             text if isinstance(text, bytes) else text.encode(errors="surrogateescape")
         )
-    except UnicodeEncodeError:  # Surrogates of another origin: a fault of the text.
+    except UnicodeEncodeError:  # Other surrogates are reported by the parser.
         return text
 
 
 def _configuration(
     root: MappingReader, metadata: Mapping[str, AgentMetadata]
 ) -> tuple[Configuration, tuple[AgentName, ...]]:
-    """Read all that can be understood, and the agents it names."""
+    """Return the valid parts of the configuration and the agents it uses."""
     cluster = root.mapping("cluster", CLUSTER)
     name = cluster.name("name")
     properties = read_properties(cluster)
@@ -147,13 +146,13 @@ def _configuration(
         tags=tags,
         fencing_levels=read_fencing_levels(root, symbols),
     )
-    # A type with a slash is a path somebody chose: nothing to be run for its metadata.
+    # A type with a slash is a user-chosen path; never execute it to get metadata.
     agents = {each.agent for each in primitives.values() if "/" not in each.agent.type}
     return configuration, tuple(sorted(agents))
 
 
 def _remote_nodes(primitives: Mapping[ResourceName, Primitive]) -> Iterator[str]:
-    """Yield the nodes that are resources, or live in one."""
+    """Yield the names of remote and guest nodes."""
     for name, each in primitives.items():
         if each.meta.remote_node is not None:
             yield each.meta.remote_node
@@ -241,7 +240,7 @@ def read_properties(cluster: MappingReader) -> Properties:
 
 
 def read_tags(root: MappingReader) -> tuple[Tag, ...]:
-    """Read the section `tags`; a member may be anything that has a name."""
+    """Read the `tags` section. Members are not resolved."""
     return tuple(
         Tag(name=name, members=members) for name, members in root.name_lists("tags")
     )
@@ -269,15 +268,17 @@ def read_fencing_levels(
 
 
 def _check_target(entry: MappingReader) -> None:
-    """Demand one way to say which nodes; `value` goes with `attribute`."""
+    """Require exactly one target selector, and `value` with `attribute`."""
     written = [key for key in ("node", "pattern", "attribute") if entry.has(key)]
     if len(written) != 1:
         entry.report.error(
             Code.MISSING_KEY if not written else Code.BAD_VALUE,
-            "exactly one of `node`, `pattern`, `attribute` says which nodes",
+            "a fencing level needs exactly one of `node`, `pattern` and `attribute`",
             entry.span,
         )
     if entry.has("value") != entry.has("attribute"):
         entry.report.error(
-            Code.MISSING_KEY, "`attribute` and `value` go together", entry.span
+            Code.MISSING_KEY,
+            "`attribute` and `value` must be used together",
+            entry.span,
         )

@@ -1,4 +1,4 @@
-"""Reads one mapping by its shape: unknown keys, missing keys, typed values."""
+"""Read a YAML mapping against its schema: check keys and convert values."""
 
 from collections.abc import Callable, Iterator
 from enum import Enum
@@ -23,14 +23,14 @@ T = TypeVar("T")
 E = TypeVar("E", bound=Enum)
 
 BUILT_IN = "default"
-"""The word for "as if nothing were set", where a field allows it."""
+"""The value that selects the scheduler's built-in default, where allowed."""
 
 
 class MappingReader:
-    """The typed values of one mapping. Each fault goes to the report once.
+    """Typed access to one mapping. Each error is added to the report once.
 
-    The plain readers are for fields with a default and always return a value;
-    the `maybe_` ones return None for an absent or unreadable value.
+    `flag`, `integer` and the like are for fields with a default and always return a
+    value. The `maybe_` variants return None for a missing or invalid value.
     """
 
     def __init__(self, node: Node, shape: Shape, path: Path, report: Report) -> None:
@@ -48,9 +48,9 @@ class MappingReader:
         if not isinstance(node, MappingNode):
             self.report.error(
                 Code.BAD_VALUE,
-                f"`{self.shape.title}` is a mapping, not {kind_of(node)}",
+                f"`{self.shape.title}` must be a mapping, not {kind_of(node)}",
                 node.span,
-                f"its keys: {', '.join(f'`{each}`' for each in self.shape.allowed)}",
+                f"valid keys: {', '.join(f'`{each}`' for each in self.shape.allowed)}",
             )
             return
         for key, value in node.entries:
@@ -61,7 +61,7 @@ class MappingReader:
         if key.text not in self.shape.allowed:
             self.report.unknown_name(
                 Code.UNKNOWN_KEY,
-                f"`{self.shape.title}` has no key `{key.text}`",
+                f"unknown key `{key.text}` in `{self.shape.title}`",
                 key.span,
                 name=key.text,
                 known=self.shape.allowed,
@@ -80,26 +80,26 @@ class MappingReader:
         """Report that a key is missing."""
         self.report.error(
             Code.MISSING_KEY,
-            f"`{key}` is missing",
+            f"missing required key `{key}`",
             self.report.span_of(*self.path) if self.path else self.span,
             f"{key}: {_as_phrase(self.shape.field(key).description)}",
         )
 
     def has(self, key: str) -> bool:
-        """Tell whether the user wrote this key."""
+        """Return whether the key is present."""
         return key in self._values
 
     def is_built_in(self, key: str) -> bool:
-        """Tell whether the user asked for the built-in value."""
+        """Return whether the value is `default`."""
         written = self.node(key)
         return isinstance(written, Scalar) and written.text == BUILT_IN
 
     def key_span(self, key: str) -> Span:
-        """Return where the key stands, or the mapping if it is absent."""
+        """Return the span of the key, or of the mapping if the key is absent."""
         return self._values[key][0].span if key in self._values else self.span
 
     def value_span(self, key: str) -> Span:
-        """Return where the value stands, or the mapping if it is absent."""
+        """Return the span of the value, or of the mapping if the key is absent."""
         return self.report.span_of(*self.path, key)
 
     def flag(self, key: str) -> bool:
@@ -111,11 +111,11 @@ class MappingReader:
         return self._read(key, Kind.FLAG, read_flag)
 
     def integer(self, key: str) -> int:
-        """Return a whole number that has a default."""
+        """Return an integer; the field must have a default."""
         return _not_none(self.maybe_integer(key))
 
     def maybe_integer(self, key: str) -> int | None:
-        """Return a whole number within the bounds of its field."""
+        """Return an integer within the field's bounds."""
         return self._read(key, Kind.INTEGER, read_integer)
 
     def duration(self, key: str) -> float:
@@ -135,16 +135,16 @@ class MappingReader:
         return self._read(key, Kind.SCORE, read_score)
 
     def word(self, key: str, enum: type[E]) -> E:
-        """Return a member of a closed set; the field has a default."""
+        """Return an enum member; the field must have a default."""
         return _not_none(self.maybe_word(key, enum))
 
     def maybe_word(self, key: str, enum: type[E]) -> E | None:
-        """Return a member of a closed set."""
+        """Return an enum member."""
         text = self.plain_word(key)
         return None if text is None else enum(text)
 
     def plain_word(self, key: str) -> str | None:
-        """Return one of the words of the field."""
+        """Return one of the field's choices as a string."""
         field = self.shape.field(key)
         return self._read(key, Kind.WORD, lambda text: _one_of(text, field))
 
@@ -153,15 +153,15 @@ class MappingReader:
         return self._read(key, Kind.NAME, read_name)
 
     def reference(self, key: str) -> str | None:
-        """Return a well-formed name of a node or resource, known or not."""
+        """Return a well-formed node or resource name, without resolving it."""
         return self._read(key, self.shape.field(key).kind, read_name)
 
     def text(self, key: str) -> str | None:
-        """Return a text as written."""
+        """Return a string as written."""
         return self._read(key, self.shape.field(key).kind, str)
 
     def node(self, key: str) -> Node | None:
-        """Return the value as it stands in the tree, or None."""
+        """Return the raw YAML node, or None."""
         return self._values[key][1] if key in self._values else None
 
     def names(self, key: str) -> tuple[str, ...]:
@@ -173,7 +173,7 @@ class MappingReader:
         )
 
     def name_lists(self, key: str) -> Iterator[tuple[str, tuple[str, ...]]]:
-        """Yield each name of a mapping with the list of names it stands for."""
+        """Yield each key of a mapping with its list of names."""
         for name, node, path in self.children(key):
             if not isinstance(node, SequenceNode):
                 self._mismatch(name.text, node, "a list of names", "write `[A, B]`")
@@ -189,7 +189,7 @@ class MappingReader:
 
     def _listed_name(self, key: str, item: Node, path: Path) -> str | None:
         if not isinstance(item, Scalar) or item.is_null:
-            message = f"`{key}` lists names, not {kind_of(item)}"
+            message = f"items of `{key}` must be names, not {kind_of(item)}"
             self.report.error(Code.BAD_VALUE, message, item.span)
             return None
         try:
@@ -265,9 +265,9 @@ class MappingReader:
         if not isinstance(value, Scalar):
             self.report.error(
                 Code.BAD_VALUE,
-                f"`{name.text}` is text, not {kind_of(value)}",
+                f"`{name.text}` must be a string, not {kind_of(value)}",
                 value.span,
-                "put the value in quotes if it has brackets or braces",
+                "quote the value if it contains brackets or braces",
             )
             return None
         if value.is_null:
@@ -275,7 +275,7 @@ class MappingReader:
                 Code.BAD_VALUE,
                 f"`{name.text}` has no value",
                 at,
-                'write "" for an empty text, or remove the line',
+                'write "" for an empty string, or remove the line',
             )
             return None
         return value.text
@@ -303,14 +303,14 @@ class MappingReader:
             return None
         key, node = self._values[field.key]
         if not isinstance(node, Scalar):
-            self._mismatch(field.key, node, f"a {field.kind.value}", None)
+            self._mismatch(field.key, node, f"of type {field.kind.value}", None)
             return None
         if node.is_null:
             self.report.error(
                 Code.BAD_VALUE,
                 f"`{field.key}` has no value",
                 key.span,
-                f"give a {field.kind.value}, or remove the line",
+                f"set a value ({field.kind.value}), or remove the line",
             )
             return None
         return node.text
@@ -318,14 +318,14 @@ class MappingReader:
     def _mismatch(self, key: str, node: Node, wanted: str, hint: str | None) -> None:
         self.report.error(
             Code.BAD_VALUE,
-            f"`{key}` is {wanted}, not {kind_of(node)}",
+            f"`{key}` must be {wanted}, not {kind_of(node)}",
             node.span,
             hint,
         )
 
 
 def kind_of(node: Node) -> str:
-    """Return what the user wrote, in a word."""
+    """Describe the type of a YAML node for an error message."""
     match node:
         case Scalar():
             return "nothing" if node.is_null else "a single value"
@@ -344,7 +344,7 @@ def _one_of(text: str, field: Field) -> str:
     if text not in field.choices:
         listed = ", ".join(f"`{each}`" for each in field.choices)
         raise InvalidValueError(
-            f"`{text[:40]}` is not one of its words", f"one of {listed}"
+            f"invalid value `{text[:40]}`", f"expected one of {listed}"
         )
     return text
 
@@ -353,9 +353,9 @@ def _bounded(value: T, field: Field) -> T:
     if not isinstance(value, (int, float)) or field.kind is Kind.SCORE:
         return value
     if field.minimum is not None and value < field.minimum:
-        raise InvalidValueError(f"the least is {_limit(field, field.minimum)}")
+        raise InvalidValueError(f"must be at least {_limit(field, field.minimum)}")
     if field.maximum is not None and value > field.maximum:
-        raise InvalidValueError(f"the most is {_limit(field, field.maximum)}")
+        raise InvalidValueError(f"must be at most {_limit(field, field.maximum)}")
     return value
 
 

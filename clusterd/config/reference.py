@@ -1,4 +1,4 @@
-"""The reference page of the configuration, written from the schema itself."""
+"""Generate the configuration reference page from the schema."""
 
 from collections.abc import Iterable, Iterator, Sequence
 
@@ -9,9 +9,9 @@ from clusterd.config.schema import SHAPES
 _HEAD = """\
 # The configuration file
 
-One YAML file says everything that is wanted. `clusterctl config validate -f FILE`
-checks it, `config diff -f FILE` shows what would change, `config apply -f FILE` makes
-it so. Editors can check it while you type with
+One YAML file holds the whole configuration. `clusterctl config validate -f FILE`
+checks it, `config diff -f FILE` shows what would change, and `config apply -f FILE`
+applies it. Editors can validate it as you type with
 [cluster.schema.json](cluster.schema.json); add this as the first line:
 
     # yaml-language-server: $schema=cluster.schema.json
@@ -22,11 +22,11 @@ This page is generated from the schema; do not edit it.
 
 @VALUES@
 
-Unknown keys are errors, everywhere. Tags, merge keys (`<<`) and several documents in
-one file are not used; anchors and aliases are.
+Unknown keys are always errors. YAML anchors and aliases are supported; tags, merge keys
+(`<<`) and multiple documents in one file are not.
 
-The order of `resources` counts: when not all fit, earlier ones get their place first
-(after `priority`). A group or clone has the place of its first member.
+The order of `resources` matters: among resources of equal `priority`, earlier ones are
+placed first. A group or clone takes the position of its first member.
 """
 
 
@@ -38,18 +38,18 @@ _VALUES = (
     ),
     (
         "score",
-        "a whole number up to 1000000; `mandatory` or `inf` (always), `-inf` (never),"
+        "an integer up to 1000000; `mandatory` or `inf` (always), `-inf` (never),"
         " `strongly` (1000)",
     ),
-    ("flag", "`true` or `false`"),
-    ("name", "letters, digits, `-`, `_` and `.`, at most 127"),
-    ("text", "anything; parameters reach the agent exactly as written"),
+    ("boolean", "`true` or `false`"),
+    ("name", "letters, digits, `-`, `_` and `.`; at most 127 characters"),
+    ("text", "any string; parameters reach the agent exactly as written"),
 )
 
 
 def reference_page() -> str:
     """Return `docs/reference/configuration.md`."""
-    parts = [_HEAD.replace("@VALUES@", "\n".join(_rows(("Written", "Means"), _VALUES)))]
+    parts = [_HEAD.replace("@VALUES@", "\n".join(_rows(("Type", "Syntax"), _VALUES)))]
     parts += ["\n".join(_section(shape)) for shape in SHAPES.values()]
     parts.append("\n".join(_diagnostics()))
     return "\n".join(parts)

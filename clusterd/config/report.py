@@ -1,4 +1,4 @@
-"""Collects diagnostics while a text is read, and remembers where things stand."""
+"""Collect diagnostics for a YAML file and track the source span of each value."""
 
 import re
 from collections.abc import Collection
@@ -12,10 +12,10 @@ Path: TypeAlias = tuple[str, ...]
 """Keys from the root to a value: `("resources", "vip", "params", "ip")`."""
 
 SHOWN_MAX = 100
-"""Nobody reads more at once, and a file of rubbish must not cost minutes."""
+"""Further diagnostics are only counted, which bounds the time spent on garbage."""
 
 LISTED_MAX = 12
-"""So many known names are listed where none is near."""
+"""If no name is similar, a hint lists the valid names up to this many."""
 
 START = Span(1, 1)
 
@@ -29,7 +29,7 @@ def split_lines(text: str) -> tuple[str, ...]:
 
 
 class Report:
-    """The faults found so far, in the order of their places in the file."""
+    """The diagnostics of one file, and the source spans of its values."""
 
     def __init__(self, file: str, lines: tuple[str, ...]) -> None:
         self._file = file
@@ -41,18 +41,18 @@ class Report:
         self._worst = Severity.ERROR
 
     def lenient(self) -> "Report":
-        """Return this report as one whose errors are warnings."""
+        """Return a view of this report that records errors as warnings."""
         view = copy(self)
         view.soften()
         return view
 
     def soften(self) -> None:
-        """Let errors be warnings from now on."""
+        """Record errors as warnings from now on."""
         self._worst = Severity.WARNING
 
     @property
     def has_errors(self) -> bool:
-        """Tell whether anything found so far refuses the configuration."""
+        """Return whether any error has been recorded."""
         return any(each.severity is Severity.ERROR for each in self._found)
 
     @property
@@ -63,27 +63,27 @@ class Report:
     def error(
         self, code: Code, message: str, at: Span, hint: str | None = None
     ) -> None:
-        """Add a fault that refuses the configuration."""
+        """Record an error, which rejects the configuration."""
         self._add(self._worst, code, message, at, hint)
 
     def warn(self, code: Code, message: str, at: Span, hint: str | None = None) -> None:
-        """Add a remark that refuses nothing."""
+        """Record a warning."""
         self._add(Severity.WARNING, code, message, at, hint)
 
     def unknown_name(
         self, code: Code, message: str, at: Span, *, name: str, known: Collection[str]
     ) -> None:
-        """Add an error about a name nobody knows, with the nearest known ones."""
+        """Record an error about an unknown name, with a suggestion."""
         hint = None if self.is_full else suggestion(name, known)
         self.error(code, message, at, hint)
 
     def record_span(self, path: Path, span: Span, key: Span | None = None) -> None:
-        """Remember that the value at `path` stands at `span`, its key at `key`."""
+        """Record the spans of the value and the key at `path`."""
         self._places[path] = span
         self._keys[path] = key or span
 
     def span_of(self, *path: str) -> Span:
-        """Return where `path` stands, or its nearest written ancestor."""
+        """Return the span of the value at `path`, or of its nearest ancestor."""
         while path:
             if path in self._places:
                 return self._places[path]
@@ -91,18 +91,18 @@ class Report:
         return START
 
     def is_written(self, *path: str) -> bool:
-        """Tell whether the user wrote something at `path`, right or wrong."""
+        """Return whether the file has a value at `path`, valid or not."""
         return path in self._places
 
     def key_span_of(self, *path: str) -> Span:
-        """Return where the key of `path` stands, or its nearest written ancestor."""
+        """Return the span of the key at `path`, or of its nearest ancestor."""
         return self._keys.get(path) or self.span_of(*path)
 
     def diagnostics(self) -> tuple[Diagnostic, ...]:
-        """Return everything found, sorted by place, with a last word if cut."""
+        """Return the diagnostics in file order, then a count of any omitted."""
         ordered = sorted(self._found, key=lambda each: (each.span, each.code.number))
         if self._dropped:
-            more = f"{self._dropped} more faults are not shown"
+            more = f"{self._dropped} more diagnostics are not shown"
             ordered.append(
                 self._diagnostic(Severity.ERROR, Code.TOO_MANY, more, ordered[-1].span)
             )
@@ -115,7 +115,7 @@ class Report:
             self._dropped += 1
             return
         made = self._diagnostic(severity, code, message, at, hint)
-        # A value reached by two aliases is wrong once.
+        # Report a value only once, even if several aliases refer to it.
         if made not in self._found:
             self._found.append(made)
 
@@ -140,7 +140,7 @@ class Report:
 
 
 def suggestion(name: str, known: Collection[str]) -> str | None:
-    """Return "did you mean ...?" or, if nothing is near, what could be written."""
+    """Return a "did you mean" hint, or list the valid names if none is similar."""
     if not known:
         return None
     folded = {each.lower().replace("_", "-"): each for each in known}
@@ -151,7 +151,7 @@ def suggestion(name: str, known: Collection[str]) -> str | None:
 
 
 def list_choices(known: Collection[str]) -> str | None:
-    """Return all known names if they are few."""
+    """Return a hint that lists the valid names, if there are few enough."""
     if not known or len(known) > LISTED_MAX:
         return None
-    return f"known here: {', '.join(f'`{each}`' for each in sorted(known))}"
+    return f"valid names: {', '.join(f'`{each}`' for each in sorted(known))}"

@@ -1,4 +1,4 @@
-"""Sets of resources in constraints, from YAML and to YAML."""
+"""Read and write the resource sets of a constraint."""
 
 from collections.abc import Iterable
 
@@ -35,7 +35,7 @@ def _set(entry: MappingReader, symbols: SymbolTable) -> ResourceSet:
 
 
 def sets_tree(sets: Iterable[ResourceSet]) -> Items:
-    """Return the list `sets` as it is written."""
+    """Return the YAML tree of a `sets` list."""
     return Items(tuple(_set_tree(each) for each in sets))
 
 

@@ -1,4 +1,4 @@
-"""The `resources` section: primitives with their operations, and `meta` anywhere."""
+"""Read primitive resources, their operations, and meta attributes."""
 
 import re
 from collections.abc import Collection, Iterator, Mapping
@@ -35,11 +35,11 @@ from clusterd.model.resource import (
 )
 
 INTERVAL_MIN = 0.1
-"""Seconds. A tighter loop of processes is an attack on the node."""
+"""Seconds. Starting agents more often would overload the node."""
 
 
 def read_meta(parent: MappingReader, key: str = "meta", shape: Shape = META) -> Meta:
-    """Read meta attributes; with another shape also their defaults."""
+    """Read the meta attributes under `key`."""
     return _meta(parent.mapping(key, shape))
 
 
@@ -74,7 +74,7 @@ def _meta(table: MappingReader) -> Meta:
             Code.NO_EFFECT,
             f"`release` has no effect together with `on-doubt: {meta.on_doubt.value}`",
             table.value_span("release"),
-            "what is kept in doubt is never taken away",
+            "the resource keeps running without quorum, so it is never released",
         )
     return meta
 
@@ -86,9 +86,9 @@ def read_primitive(
     report: Report,
     metadata: Mapping[str, AgentMetadata] | None,
 ) -> Primitive | None:
-    """Read one resource; None if its agent cannot be understood.
+    """Read one resource; return None if its agent name is invalid.
 
-    `metadata` None: nothing is filled in that the text does not say.
+    If `metadata` is None, no defaults are filled in.
     """
     entry = MappingReader(node, RESOURCE, path, report)
     agent = _agent(entry)
@@ -123,14 +123,14 @@ def read_primitive(
 
 
 def _reloadable(agent_metadata: AgentMetadata | None) -> tuple[str, ...]:
-    """Return the parameters an agent takes over while the resource runs."""
+    """Return the parameters that the agent can change without a restart."""
     if agent_metadata is None or not agent_metadata.supports(RELOAD):
         return ()
     return tuple(each.name for each in agent_metadata.parameters if each.reloadable)
 
 
 def _unique(agent_metadata: AgentMetadata | None) -> tuple[tuple[str, ...], ...]:
-    """Return the parameters whose values only one resource should have."""
+    """Return the parameter groups that must be unique across resources."""
     if agent_metadata is None:
         return ()
     return tuple(tuple(names) for names in agent_metadata.unique_groups().values())
@@ -144,7 +144,7 @@ def _agent(entry: MappingReader) -> AgentName | None:
     if not re.fullmatch(AGENT_PATTERN[1:-1], text):
         entry.report.error(
             Code.BAD_VALUE,
-            f"`{text[:60]}` is not the name of an agent",
+            f"`{text[:60]}` is not a valid agent name",
             at,
             "write PROVIDER:TYPE, for example `clusterd:VIP`",
         )
@@ -154,7 +154,7 @@ def _agent(entry: MappingReader) -> AgentName | None:
     if agent.standard not in standards or agent.provider in standards:
         entry.report.error(
             Code.STANDARD,
-            f"`{text}`: no agent standard is called `{agent.standard}`"
+            f"`{text}`: unknown agent standard `{agent.standard}`"
             if agent.standard not in standards
             else f"`{text}` names a standard but no provider",
             at,
@@ -186,7 +186,7 @@ def _is_operation(name: Scalar, allowed: Collection[str], report: Report) -> boo
     if name.text not in allowed:
         report.unknown_name(
             Code.UNKNOWN_OPERATION,
-            f"no operation is called `{name.text}`",
+            f"unknown operation `{name.text}`",
             name.span,
             name=name.text,
             known=allowed,
@@ -238,7 +238,7 @@ def _set_depth(entry: MappingReader, params: dict[str, str], depth: int) -> None
     if CHECK_LEVEL in params:
         entry.report.error(
             Code.DUPLICATE_KEY,
-            f"`depth` and the parameter `{CHECK_LEVEL}` are the same",
+            f"`depth` and the parameter `{CHECK_LEVEL}` set the same value",
             entry.key_span("depth"),
             "remove one of them",
         )
@@ -250,14 +250,14 @@ def _check_interval(name: str, interval: float, entry: MappingReader) -> None:
     if name != "monitor":
         entry.report.error(
             Code.BAD_VALUE,
-            f"`{name}` does not recur; only `monitor` has an interval",
+            f"`{name}` cannot have an interval; only `monitor` is recurring",
             at,
             "remove the line",
         )
     elif interval < INTERVAL_MIN:
         entry.report.error(
             Code.BAD_VALUE,
-            f"`interval`: the least is {duration_text(INTERVAL_MIN)}",
+            f"`interval`: must be at least {duration_text(INTERVAL_MIN)}",
             at,
         )
 
@@ -265,7 +265,7 @@ def _check_interval(name: str, interval: float, entry: MappingReader) -> None:
 def _check_intervals(
     operations: tuple[OperationSpec, ...], entry: MappingReader
 ) -> None:
-    """Two runs of one name and interval in one role could not be told apart."""
+    """Report operations with the same name, interval and role."""
     seen: set[tuple[str, int, Role | None]] = set()
     counted: dict[str, int] = {}
     for each in operations:
@@ -275,12 +275,13 @@ def _check_intervals(
         if key in seen:
             entry.report.error(
                 Code.REPEATED_OPERATION,
-                f"`{each.name}` every {duration_text(each.interval)} is given twice"
+                f"duplicate `{each.name}` operation with interval"
+                f" {duration_text(each.interval)}"
                 if each.interval
-                else f"`{each.name}` is given twice",
+                else f"duplicate `{each.name}` operation",
                 entry.report.span_of(*entry.path, "operations", each.name, str(number)),
-                "give the second one another interval (11s beside 10s will do)"
+                "give each monitor a different interval, such as 10s and 11s"
                 if each.name == "monitor"
-                else "keep one entry",
+                else "remove one of them",
             )
         seen.add(key)

@@ -1,4 +1,4 @@
-"""Rules and their conditions, from YAML and to YAML."""
+"""Read and write `rules` lists and their `when` conditions."""
 
 from collections.abc import Iterable, Mapping
 
@@ -30,7 +30,7 @@ from clusterd.model.cib import (
 from clusterd.model.resource import Ruled
 
 ONE_OF = ("all", "any", "attribute", "date", "agent", "operation", "never")
-"""The keys of which a condition has exactly one."""
+"""A condition has exactly one of these keys."""
 
 _OF_ATTRIBUTES = ("test", "value", "type", "value-source")
 
@@ -68,7 +68,7 @@ def read_when(entry: MappingReader) -> Condition | None:
 
 
 def read_condition(node: Node, path: Path, report: Report, depth: int = 1) -> Condition:
-    """Read one condition; what cannot be understood is reported."""
+    """Read one condition; an invalid one is reported and becomes `Malformed`."""
     entry = MappingReader(node, CONDITION, path, report)
     key = _condition_key(entry)
     if key is None or depth > NESTING_MAX:
@@ -86,7 +86,7 @@ def read_condition(node: Node, path: Path, report: Report, depth: int = 1) -> Co
 
 
 def _test(entry: MappingReader, key: str) -> Condition:
-    """Read a condition that holds no others."""
+    """Read a leaf condition."""
     match key:
         case "attribute":
             return Expression(
@@ -125,7 +125,7 @@ def _date(date: MappingReader) -> DateExpression:
 
 
 def _condition_key(entry: MappingReader) -> str | None:
-    """Return the key that says what kind of condition it is."""
+    """Return the key that determines the type of the condition."""
     written = [key for key in ONE_OF if entry.has(key)]
     if len(written) == 1:
         return written[0]
@@ -133,12 +133,12 @@ def _condition_key(entry: MappingReader) -> str | None:
     if written:
         entry.report.error(
             Code.BAD_VALUE,
-            f"`{written[0]}` and `{written[1]}` exclude each other",
+            f"`{written[0]}` and `{written[1]}` cannot be used together",
             entry.key_span(written[1]),
-            "put both under `all` or `any`, each as an item of its own",
+            "list them as separate items under `all` or `any`",
         )
     else:
-        entry.report.error(Code.MISSING_KEY, f"one of {listed} is missing", entry.span)
+        entry.report.error(Code.MISSING_KEY, f"one of {listed} is required", entry.span)
     return None
 
 
@@ -147,16 +147,16 @@ def _reject_attribute_keys(entry: MappingReader, key: str) -> None:
         if entry.has(each):
             entry.report.error(
                 Code.BAD_VALUE,
-                f"`{each}` belongs to a test of an `attribute`, not to `{key}`",
+                f"`{each}` can only be used with `attribute`, not with `{key}`",
                 entry.key_span(each),
                 "remove it",
             )
 
 
 def is_writable_condition(condition: Condition) -> bool:
-    """Tell whether a condition, without those in it, can be written.
+    """Return whether the YAML schema can express this condition.
 
-    Words are as the schema knows them; a test of no attribute is none.
+    Nested conditions are not checked.
     """
     match condition:
         case Expression():
@@ -175,7 +175,7 @@ def is_writable_condition(condition: Condition) -> bool:
 
 
 def rules_tree(rules: Iterable[Ruled], *, options: bool = False) -> Items:
-    """Return the list `rules` as it is written."""
+    """Return the YAML tree of a `rules` list."""
     return Items(tuple(_ruled_tree(each, options=options) for each in rules))
 
 
@@ -195,12 +195,12 @@ def _ruled_tree(ruled: Ruled, *, options: bool) -> Block:
 
 
 def texts_tree(values: Mapping[str, str]) -> Block:
-    """Return a mapping of names to text."""
+    """Return the YAML tree of a mapping of strings."""
     return Block(tuple((key, quoted(value)) for key, value in values.items()))
 
 
 def condition_tree(condition: Condition) -> Block | Flow:
-    """Return a condition as it is written."""
+    """Return the YAML tree of a condition."""
     match condition:
         case Rule(boolean_op=op, conditions=conditions):
             items = Items(tuple(condition_tree(each) for each in conditions))

@@ -1,7 +1,7 @@
-"""One table of all fields: type, default, unit, one sentence.
+"""The configuration schema: top-level sections, nodes, and the index of all shapes.
 
-The loader, the writer, the JSON Schema and the reference page read it; a field
-that is not here does not exist. Resources and constraints have their own files.
+The loader, the writer, the JSON Schema and the reference page are all driven by it. The
+other sections are defined in the `schema_*` modules.
 """
 
 from clusterd.config.field import Field, Kind, Shape, choices_of
@@ -31,30 +31,30 @@ from clusterd.model.configuration import NodeKind
 ROOT = Shape(
     name="root",
     title="The file",
-    description="One file holds everything wanted; every section may be absent.",
+    description="One file holds the whole configuration. Every section is optional.",
     fields=(
         Field(
             "cluster",
             Kind.TABLE,
-            "The name and the options of the whole cluster.",
+            "The cluster name and properties.",
             shape="cluster",
         ),
         Field(
             "nodes",
             Kind.TABLES,
-            "What is known of each node; constraints may name only these.",
+            "Per-node settings. Constraints can only refer to nodes listed here.",
             shape="node",
         ),
         Field(
             "defaults",
             Kind.TABLE,
-            "Meta attributes for every resource that does not set its own.",
+            "Default meta attributes for all resources.",
             shape="defaults",
         ),
         Field(
             "operation-defaults",
             Kind.TABLE,
-            "Options of every operation that does not set its own.",
+            "Default options for all operations.",
             shape="operation-defaults",
         ),
         Field(
@@ -66,36 +66,36 @@ ROOT = Shape(
         Field(
             "groups",
             Kind.TABLES,
-            "Resources that live on one node and start in this order.",
+            "Resources that run on the same node and start in order.",
             shape="group",
         ),
         Field(
             "clones",
             Kind.TABLES,
-            "Resources that run in several copies, one per node.",
+            "Resources that run as several instances, normally one per node.",
             shape="clone",
         ),
         Field(
             "bundles",
             Kind.TABLES,
-            "Container images in several copies.",
+            "Containers that run as several replicas.",
             shape="bundle",
         ),
         Field(
             "constraints",
             Kind.TABLE,
-            "Where resources like to be, together or apart, and in which order.",
+            "Location, colocation, order and ticket constraints.",
             shape="constraints",
         ),
         Field(
             "tags",
             Kind.NAME_LISTS,
-            "Names for several resources; constraints may name them.",
+            "Named sets of resources that constraints can refer to.",
         ),
         Field(
             "fencing-levels",
             Kind.LIST,
-            "Which devices fence which nodes, and which if these fail.",
+            "Fencing topology: the devices for each node, and their fallbacks.",
             shape="fencing-level",
         ),
     ),
@@ -104,18 +104,18 @@ ROOT = Shape(
 CLUSTER = Shape(
     name="cluster",
     title="cluster",
-    description="The name and the options of the whole cluster.",
+    description="The cluster name and properties.",
     fields=(
         Field(
             "name",
             Kind.NAME,
-            "What `status` and metrics call this cluster.",
+            "The cluster name, shown in `status` and in metrics.",
             default="cluster",
         ),
         Field(
             "properties",
             Kind.TABLE,
-            "Options of the whole cluster.",
+            "Cluster-wide options.",
             shape="properties",
         ),
     ),
@@ -124,34 +124,42 @@ CLUSTER = Shape(
 NODE = Shape(
     name="node",
     title="nodes.NAME",
-    description="One node; the value may be empty.",
+    description="Settings of one node. The value may be empty.",
     fields=(
-        Field("attributes", Kind.TEXTS, "Labels of the node: rack, role, disk."),
-        Field("standby", Kind.FLAG, "The node hosts no resources.", default="false"),
+        Field(
+            "attributes",
+            Kind.TEXTS,
+            "Node attributes, such as rack, role or disk type.",
+        ),
+        Field("standby", Kind.FLAG, "Run no resources on this node.", default="false"),
         Field(
             "maintenance",
             Kind.FLAG,
-            "Hands off the resources of this node.",
+            "Do not start, stop or monitor resources on this node.",
             default="false",
         ),
         Field(
             "kind",
             Kind.WORD,
-            "`remote`: it runs no cluster software of its own.",
+            "`remote`: the node does not run the cluster software itself.",
             choices=choices_of(NodeKind),
             default="member",
         ),
         Field(
             "score",
             Kind.SCORE,
-            "Added to the score of every resource for this node.",
+            "Added to every resource's score on this node.",
             unset="0",
         ),
-        Field("utilization", Kind.TEXTS, "Its capacity: `cpu: 8`, `memory: 64`."),
+        Field(
+            "utilization",
+            Kind.TEXTS,
+            "The node's capacity, such as `cpu: 8` or `memory: 64`.",
+        ),
         Field(
             "number",
             Kind.TEXT,
-            "The id it had in an imported CIB.",
+            "The node's ID in an imported CIB.",
             unset="its name",
         ),
         rules_field(NODE_RULE),

@@ -1,4 +1,4 @@
-"""The fields of bundles: container images in several copies."""
+"""Schema of the `bundles` section."""
 
 from clusterd.config.field import Field, Kind, Shape
 from clusterd.config.schema_rules import COLLECTIVE_RULE, rules_field
@@ -8,15 +8,28 @@ ENGINES = ("docker", "podman")
 BUNDLE = Shape(
     name="bundle",
     title="bundles.NAME",
-    description="A container image in several copies, each with a copy of `resource`.",
+    description="A container image that runs as several replicas, each with an"
+    " instance of `resource`.",
     fields=(
-        Field("engine", Kind.WORD, "What runs it.", choices=ENGINES, default="podman"),
-        Field("image", Kind.TEXT, "The image.", required=True),
-        Field("resource", Kind.RESOURCE, "What runs inside.", unset="nothing"),
+        Field(
+            "engine",
+            Kind.WORD,
+            "The container engine.",
+            choices=ENGINES,
+            default="podman",
+        ),
+        Field("image", Kind.TEXT, "The container image.", required=True),
+        Field(
+            "resource",
+            Kind.RESOURCE,
+            "The resource to run inside each container.",
+            unset="none",
+        ),
         Field(
             "place",
             Kind.INTEGER,
-            "With nothing inside: how many of `resources` come before it.",
+            "For a bundle without `resource`: its placement order, as the number of"
+            " entries of `resources` that come before it.",
             default="0",
             minimum=0,
             maximum=1_000_000,
@@ -24,7 +37,7 @@ BUNDLE = Shape(
         Field(
             "replicas",
             Kind.INTEGER,
-            "Copies in the whole cluster.",
+            "Number of replicas in the cluster.",
             minimum=0,
             maximum=10_000,
             unset="`promoted-max`, else 1",
@@ -32,7 +45,7 @@ BUNDLE = Shape(
         Field(
             "replicas-per-host",
             Kind.INTEGER,
-            "Copies on one node.",
+            "Maximum number of replicas on one node.",
             minimum=0,
             maximum=10_000,
             unset="1",
@@ -40,7 +53,7 @@ BUNDLE = Shape(
         Field(
             "promoted-max",
             Kind.INTEGER,
-            "Promoted copies; more than 0: `resource` is promotable.",
+            "Number of promoted replicas. Above 0, `resource` is promotable.",
             attribute="promoted_maximum",
             minimum=0,
             maximum=10_000,
@@ -49,18 +62,23 @@ BUNDLE = Shape(
         Field(
             "container",
             Kind.TEXTS,
-            "`run-command`, `network`, `options` of the engine.",
+            "Container settings: `run-command`, `network` and engine `options`.",
         ),
         Field(
             "network",
             Kind.TEXTS,
-            "`ip-range-start`, `control-port`, `host-interface`, `host-netmask`,"
-            " `add-host`.",
+            "Network settings: `ip-range-start`, `control-port`, `host-interface`,"
+            " `host-netmask`, `add-host`.",
         ),
-        Field("ports", Kind.LIST, "Ports reachable from outside.", shape="port"),
-        Field("storage", Kind.LIST, "Folders of the host inside.", shape="storage"),
-        Field("params", Kind.TEXTS, "Parameters of `resource` that it does not set."),
-        Field("meta", Kind.TABLE, "How the cluster treats its copies.", shape="meta"),
+        Field("ports", Kind.LIST, "Ports to publish.", shape="port"),
+        Field(
+            "storage",
+            Kind.LIST,
+            "Host directories to mount in the container.",
+            shape="storage",
+        ),
+        Field("params", Kind.TEXTS, "Default parameters for `resource`."),
+        Field("meta", Kind.TABLE, "Meta attributes of the replicas.", shape="meta"),
         rules_field(COLLECTIVE_RULE),
     ),
 )
@@ -68,27 +86,39 @@ BUNDLE = Shape(
 PORT = Shape(
     name="port",
     title="bundles.NAME.ports[]",
-    description="One port, or a range of them.",
+    description="A published port or port range.",
     fields=(
-        Field("port", Kind.TEXT, "The port outside.", unset="none"),
-        Field("internal-port", Kind.TEXT, "The port inside.", unset="the same"),
-        Field("range", Kind.TEXT, "Ports `FIRST-LAST`.", unset="none"),
+        Field(
+            "port", Kind.TEXT, "The port on the host or replica address.", unset="none"
+        ),
+        Field(
+            "internal-port",
+            Kind.TEXT,
+            "The port inside the container.",
+            unset="the same as `port`",
+        ),
+        Field("range", Kind.TEXT, "A port range, `FIRST-LAST`.", unset="none"),
     ),
 )
 
 STORAGE = Shape(
     name="storage",
     title="bundles.NAME.storage[]",
-    description="One folder; `source-dir` or `source-dir-root`.",
+    description="A mounted directory. Set either `source-dir` or `source-dir-root`.",
     fields=(
-        Field("source-dir", Kind.TEXT, "The folder of the host.", unset="none"),
+        Field("source-dir", Kind.TEXT, "The directory on the host.", unset="none"),
         Field(
             "source-dir-root",
             Kind.TEXT,
-            "A folder of the host that has one for each copy.",
+            "A host directory in which each replica gets its own subdirectory.",
             unset="none",
         ),
-        Field("target-dir", Kind.TEXT, "The folder inside.", unset="none"),
-        Field("options", Kind.TEXT, "Options of the mount.", unset="none"),
+        Field(
+            "target-dir",
+            Kind.TEXT,
+            "The mount point inside the container.",
+            unset="none",
+        ),
+        Field("options", Kind.TEXT, "Mount options.", unset="none"),
     ),
 )

@@ -1,35 +1,43 @@
-"""The fields of constraints."""
+"""Schema of constraints, resource sets and fencing levels."""
 
 from clusterd.config.field import Field, Kind, Shape, choices_of
 from clusterd.model.constraint import Discovery, LossPolicy, OrderKind
 from clusterd.model.resource import Role
 
 _NAME = Field(
-    "name", Kind.NAME, "The name in `explain` and `diff`.", unset="made from its parts"
+    "name",
+    Kind.NAME,
+    "The constraint's name in `explain` and `diff`.",
+    unset="derived from its contents",
 )
 
 CONSTRAINTS = Shape(
     name="constraints",
     title="constraints",
-    description="Wishes and bans, each kind in a list.",
+    description="One list for each type of constraint.",
     fields=(
         Field(
             "location",
             Kind.LIST,
-            "Which nodes a resource likes, avoids or requires.",
+            "Nodes that a resource prefers, avoids or requires.",
             shape="location",
         ),
         Field(
             "colocation",
             Kind.LIST,
-            "Which resources belong together or apart.",
+            "Resources that run together or apart.",
             shape="colocation",
         ),
-        Field("order", Kind.LIST, "Which resource waits for which.", shape="order"),
+        Field(
+            "order",
+            Kind.LIST,
+            "The order in which resources start and stop.",
+            shape="order",
+        ),
         Field(
             "ticket",
             Kind.LIST,
-            "Which resources run only while this site has a ticket.",
+            "Resources that run only while this site holds a ticket.",
             shape="ticket",
         ),
     ),
@@ -38,61 +46,61 @@ CONSTRAINTS = Shape(
 LOCATION = Shape(
     name="location",
     title="constraints.location[]",
-    description="One of `resource`, `pattern`, `sets`, and one of `prefers`, `avoids`,"
-    " `requires`, `node`, `when`.",
+    description="Requires one of `resource`, `pattern`, `sets`, and one of `prefers`,"
+    " `avoids`, `requires`, `node`, `when`.",
     fields=(
         _NAME,
         Field(
             "resource",
             Kind.RESOURCE,
-            "Whose place it is about: a resource or a tag.",
+            "The resource or tag to place.",
             unset="none",
         ),
         Field(
             "pattern",
             Kind.TEXT,
-            "A regular expression for names of resources; `!` before it: all others.",
+            "A regular expression for resource names. A leading `!` inverts the match.",
             unset="none",
         ),
-        Field("sets", Kind.LIST, "Several resources.", shape="set"),
-        Field("prefers", Kind.NODE, "A node it likes, by `score` (100 if not given)."),
+        Field("sets", Kind.LIST, "Resource sets to place.", shape="set"),
+        Field("prefers", Kind.NODE, "A node to prefer by `score` (default 100)."),
         Field(
             "avoids",
             Kind.NODE,
-            "A node it shuns, by `score` (100 if not given; `mandatory` is a ban).",
+            "A node to avoid by `score` (default 100; `mandatory` is a ban).",
         ),
         Field(
             "requires",
             Kind.NODE,
-            "The only node it may run on; all other nodes listed under `nodes` are "
-            "banned.",
+            "The only node the resource may run on. All other nodes under `nodes` are"
+            " banned.",
         ),
-        Field("node", Kind.NODE, "A node, with a signed `score`."),
+        Field("node", Kind.NODE, "A node to which the signed `score` applies."),
         Field(
             "when",
             Kind.TABLE,
-            "All nodes for which this holds, with a signed `score`.",
+            "A condition. The signed `score` applies to every node that matches.",
             shape="condition",
         ),
-        Field("score", Kind.SCORE, "How much.", unset="100"),
+        Field("score", Kind.SCORE, "The strength of the preference.", unset="100"),
         Field(
             "score-attribute",
             Kind.TEXT,
-            "With `when`: the node attribute that says how much.",
+            "With `when`: the node attribute that holds the score.",
             unset="none",
         ),
         Field(
             "role",
             Kind.WORD,
-            "Only copies in this role.",
+            "Apply only to clone instances in this role.",
             choices=choices_of(Role),
             unset="any",
         ),
         Field(
             "discovery",
             Kind.WORD,
-            "Whether it is looked there if the resource runs unasked; `exclusive`:"
-            " there and nowhere else.",
+            "Whether to probe for the resource on these nodes. `exclusive`: probe on"
+            " these nodes only.",
             choices=choices_of(Discovery),
             unset="always",
         ),
@@ -102,49 +110,53 @@ LOCATION = Shape(
 COLOCATION = Shape(
     name="colocation",
     title="constraints.colocation[]",
-    description="A resource and one of `with`, `apart-from`; or `sets`.",
+    description="Requires `resource` and one of `with`, `apart-from`; or `sets`.",
     fields=(
         _NAME,
-        Field("resource", Kind.RESOURCE, "Who follows.", unset="none"),
-        Field("with", Kind.RESOURCE, "Whom it follows."),
-        Field("apart-from", Kind.RESOURCE, "Whom it keeps away from."),
+        Field("resource", Kind.RESOURCE, "The dependent resource.", unset="none"),
+        Field("with", Kind.RESOURCE, "The primary resource to run with."),
+        Field("apart-from", Kind.RESOURCE, "The primary resource to stay away from."),
         Field(
             "score",
             Kind.SCORE,
-            "How much; `mandatory`: it stops rather than break this.",
+            "The strength. `mandatory`: stop the dependent resource rather than"
+            " violate the constraint.",
             default="mandatory",
         ),
         Field(
             "role",
             Kind.WORD,
-            "Only copies of `resource` in this role.",
+            "Apply only to instances of `resource` in this role.",
             choices=choices_of(Role),
             unset="any",
         ),
         Field(
             "with-role",
             Kind.WORD,
-            "Only copies of the other one in this role.",
+            "Apply only to instances of the primary resource in this role.",
             choices=choices_of(Role),
             unset="any",
         ),
         Field(
             "sets",
             Kind.LIST,
-            "In a set later ones follow earlier ones; each set follows the next.",
+            "Resource sets. Within a set, later members are placed with earlier ones;"
+            " each set is placed with the next.",
             shape="set",
         ),
         Field(
             "node-attribute",
             Kind.TEXT,
-            "Not the same node, but nodes with the same value of this attribute.",
+            "Colocate on nodes that have the same value of this attribute, rather"
+            " than on the same node.",
             unset="#uname",
         ),
         Field(
             "influence",
             Kind.FLAG,
-            "Whether `resource` has a say in where both go.",
-            unset="whether it is `critical`",
+            "Whether the preferences of `resource` affect where the primary resource"
+            " runs.",
+            unset="the `critical` meta attribute of `resource`",
         ),
     ),
 )
@@ -154,69 +166,84 @@ ORDER_ACTIONS = ("start", "stop", "promote", "demote")
 ORDER = Shape(
     name="order",
     title="constraints.order[]",
-    description="`first`, then `then`, or `sets`; stopping goes the other way round.",
+    description="Requires `first` and `then`, or `sets`. Resources stop in reverse"
+    " order.",
     fields=(
         _NAME,
-        Field("first", Kind.RESOURCE, "Who is waited for.", unset="none"),
-        Field("then", Kind.RESOURCE, "Who waits.", unset="none"),
+        Field("first", Kind.RESOURCE, "The resource that acts first.", unset="none"),
+        Field(
+            "then", Kind.RESOURCE, "The resource that waits for `first`.", unset="none"
+        ),
         Field(
             "first-action",
             Kind.WORD,
-            "The action that must be done before.",
+            "The action of `first` that must complete.",
             choices=ORDER_ACTIONS,
             default="start",
         ),
         Field(
             "then-action",
             Kind.WORD,
-            "The action that waits.",
+            "The action of `then` that waits.",
             choices=ORDER_ACTIONS,
             unset="the same as `first-action`",
         ),
         Field(
             "kind",
             Kind.WORD,
-            "`optional`: only if both happen anyway; `serialize`: never at the same "
-            "time.",
+            "`optional`: applies only if both actions are scheduled anyway."
+            " `serialize`: the actions never run concurrently.",
             choices=choices_of(OrderKind),
             default="mandatory",
         ),
         Field(
             "symmetrical",
             Kind.FLAG,
-            "Whether stopping goes the other way round.",
+            "Apply the reverse order when stopping.",
             default="true",
         ),
         Field(
             "require-all",
             Kind.FLAG,
-            "false: one copy of a clone `first` is enough.",
+            "`false`: if `first` is a clone, one instance is enough.",
             default="true",
         ),
-        Field("sets", Kind.LIST, "Each set waits for the one before.", shape="set"),
+        Field(
+            "sets",
+            Kind.LIST,
+            "Resource sets. Each set waits for the previous one.",
+            shape="set",
+        ),
     ),
 )
 
 TICKET = Shape(
     name="ticket",
     title="constraints.ticket[]",
-    description="A ticket, and the `resource` or the `sets` that need it.",
+    description="A ticket, and the `resource` or `sets` that depend on it.",
     fields=(
         _NAME,
-        Field("ticket", Kind.TEXT, "The ticket.", required=True),
-        Field("resource", Kind.RESOURCE, "Who needs it.", unset="none"),
-        Field("sets", Kind.LIST, "Who needs it.", shape="set"),
+        Field("ticket", Kind.TEXT, "The name of the ticket.", required=True),
+        Field(
+            "resource",
+            Kind.RESOURCE,
+            "The resource that depends on the ticket.",
+            unset="none",
+        ),
+        Field(
+            "sets", Kind.LIST, "Resource sets that depend on the ticket.", shape="set"
+        ),
         Field(
             "role",
             Kind.WORD,
-            "Needed only for this role.",
+            "Require the ticket only for this role.",
             choices=choices_of(Role),
             unset="any",
         ),
         Field(
             "loss-policy",
             Kind.WORD,
-            "What happens when the ticket is lost.",
+            "What to do when the ticket is revoked.",
             choices=choices_of(LossPolicy),
             unset="stop",
         ),
@@ -226,78 +253,101 @@ TICKET = Shape(
 SET = Shape(
     name="set",
     title="sets[]",
-    description="Several resources in one constraint.",
+    description="A resource set: several resources in one constraint.",
     fields=(
         Field("members", Kind.NAMES, "Resources or tags.", required=True),
-        Field("name", Kind.NAME, "The name in plans.", unset="made from its place"),
+        Field(
+            "name",
+            Kind.NAME,
+            "The set's name in plans.",
+            unset="derived from its position",
+        ),
         Field(
             "sequential",
             Kind.FLAG,
-            "Whether the members depend on each other, in this order; in an order,"
-            " `true` also says that only the first and the last one wait for others.",
-            unset="true, but all of them wait for others",
+            "Whether each member depends on the previous one. In an order constraint,"
+            " an explicit `true` also orders only the first and last member against"
+            " other sets.",
+            unset="true, but every member is ordered against other sets",
         ),
         Field(
             "require-all",
             Kind.FLAG,
-            "false: one of them is enough for who waits for them.",
+            "`false`: the next set needs only one member of this set.",
             default="true",
         ),
         Field(
             "action",
             Kind.WORD,
-            "In an order: what is done with them.",
+            "In an order constraint: the action to order.",
             choices=ORDER_ACTIONS,
             unset="start",
         ),
         Field(
             "role",
             Kind.WORD,
-            "Only copies in this role.",
+            "Apply only to clone instances in this role.",
             choices=choices_of(Role),
             unset="any",
         ),
         Field(
             "score",
             Kind.SCORE,
-            "How much, inside this set.",
-            unset="that of the constraint",
+            "The score between the members of this set.",
+            unset="the constraint's score",
         ),
         Field(
             "kind",
             Kind.WORD,
-            "How binding the order inside this set is.",
+            "The kind of order between the members of this set.",
             choices=choices_of(OrderKind),
-            unset="that of the constraint",
+            unset="the constraint's kind",
         ),
         Field(
             "symmetrical",
             Kind.FLAG,
-            "Whether stopping goes the other way round, inside this set.",
-            unset="as the constraint says",
+            "Apply the reverse order within this set when stopping.",
+            unset="the constraint's setting",
         ),
-        Field("ordering", Kind.TEXT, "An old word of Pacemaker's.", unset="group"),
+        Field(
+            "ordering",
+            Kind.TEXT,
+            "Pacemaker's deprecated `ordering` attribute.",
+            unset="group",
+        ),
     ),
 )
 
 FENCING_LEVEL = Shape(
     name="fencing-level",
     title="fencing-levels[]",
-    description="Devices that together fence the nodes that one of `node`, `pattern`,"
-    " `attribute` names.",
+    description="Devices that must all succeed to fence a node. Select the target"
+    " nodes with one of `node`, `pattern`, `attribute`.",
     fields=(
         Field(
             "level",
             Kind.INTEGER,
-            "The next one is tried if this one fails.",
+            "Levels are tried in ascending order until one succeeds.",
             required=True,
             minimum=1,
             maximum=9,
         ),
-        Field("devices", Kind.NAMES, "Resources that fence.", required=True),
-        Field("node", Kind.NODE, "A node.", unset="none"),
-        Field("pattern", Kind.TEXT, "A regular expression for nodes.", unset="none"),
-        Field("attribute", Kind.TEXT, "A node attribute ...", unset="none"),
-        Field("value", Kind.TEXT, "... with this value.", unset="none"),
+        Field("devices", Kind.NAMES, "The fence device resources.", required=True),
+        Field("node", Kind.NODE, "The target node.", unset="none"),
+        Field(
+            "pattern",
+            Kind.TEXT,
+            "A regular expression for target node names.",
+            unset="none",
+        ),
+        Field(
+            "attribute",
+            Kind.TEXT,
+            "Target the nodes on which this attribute equals `value`.",
+            unset="none",
+        ),
+        Field(
+            "value", Kind.TEXT, "The value that `attribute` must have.", unset="none"
+        ),
     ),
 )

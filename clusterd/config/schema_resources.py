@@ -1,4 +1,4 @@
-"""The fields of resources, their operations and meta attributes, groups, clones."""
+"""Schema of resources, operations, meta attributes, groups and clones."""
 
 from dataclasses import replace
 
@@ -22,46 +22,47 @@ from clusterd.model.resource import (
 META = Shape(
     name="meta",
     title="meta",
-    description="How the cluster treats a resource, group or clone. What is not set"
-    " here comes from the group or clone around it, then from `defaults`.",
+    description="Meta attributes of a resource, group or clone. Unset values are"
+    " inherited from the enclosing group or clone, then from `defaults`.",
     fields=(
         Field(
             "target-role",
             Kind.WORD,
-            "The state to reach at most.",
+            "The highest role the resource may reach.",
             choices=choices_of(Role),
             unset="started",
         ),
         Field(
             "managed",
             Kind.FLAG,
-            "Whether the cluster may start and stop it.",
+            "Whether the cluster may start and stop the resource.",
             attribute="is_managed",
             unset="true",
         ),
         Field(
             "maintenance",
             Kind.FLAG,
-            "Hands off: neither started, stopped nor monitored.",
+            "Do not start, stop or monitor the resource.",
             unset="false",
         ),
         Field(
             "priority",
             Kind.SCORE,
-            "Who gets a place first when not all can run.",
+            "When not all resources can run, higher priorities are placed first.",
             unset="0",
         ),
         Field(
             "stickiness",
             Kind.SCORE,
-            "The score of staying where it is.",
+            "Score added to the node where the resource is running.",
             can_unset=True,
             unset="1 (from `defaults`)",
         ),
         Field(
             "migration-threshold",
             Kind.INTEGER,
-            "Failures on one node after which it goes elsewhere; 0 never.",
+            "Number of failures on a node after which the resource moves away; 0"
+            " disables this.",
             can_unset=True,
             minimum=0,
             maximum=1_000_000,
@@ -70,7 +71,7 @@ META = Shape(
         Field(
             "failure-timeout",
             Kind.DURATION,
-            "A failure older than this is forgotten; 0 never.",
+            "Time after which a failure expires; 0 means never.",
             can_unset=True,
             minimum=0,
             unset="10m (from `defaults`)",
@@ -78,61 +79,65 @@ META = Shape(
         Field(
             "critical",
             Kind.FLAG,
-            "Whether what depends on it moves with it when it must move.",
+            "Default for `influence` in its colocations: whether its primary resource"
+            " moves with it when it has to move.",
             unset="true",
         ),
         Field(
             "on-doubt",
             Kind.WORD,
-            "What a node cut off from the majority does with it: `stop` keeps at "
-            "most one copy, `keep` at least one; `freeze` lets it run on, and it "
-            "starts elsewhere only when the node is known to be off.",
+            "What a node without quorum does with the resource. `stop`: at most one"
+            " instance runs. `keep`: at least one runs. `freeze`: it keeps running,"
+            " and starts elsewhere only once the node is known to be off.",
             choices=choices_of(OnDoubt),
-            unset="by `no-quorum-policy`: stop",
+            unset="follows `no-quorum-policy`: stop",
         ),
         Field(
             "release",
             Kind.WORD,
-            "Release class: what ends it on a node that lost its lease. `kernel`: the "
-            "address lifetime. `process`: the guard kills it at once. `stop`: its "
-            "agent, within the stop timeout. `fence`: only fencing or a watchdog.",
+            "Release class: what stops the resource on a node that lost its lease."
+            " `kernel`: the address lifetime. `process`: the guard kills it at once."
+            " `stop`: its agent, within the stop timeout. `fence`: only fencing or a"
+            " watchdog.",
             choices=choices_of(Release),
-            unset="the more cautious of what its agent declares and what the node "
-            "finds after the start",
+            unset="the more cautious of the class its agent declares and the class"
+            " the node detects after the start",
         ),
         Field(
             "events",
             Kind.FLAG,
-            "React at once when its process ends or its address vanishes.",
+            "React immediately when its process exits or its address disappears.",
             unset="true",
         ),
         Field(
             "requires",
             Kind.WORD,
-            "What must be given before it starts.",
+            "The condition that must hold before the resource starts.",
             choices=choices_of(Requires),
-            unset="fencing, without fencing quorum",
+            unset="fencing, or quorum if fencing is disabled",
         ),
         Field(
             "multiple-active",
             Kind.WORD,
-            "What happens when it is found on several nodes.",
+            "What to do when the resource is found running on several nodes.",
             choices=choices_of(MultipleActive),
             unset="stop_start",
         ),
         Field(
             "allow-migrate",
             Kind.FLAG,
-            "Move it while it runs, if its agent can.",
+            "Use live migration to move the resource, if its agent supports it.",
             unset="false",
         ),
         Field(
             "remote-node",
             Kind.NODE,
-            "The name of the guest node that lives in it.",
+            "The name of the guest node that this resource provides.",
             unset="none",
         ),
-        Field("extra", Kind.TEXTS, "Further meta attributes under Pacemaker's names."),
+        Field(
+            "extra", Kind.TEXTS, "Other meta attributes, under their Pacemaker names."
+        ),
     ),
 )
 
@@ -141,13 +146,13 @@ _OWN_DEFAULTS = {
     "migration-threshold": "3",
     "failure-timeout": "10m",
 }
-"""Where our defaults differ from Pacemaker's; see docs/decisions."""
+"""Defaults that differ from Pacemaker's; see docs/decisions/config-defaults.md."""
 
 DEFAULTS = Shape(
     name="defaults",
     title="defaults",
-    description="Meta attributes for every resource that does not set its own. The"
-    " word `default` asks for the scheduler's built-in value.",
+    description="Default meta attributes for all resources. The value `default`"
+    " selects the scheduler's built-in value.",
     fields=(
         *(
             replace(each, default=_OWN_DEFAULTS[each.key], unset="")
@@ -162,31 +167,32 @@ DEFAULTS = Shape(
 RESOURCE = Shape(
     name="resource",
     title="resources.NAME",
-    description="One service or address, handled by one agent.",
+    description="A primitive resource: one service or address, managed by one agent.",
     fields=(
         Field(
             "agent",
             Kind.AGENT,
-            "`PROVIDER:TYPE` or `ocf:PROVIDER:TYPE`.",
+            "The resource agent: `PROVIDER:TYPE` or `ocf:PROVIDER:TYPE`.",
             required=True,
         ),
         Field(
             "params",
             Kind.TEXTS,
-            "Parameters of the agent, passed on exactly as written; `secret:NAME`: what"
-            " the file /etc/clusterd/secrets/NAME of the node says.",
+            "Agent parameters, passed exactly as written. `secret:NAME` is replaced"
+            " by the content of /etc/clusterd/secrets/NAME on the node.",
         ),
         Field(
             "operations",
             Kind.OPERATIONS,
-            "Time limits and intervals; what is absent comes from the agent.",
+            "Operation timeouts and intervals. Omitted values come from the agent's"
+            " metadata.",
             shape="operation",
         ),
-        Field("meta", Kind.TABLE, "How the cluster treats it.", shape="meta"),
+        Field("meta", Kind.TABLE, "Meta attributes.", shape="meta"),
         Field(
             "utilization",
             Kind.TEXTS,
-            "What it takes of the capacity of a node: `cpu: 2`.",
+            "The node capacity that the resource uses, such as `cpu: 2`.",
         ),
         rules_field(RESOURCE_RULE),
     ),
@@ -195,64 +201,68 @@ RESOURCE = Shape(
 OPERATION = Shape(
     name="operation",
     title="resources.NAME.operations.OPERATION",
-    description="`start`, `stop`, `monitor` ...; a list for several monitors.",
+    description="An operation such as `start`, `stop` or `monitor`. Use a list for"
+    " several monitors.",
     fields=(
         Field(
             "interval",
             Kind.DURATION,
-            "Time between two runs; 0 does not recur, 100ms is the shortest.",
+            "Time between runs, at least 100ms; 0 means not recurring.",
             minimum=0,
-            unset="`monitor`: the agent's advice, else 10s; others do not recur",
+            unset="for `monitor`, from the agent's metadata, else 10s; other"
+            " operations do not recur",
         ),
         Field(
             "timeout",
             Kind.DURATION,
-            "Time after which it is killed and counts as failed.",
+            "Time after which the operation is killed and counts as failed.",
             minimum=0.001,
             can_unset=True,
-            unset="the agent's advice, else 20s; `default`: what the operation"
-            " defaults say, else 20s",
+            unset="from the agent's metadata, else 20s; with the value `default`,"
+            " from `operation-defaults`, else 20s",
         ),
         Field(
             "on-fail",
             Kind.WORD,
-            "What its failure leads to.",
+            "What to do when the operation fails.",
             choices=choices_of(OnFail),
-            unset="restart; `stop`: block, or fence where fencing exists",
+            unset="restart; for `stop`, fence if fencing is available, else block",
         ),
         Field(
             "role",
             Kind.WORD,
-            "Run it only where the resource is in this role.",
+            "Run the operation only where the resource has this role.",
             choices=choices_of(Role),
             unset="any",
         ),
         Field(
             "enabled",
             Kind.FLAG,
-            "false: keep the entry, do not run it.",
+            "`false`: keep the entry but do not run it.",
             default="true",
         ),
         Field(
             "start-delay",
             Kind.DURATION,
-            "Wait before the first run.",
+            "Delay before the first run.",
             default="0",
             minimum=0,
         ),
         Field(
             "depth",
             Kind.INTEGER,
-            "How thorough a monitor is: 0, 10 or 20 (OCF_CHECK_LEVEL).",
+            "Monitor depth (OCF_CHECK_LEVEL): 0, 10 or 20.",
             minimum=0,
             maximum=1000,
             unset="0",
         ),
-        Field("params", Kind.TEXTS, "Extra parameters of this operation only."),
+        Field(
+            "params", Kind.TEXTS, "Additional agent parameters for this operation only."
+        ),
         Field(
             "meta",
             Kind.TEXTS,
-            "Further options under Pacemaker's names, such as `interval-origin`.",
+            "Other options, under their Pacemaker names, such as `interval-origin`.",
         ),
         rules_field(OPERATION_RULE),
     ),
@@ -261,12 +271,12 @@ OPERATION = Shape(
 OPERATION_DEFAULTS = Shape(
     name="operation-defaults",
     title="operation-defaults",
-    description="Options of every operation that does not set its own.",
+    description="Default options for all operations.",
     fields=(
         Field(
             "meta",
             Kind.TEXTS,
-            "Options under Pacemaker's names: `timeout`, `on-fail` ...",
+            "Options under their Pacemaker names, such as `timeout` or `on-fail`.",
         ),
         rules_field(OPERATION_RULE),
     ),
@@ -275,19 +285,28 @@ OPERATION_DEFAULTS = Shape(
 GROUP = Shape(
     name="group",
     title="groups.NAME",
-    description="Resources that live on one node, start in this order and stop in"
-    " reverse.",
+    description="Resources that run on the same node, start in order and stop in"
+    " reverse order.",
     fields=(
         Field(
             "members",
             Kind.RESOURCES,
-            "Names of resources, first to start first.",
+            "The member resources, in start order.",
             required=True,
         ),
-        Field("ordered", Kind.FLAG, "Start one after the other.", default="true"),
-        Field("collocated", Kind.FLAG, "Live on one node.", default="true"),
-        Field("params", Kind.TEXTS, "Parameters that members do not set."),
-        Field("meta", Kind.TABLE, "How the cluster treats its members.", shape="meta"),
+        Field(
+            "ordered", Kind.FLAG, "Start the members one after another.", default="true"
+        ),
+        Field(
+            "collocated", Kind.FLAG, "Run all members on the same node.", default="true"
+        ),
+        Field("params", Kind.TEXTS, "Default parameters for the members."),
+        Field(
+            "meta",
+            Kind.TABLE,
+            "Meta attributes, inherited by the members.",
+            shape="meta",
+        ),
         rules_field(COLLECTIVE_RULE),
     ),
 )
@@ -295,15 +314,15 @@ GROUP = Shape(
 CLONE = Shape(
     name="clone",
     title="clones.NAME",
-    description="Interchangeable copies of a resource or group, normally one per node.",
+    description="Several instances of a resource or group, normally one per node.",
     fields=(
         Field(
-            "resource", Kind.RESOURCE, "The resource or group to copy.", required=True
+            "resource", Kind.RESOURCE, "The resource or group to clone.", required=True
         ),
         Field(
             "max",
             Kind.INTEGER,
-            "Copies in the whole cluster.",
+            "Number of instances in the cluster.",
             attribute="maximum",
             minimum=0,
             maximum=10_000,
@@ -312,7 +331,7 @@ CLONE = Shape(
         Field(
             "max-per-node",
             Kind.INTEGER,
-            "Copies on one node.",
+            "Maximum number of instances on one node.",
             attribute="maximum_per_node",
             default="1",
             minimum=1,
@@ -321,25 +340,27 @@ CLONE = Shape(
         Field(
             "interleave",
             Kind.FLAG,
-            "What is ordered after it waits only for the copy on its own node.",
+            "Clones ordered after this one wait only for the instance on their own"
+            " node.",
             default="true",
         ),
         Field(
             "ordered",
             Kind.FLAG,
-            "Start the copies one after the other.",
+            "Start the instances one after another.",
             default="false",
         ),
         Field(
             "notify",
             Kind.FLAG,
-            "Tell every copy before and after another one changes.",
+            "Notify every instance before and after another one changes state.",
             default="false",
         ),
         Field(
             "min",
             Kind.INTEGER,
-            "Copies that must run before what is ordered after it starts.",
+            "Number of instances that must run before resources ordered after the"
+            " clone can start.",
             attribute="minimum",
             minimum=0,
             maximum=10_000,
@@ -348,19 +369,19 @@ CLONE = Shape(
         Field(
             "globally-unique",
             Kind.FLAG,
-            "Each copy is something of its own, such as a part of the data.",
-            unset="whether `max-per-node` is more than 1",
+            "Each instance has its own identity, for example one shard of the data.",
+            unset="true if `max-per-node` is above 1",
         ),
         Field(
             "promotable",
             Kind.FLAG,
-            "Some copies get the role `promoted`.",
+            "Some instances are promoted to the `promoted` role.",
             default="false",
         ),
         Field(
             "promoted-max",
             Kind.INTEGER,
-            "Promoted copies in the whole cluster.",
+            "Number of promoted instances in the cluster.",
             attribute="promoted_maximum",
             minimum=0,
             maximum=10_000,
@@ -369,14 +390,19 @@ CLONE = Shape(
         Field(
             "promoted-max-per-node",
             Kind.INTEGER,
-            "Promoted copies on one node.",
+            "Maximum number of promoted instances on one node.",
             attribute="promoted_maximum_per_node",
             minimum=0,
             maximum=10_000,
             unset="1",
         ),
-        Field("params", Kind.TEXTS, "Parameters that copies do not set."),
-        Field("meta", Kind.TABLE, "How the cluster treats its copies.", shape="meta"),
+        Field("params", Kind.TEXTS, "Default parameters for the instances."),
+        Field(
+            "meta",
+            Kind.TABLE,
+            "Meta attributes, inherited by the instances.",
+            shape="meta",
+        ),
         rules_field(COLLECTIVE_RULE),
     ),
 )

@@ -1,4 +1,4 @@
-"""The fields of rules: values that count only under a condition."""
+"""Schema of `rules` lists and `when` conditions."""
 
 from clusterd.config.field import Field, Kind, Shape
 
@@ -13,97 +13,133 @@ CONDITION = Shape(
     description="A condition: one of `all`, `any`, `attribute`, `date`, `agent`,"
     " `operation`, `never`.",
     fields=(
-        Field("all", Kind.LIST, "All of these hold.", shape="condition"),
-        Field("any", Kind.LIST, "At least one of these holds.", shape="condition"),
+        Field(
+            "all",
+            Kind.LIST,
+            "True if all of these conditions are true.",
+            shape="condition",
+        ),
+        Field(
+            "any",
+            Kind.LIST,
+            "True if at least one of these conditions is true.",
+            shape="condition",
+        ),
         Field(
             "attribute",
             Kind.TEXT,
-            "A node attribute; `#uname`, `#id` and `#kind` are the node itself.",
+            "The node attribute to test. `#uname`, `#id` and `#kind` are built in.",
         ),
         Field(
             "test",
             Kind.WORD,
-            "How the attribute is compared with `value`.",
+            "The operator that compares the attribute with `value`.",
             choices=TESTS,
             default="eq",
         ),
-        Field("value", Kind.TEXT, "What it is compared with.", unset="nothing"),
+        Field("value", Kind.TEXT, "The value to compare with.", unset="none"),
         Field(
             "type",
             Kind.WORD,
-            "What both are compared as.",
+            "The type used for the comparison.",
             choices=TYPES,
-            unset="`string`; with `lt`, `gt` ... `number` where both are numbers",
+            unset="`string`; for `lt`, `gt` and similar, `number` if both values are"
+            " numbers",
         ),
         Field(
             "value-source",
             Kind.WORD,
-            "`param`, `meta`: `value` names a parameter or meta attribute.",
+            "With `param` or `meta`, `value` is the name of a parameter or meta"
+            " attribute.",
             choices=SOURCES,
             unset="literal",
         ),
-        Field("date", Kind.TABLE, "A time.", shape="date"),
-        Field("agent", Kind.TABLE, "An agent of the resource.", shape="agent-test"),
+        Field("date", Kind.TABLE, "A test of the current time.", shape="date"),
+        Field(
+            "agent", Kind.TABLE, "A test of the resource's agent.", shape="agent-test"
+        ),
         Field(
             "operation",
             Kind.TABLE,
-            "An operation of the resource.",
+            "A test of the operation's name and interval.",
             shape="operation-test",
         ),
-        Field("never", Kind.TEXT, "Never holds; the text says why."),
+        Field("never", Kind.TEXT, "Always false. The value gives the reason."),
     ),
 )
 
 DATE = Shape(
     name="date",
     title="when.date",
-    description="A test of the time, in ISO 8601.",
+    description="A test of the current time. Times are in ISO 8601 format.",
     fields=(
         Field(
             "test",
             Kind.WORD,
-            "Between `start` and `end`, after `start`, before `end`, as `spec` says.",
+            "`in_range`: between `start` and `end`. `gt`: after `start`. `lt`: before"
+            " `end`. `date_spec`: matches `spec`.",
             choices=DATE_TESTS,
             default="in_range",
         ),
         Field("start", Kind.TEXT, "The earliest time.", unset="none"),
         Field("end", Kind.TEXT, "The latest time.", unset="none"),
-        Field("duration", Kind.TEXTS, "Instead of `end`: `hours: 8`, `days: 1` ..."),
-        Field("spec", Kind.TEXTS, "As in a calendar: `weekdays: 1-5`, `hours: 9-17`."),
+        Field(
+            "duration",
+            Kind.TEXTS,
+            "An alternative to `end`, such as `hours: 8` or `days: 1`.",
+        ),
+        Field(
+            "spec",
+            Kind.TEXTS,
+            "Calendar fields to match, such as `weekdays: 1-5` or `hours: 9-17`.",
+        ),
     ),
 )
 
 AGENT_TEST = Shape(
     name="agent-test",
     title="when.agent",
-    description="Which agents; what is absent does not matter.",
+    description="Matches resources by agent. An omitted key matches any value.",
     fields=(
-        Field("standard", Kind.TEXT, "`ocf`, `systemd`, `stonith` ...", unset="any"),
-        Field("provider", Kind.TEXT, "Such as `heartbeat`.", unset="any"),
-        Field("type", Kind.TEXT, "Such as `IPaddr2`.", unset="any"),
+        Field(
+            "standard",
+            Kind.TEXT,
+            "The agent standard, such as `ocf`, `systemd` or `stonith`.",
+            unset="any",
+        ),
+        Field(
+            "provider", Kind.TEXT, "The OCF provider, such as `heartbeat`.", unset="any"
+        ),
+        Field("type", Kind.TEXT, "The agent type, such as `IPaddr2`.", unset="any"),
     ),
 )
 
 OPERATION_TEST = Shape(
     name="operation-test",
     title="when.operation",
-    description="Which operations.",
+    description="Matches operations by name and interval.",
     fields=(
-        Field("name", Kind.TEXT, "Such as `monitor`.", unset="none"),
-        Field("interval", Kind.TEXT, "Such as `10s`.", unset="any"),
+        Field(
+            "name", Kind.TEXT, "The operation name, such as `monitor`.", unset="none"
+        ),
+        Field("interval", Kind.TEXT, "The interval, such as `10s`.", unset="any"),
     ),
 )
 
 _WHEN = Field(
-    "when", Kind.TABLE, "When the values count.", unset="always", shape="condition"
+    "when",
+    Kind.TABLE,
+    "The condition under which the values apply.",
+    unset="always",
+    shape="condition",
 )
 
 _VALUES = {
-    "params": "Parameters of the agent.",
-    "meta": "Meta attributes under Pacemaker's names, such as `resource-stickiness`.",
-    "utilization": "Use or capacity.",
+    "params": "Agent parameters.",
+    "meta": "Meta attributes under Pacemaker names, such as `resource-stickiness`.",
+    "utilization": "Resource utilization or node capacity.",
     "attributes": "Node attributes.",
-    "options": "Options under Pacemaker's names.",
+    "options": "Cluster properties under their Pacemaker names.",
 }
 
 
@@ -111,8 +147,8 @@ def _ruled(name: str, place: str, *keys: str) -> Shape:
     return Shape(
         name=name,
         title=f"{place}.rules[]",
-        description="Values that count only sometimes. Of entries with the same name the"
-        " first one that holds counts; what is set without a rule comes last.",
+        description="Values that apply under a condition. For each name, the first"
+        " matching rule wins; values set outside rules come last.",
         fields=(
             _WHEN,
             *(Field(key, Kind.TEXTS, _VALUES[key]) for key in keys),
@@ -144,7 +180,10 @@ RULE_SHAPES = (
 
 
 def rules_field(shape: Shape) -> Field:
-    """Return the key `rules` for rules of that shape."""
+    """Return the `rules` field for entries of the given shape."""
     return Field(
-        "rules", Kind.LIST, "Values that count only sometimes.", shape=shape.name
+        "rules",
+        Kind.LIST,
+        "Values that apply only under a condition.",
+        shape=shape.name,
     )

@@ -1,4 +1,4 @@
-"""Every name the file defines, and what stands behind it."""
+"""Resolve references to the nodes, resources and tags that a file defines."""
 
 from dataclasses import dataclass, field
 
@@ -19,23 +19,23 @@ _NOUNS = {
 
 @dataclass(slots=True)
 class SymbolTable:
-    """Names by section, also of objects whose own text is faulty.
+    """All defined names, including those of objects whose definition has errors.
 
-    So a typo in a resource is reported once, and not again at every constraint
-    that names the resource.
+    An error in a resource is thus reported once, and not again at every constraint that
+    refers to it.
     """
 
     nodes: list[NodeName] = field(default_factory=list)
     sections: dict[ResourceName, str] = field(default_factory=dict)
     clone_of: dict[ResourceName, ResourceName] = field(default_factory=dict)
-    """Primitives and groups that run in copies, with the name of their clone."""
+    """The clone that contains each cloned primitive or group."""
     tags: set[str] = field(default_factory=set)
     guests: set[str] = field(default_factory=set)
-    """Nodes that are resources: remote and guest nodes."""
+    """Remote and guest nodes, which are defined by resources."""
     is_tolerant: bool = False
 
     def members(self, entry: MappingReader, key: str) -> tuple[ResourceName, ...]:
-        """Return the resources and tags a list names, as far as there are such."""
+        """Return the resources and tags in a list; report unknown names."""
         found: list[ResourceName] = []
         for number, text in enumerate(entry.names(key)):
             name = ResourceName(text)
@@ -44,7 +44,7 @@ class SymbolTable:
                 continue
             entry.report.unknown_name(
                 Code.UNKNOWN_RESOURCE,
-                f"no resource is named `{name}`",
+                f"unknown resource `{name}`",
                 entry.report.span_of(*entry.path, key, str(number)),
                 name=name,
                 known=self.sections,
@@ -52,7 +52,7 @@ class SymbolTable:
         return tuple(found)
 
     def resource(self, entry: MappingReader, key: str) -> ResourceName | None:
-        """Return the resource, group, clone or tag a field names, if there is one."""
+        """Resolve a field to a resource, group, clone or tag; None after an error."""
         text = entry.reference(key)
         if text is None:
             return None
@@ -66,7 +66,7 @@ class SymbolTable:
         if clone is not None:
             entry.report.error(
                 Code.WRONG_KIND,
-                f"`{name}` runs in copies; constraints name the clone",
+                f"`{name}` is part of a clone; constraints must refer to the clone",
                 entry.value_span(key),
                 f"write `{clone}`",
             )
@@ -74,23 +74,23 @@ class SymbolTable:
         return name
 
     def unknown_resource(self, name: str, entry: MappingReader, key: str) -> None:
-        """Report a name that no resource, group or clone has."""
+        """Report a reference to an undefined resource."""
         entry.report.unknown_name(
             Code.UNKNOWN_RESOURCE,
-            f"no resource is named `{name}`",
+            f"unknown resource `{name}`",
             entry.value_span(key),
             name=name,
             known=self.sections,
         )
 
     def node(self, entry: MappingReader, key: str) -> NodeName | None:
-        """Return the node a field names, if it is listed under `nodes`."""
+        """Resolve a field to a node; None after an error."""
         text = entry.reference(key)
         if text is None:
             return None
         if text in self.nodes or text in self.guests or self.is_tolerant:
             return NodeName(text)
-        message = f"no node is named `{text}`"
+        message = f"unknown node `{text}`"
         at = entry.value_span(key)
         if self.nodes:
             entry.report.unknown_name(
@@ -102,15 +102,15 @@ class SymbolTable:
         return None
 
     def add_resource(self, name: ResourceName, section: str, report: Report) -> bool:
-        """Take a name, or report that another object has it already."""
+        """Define a name. Report a duplicate and return False."""
         other = self.sections.get(name)
         if other is not None:
             first = report.span_of(other, name).line
             report.error(
                 Code.DUPLICATE_NAME,
-                f"`{name}` is also the name of {_NOUNS[other]} (line {first})",
+                f"`{name}` is already the name of {_NOUNS[other]} (line {first})",
                 report.span_of(section, name),
-                f"call it `{name}-{section.rstrip('s')}`, for example",
+                f"rename it, for example to `{name}-{section.rstrip('s')}`",
             )
             return False
         self.sections[name] = section

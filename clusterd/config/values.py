@@ -1,7 +1,7 @@
-"""What one scalar means: durations, scores, flags, names; and how to write them.
+"""Parse and format scalars: durations, scores, booleans, integers and names.
 
-Each `read_*` raises BadValue with a sentence for the user. Each `*_text` is the
-inverse: reading what it returns gives the same value.
+Each `read_*` function raises InvalidValueError with a message for the user. Each
+`*_text` function is its exact inverse.
 """
 
 import re
@@ -10,13 +10,13 @@ from decimal import Decimal
 from clusterd.model.score import INFINITY
 
 DURATION_MAX = 366 * 86400.0
-"""A year, in seconds: longer ones are slips of the finger."""
+"""One year, in seconds; anything longer is assumed to be a typo."""
 
 PREFERENCE = 100
 """The score of `prefers` and `avoids` without a number."""
 
 STRONG_PREFERENCE = 1000
-"""`strongly`: outweighs ten ordinary preferences, not a ban."""
+"""The score of `strongly`: ten ordinary preferences, but not mandatory."""
 
 _UNITS = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0}
 
@@ -56,7 +56,7 @@ _FLAGS = {
 
 
 class InvalidValueError(ValueError):
-    """A scalar that its field cannot hold; `hint` is the way out."""
+    """A scalar is invalid for its field; `hint` suggests a fix."""
 
     def __init__(self, message: str, hint: str | None = None) -> None:
         super().__init__(message)
@@ -65,9 +65,9 @@ class InvalidValueError(ValueError):
 
 
 def read_flag(text: str) -> bool:
-    """Read `true`, `false` and the other YAML words for them."""
+    """Read `true` or `false`, also spelled yes/no or on/off."""
     if text.lower() not in _FLAGS:
-        raise InvalidValueError(f"`{_short(text)}` is neither true nor false")
+        raise InvalidValueError(f"`{_short(text)}` is not `true` or `false`")
     return _FLAGS[text.lower()]
 
 
@@ -77,9 +77,9 @@ def flag_text(value: bool) -> str:  # noqa: FBT001  # the value to write is a fl
 
 
 def read_integer(text: str) -> int:
-    """Read a whole number."""
+    """Read a decimal integer."""
     if not re.fullmatch(r"[+-]?[0-9]{1,18}", text):
-        raise InvalidValueError(f"`{_short(text)}` is not a whole number")
+        raise InvalidValueError(f"`{_short(text)}` is not an integer")
     return int(text)
 
 
@@ -129,12 +129,12 @@ def read_score(text: str) -> int:
     if not re.fullmatch(r"[+-]?[0-9]{1,18}", text):
         raise InvalidValueError(
             f"`{_short(text)}` is not a score",
-            "a whole number, `mandatory`, `strongly`, `inf` or `-inf`",
+            "expected an integer, `mandatory`, `strongly`, `inf` or `-inf`",
         )
     if abs(int(text)) > INFINITY:
         raise InvalidValueError(
-            f"`{_short(text)}` is beyond the largest score, {INFINITY}",
-            "`inf` is the word for always",
+            f"`{_short(text)}` is outside the score range, -{INFINITY} to {INFINITY}",
+            "use `inf` or `-inf` for an infinite score",
         )
     return int(text)
 
@@ -152,8 +152,8 @@ def read_name(text: str) -> str:
     """Read the name of a node, resource or constraint."""
     if not re.fullmatch(NAME_PATTERN[1:-1], text):
         raise InvalidValueError(
-            f"`{_short(text)}` is no name",
-            "letters, digits, `-`, `_` and `.`; not beginning with `-` or `.`",
+            f"`{_short(text)}` is not a valid name",
+            "use letters, digits, `-`, `_` and `.`, and do not start with `-` or `.`",
         )
     return text
 
@@ -162,13 +162,13 @@ def read_key(text: str) -> str:
     """Read the name of a parameter or node attribute."""
     if not re.fullmatch(KEY_PATTERN[1:-1], text):
         raise InvalidValueError(
-            f"`{_short(text)}` is no name of a parameter or attribute",
-            "letters, digits and `_.:/#-`; not beginning with one of `.:/-`",
+            f"`{_short(text)}` is not a valid parameter or attribute name",
+            "use letters, digits and `_.:/#-`, and do not start with any of `.:/-`",
         )
     return text
 
 
 def _short(text: str) -> str:
-    """Return `text` fit for a one-line message."""
+    """Shorten `text` for a one-line message."""
     one = " ".join(text.split())
     return one if len(one) <= 40 else f"{one[:37]}..."

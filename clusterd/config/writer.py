@@ -1,4 +1,4 @@
-"""`Configuration` to canonical YAML: reading it gives the same value back."""
+"""Write a `Configuration` as canonical YAML that loads back to an equal value."""
 
 from collections.abc import Mapping, Sequence
 
@@ -50,10 +50,9 @@ _TEXTS = frozenset(
 
 
 def write(configuration: Configuration) -> str:
-    """Return canonical YAML: what equals the built-in defaults is left out.
+    """Return canonical YAML, omitting values that equal their defaults.
 
-    Constraints of different kinds are regrouped by kind; the order within each
-    kind, which is the one that can matter, is kept.
+    Constraints are grouped by type. Their order within a type can matter and is kept.
     """
     sections: Entries = [("cluster", _cluster(configuration))]
     _add(sections, "nodes", _nodes(configuration.nodes))

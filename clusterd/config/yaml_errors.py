@@ -1,4 +1,4 @@
-"""Turns what the YAML parser complains about into words for people."""
+"""Translate PyYAML parser errors into diagnostics with hints."""
 
 import yaml
 
@@ -8,67 +8,67 @@ from clusterd.config.report import Report, split_lines
 _MESSAGES = (
     (
         "mapping values are not allowed",
-        "a second `:` in one value, or a line that is indented too far",
-        "put the text in quotes, or line it up with its neighbours",
+        "unexpected `:` in a value, or the line is indented too far",
+        "quote the value, or fix the indentation",
     ),
     (
         "expected <block end>",
-        "this line is not indented like its neighbours",
-        "keys of one mapping and items of one list begin in the same column",
+        "inconsistent indentation",
+        "the keys of a mapping and the items of a list must start in the same column",
     ),
     (
         "could not find expected ':'",
-        "no `:` follows this key",
+        "expected `:` after this key",
         "write `key: value`",
     ),
     (
         "did not find expected key",
-        "this line is not indented like its neighbours",
-        "keys of one mapping begin in the same column",
+        "inconsistent indentation",
+        "the keys of a mapping must start in the same column",
     ),
     (
         "expected ',' or",
-        "a bracket or brace is not closed before this",
-        "close it, or put text with brackets in quotes",
+        "unclosed bracket or brace before this point",
+        "close it, or quote values that contain brackets",
     ),
     (
         "sequence entries are not allowed",
-        "a list item cannot begin here",
+        "a list item cannot start here",
         "put `-` on a line of its own, indented below its key",
     ),
     (
         "found unexpected end of stream",
-        "this value is never closed",
-        "close the quotation mark",
+        "unterminated quoted string",
+        "add the closing quote",
     ),
     (
         "found duplicate anchor",
-        "this anchor exists already",
+        "duplicate anchor",
         None,
     ),
     (
         "found unknown escape character",
-        "a backslash sequence that YAML does not know",
+        "unknown escape sequence",
         "use single quotes, or double the backslash",
     ),
 )
 
 
 def report_yaml_error(error: Exception, text: str, last: Span, report: Report) -> None:
-    """Report a parser fault. `last` is where reading stood before it."""
+    """Report a parser error. `last` is the last position parsed successfully."""
     if isinstance(error, yaml.reader.ReaderError):
         _unprintable(error, text, report)
     elif isinstance(error, yaml.MarkedYAMLError) and error.problem_mark is not None:
         _marked(error, error.problem_mark, text, report)
     else:
-        report.error(Code.SYNTAX, f"this is not YAML: {error}", last)
+        report.error(Code.SYNTAX, f"invalid YAML: {error}", last)
 
 
 def _unprintable(error: yaml.reader.ReaderError, text: str, report: Report) -> None:
     before = split_lines(text[: error.position])
     report.error(
         Code.ENCODING,
-        f"character U+{ord(text[error.position]):04X} cannot stand in YAML",
+        f"character U+{ord(text[error.position]):04X} is not allowed in YAML",
         Span(len(before), len(before[-1]) + 1),
         'remove it, or write it as an escape in double quotes ("\\x1b")',
     )
@@ -79,13 +79,13 @@ def _marked(
 ) -> None:
     problem = error.problem or "unreadable"
     if "unexpected end of stream" in problem and error.context_mark is not None:
-        # What was never closed is at its beginning, not at the end of the file.
+        # Point at the opening quote, not at the end of the file.
         mark = error.context_mark
     at = Span(mark.line + 1, mark.column + 1)
     if _has_tab(text, mark):
         report.error(
             Code.TAB,
-            "a tab stands where YAML wants spaces",
+            "tabs are not allowed here",
             at,
             "indent with spaces only",
         )
@@ -96,22 +96,25 @@ def _marked(
             return
     if "cannot start any token" in problem:
         report.error(
-            Code.SYNTAX, f"this character begins no value ({problem})", at, "quote it"
+            Code.SYNTAX,
+            f"a value cannot start with this character ({problem})",
+            at,
+            "quote the value",
         )
         return
-    report.error(Code.SYNTAX, f"this is not YAML: {problem}", at)
+    report.error(Code.SYNTAX, f"invalid YAML: {problem}", at)
 
 
 def _start_line_note(error: yaml.MarkedYAMLError, at: Span) -> str:
-    """Name the line where the broken value began, if that is another one."""
+    """Mention the line where the enclosing value starts, if it is another line."""
     begun = error.context_mark
     if begun is None or begun.line + 1 == at.line:
         return ""
-    return f" (it begins at line {begun.line + 1})"
+    return f" (the enclosing value starts at line {begun.line + 1})"
 
 
 def _has_tab(text: str, mark: yaml.Mark) -> bool:
-    """Tell whether the fault is at a tab, or its line is indented with one."""
+    """Return whether the error is at a tab, or on a line indented with one."""
     start = text.rfind("\n", 0, mark.index) + 1
     end = text.find("\n", start)
     line = text[start : end if end >= 0 else len(text)]

@@ -1,8 +1,7 @@
-"""Where each value stands: YAML text to a tree of nodes with places.
+"""Parse YAML into a tree of nodes with source spans.
 
-Only the shape of the text is read here; what a scalar means is decided by the
-field it stands in. So `prefix: 24` and `answer: no` reach a text field exactly
-as they were written.
+Scalars stay strings; the schema decides how to interpret them. So `prefix: 24` and
+`answer: no` reach a text field exactly as written.
 """
 
 import re
@@ -24,15 +23,15 @@ DEPTH_MAX = 16
 """The schema needs six levels."""
 
 VALUES_MAX = 200_000
-"""Values after aliases are followed: more is a bomb, not a cluster."""
+"""Limit on values after alias expansion, against "billion laughs" input."""
 
 _UNUSABLE = re.compile("[\x00\ud800-\udfff]")
-"""What an escape can smuggle in and no environment variable can hold."""
+"""Characters that a YAML escape can produce but the environment cannot hold."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Scalar:
-    """A single value as written. `is_null`: nothing, `~` or `null`, unquoted."""
+    """A scalar as written; `is_plain` means unquoted."""
 
     span: Span
     text: str
@@ -40,7 +39,7 @@ class Scalar:
 
     @property
     def is_null(self) -> bool:
-        """Tell whether the user wrote no value."""
+        """Return whether the value is empty, `~` or `null`, without quotes."""
         return self.is_plain and self.text in ("", "~", "null", "Null", "NULL")
 
 
@@ -64,13 +63,13 @@ Node: TypeAlias = Scalar | SequenceNode | MappingNode
 
 
 class _UnreadableError(Exception):
-    """The text cannot be turned into a tree; the report already says why."""
+    """Parsing was aborted; the reason is already in the report."""
 
 
 def decode(data: bytes, file: str) -> tuple[str, Report | None]:
     """Decode UTF-8, with or without a byte order mark.
 
-    Returns the text, and a report with the place of the first bad byte or None.
+    Returns the text and, if it is invalid, a report that locates the first bad byte.
     """
     try:
         return data.decode("utf-8-sig"), None
@@ -82,7 +81,7 @@ def decode(data: bytes, file: str) -> tuple[str, Report | None]:
         report = Report(file, split_lines(data.decode("utf-8", "replace")))
         report.error(
             Code.ENCODING,
-            f"byte 0x{data[error.start]:02x} is not UTF-8",
+            f"byte 0x{data[error.start]:02x} is not valid UTF-8",
             span,
             "this looks like UTF-16; save it as UTF-8"
             if wide
@@ -92,11 +91,11 @@ def decode(data: bytes, file: str) -> tuple[str, Report | None]:
 
 
 def read(text: str, report: Report) -> Node | None:
-    """Return the tree of `text`; None after reporting why there is none."""
+    """Parse `text`; report the error and return None if that fails."""
     if len(text) > SIZE_MAX:
         report.error(
             Code.TOO_LARGE,
-            f"the file has {len(text)} characters; at most {SIZE_MAX} are read",
+            f"the file has {len(text)} characters; the limit is {SIZE_MAX}",
             START,
         )
         return None
@@ -106,13 +105,13 @@ def read(text: str, report: Report) -> Node | None:
     except _UnreadableError:
         return None
     except (yaml.YAMLError, ValueError, OverflowError) as error:
-        # PyYAML lets ValueError escape for "\UFFFFFFFF" and absurd directives.
+        # PyYAML raises ValueError for "\UFFFFFFFF" and some malformed directives.
         report_yaml_error(error, text, composer.last, report)
         return None
 
 
 class _Composer:
-    """Builds nodes from parser events; the depth of recursion is bounded."""
+    """Builds nodes from parser events, with bounded recursion."""
 
     def __init__(self, text: str, report: Report) -> None:
         self._text = text
@@ -134,7 +133,11 @@ class _Composer:
         self._next()
         after = self._next()
         if not isinstance(after, events.StreamEndEvent):
-            self._reject("a second document begins", after, "keep one per file")
+            self._reject(
+                "the file contains a second YAML document",
+                after,
+                "use one document per file",
+            )
         if isinstance(root, Scalar) and root.is_null:
             self._empty()
             return None
@@ -149,7 +152,7 @@ class _Composer:
         if depth > DEPTH_MAX:
             self._stop(
                 Code.TOO_LARGE,
-                f"values are nested more than {DEPTH_MAX} deep",
+                f"values are nested more than {DEPTH_MAX} levels deep",
                 self._span(event),
             )
         if isinstance(event, events.AliasEvent):
@@ -165,7 +168,7 @@ class _Composer:
     def _built(self, event: events.NodeEvent, depth: int) -> Node:
         span = self._span(event)
         if getattr(event, "tag", None) not in (None, "!"):
-            self._reject("YAML tags are not used here", event, "remove the tag")
+            self._reject("YAML tags are not supported", event, "remove the tag")
         if isinstance(event, events.ScalarEvent):
             return self._scalar(event, span)
         if isinstance(event, events.SequenceStartEvent):
@@ -175,7 +178,9 @@ class _Composer:
     def _scalar(self, event: events.ScalarEvent, span: Span) -> Scalar:
         if _UNUSABLE.search(event.value):
             self._stop(
-                Code.ENCODING, "this text holds a character no value can have", span
+                Code.ENCODING,
+                "a value cannot contain a NUL or surrogate character",
+                span,
             )
         return Scalar(span=span, text=event.value, is_plain=event.style is None)
 
@@ -209,10 +214,10 @@ class _Composer:
     def _key(self, event: events.Event, depth: int) -> Scalar:
         key = self._node(event, depth + 1)
         if not isinstance(key, Scalar):
-            self._reject("a key must be plain text", event, None)
+            self._reject("a key must be a string", event, None)
         if key.text == "<<" and key.is_plain:
             self._reject(
-                "merge keys (`<<`) are not used here",
+                "merge keys (`<<`) are not supported",
                 event,
                 "repeat the values, or use an alias for a whole value",
             )
@@ -221,27 +226,29 @@ class _Composer:
     def _alias(self, event: events.AliasEvent) -> Node:
         name = event.anchor
         if name is None or name not in self._anchors:
-            self._reject(f"no anchor `&{name}` stands above", event, None)
+            self._reject(
+                f"anchor `&{name}` is not defined before this alias", event, None
+            )
         node = self._anchors[name]
         if node is None:
-            self._reject(f"`*{name}` contains itself", event, None)
+            self._reject(f"alias `*{name}` is recursive", event, None)
         return node
 
     def _count_values(self, node: Node, children: list[Node]) -> None:
-        """Count the values below `node` as if each alias were written out."""
+        """Count the values below `node` with aliases expanded; enforce the limit."""
         size = 1 + sum(self._sizes.get(id(child), 1) for child in children)
         self._sizes[id(node)] = size
         if size > VALUES_MAX:
             self._stop(
                 Code.TOO_LARGE,
-                f"aliases unfold to more than {VALUES_MAX} values",
+                f"aliases expand to more than {VALUES_MAX} values",
                 node.span,
             )
 
     def _duplicate(self, key: Scalar, first: Scalar) -> None:
         self._report.error(
             Code.DUPLICATE_KEY,
-            f"`{key.text}` is given twice; first at line {first.span.line}",
+            f"duplicate key `{key.text}`; first used at line {first.span.line}",
             key.span,
             "remove one of them",
         )
@@ -249,9 +256,9 @@ class _Composer:
     def _empty(self) -> None:
         self._report.error(
             Code.EMPTY,
-            "the file holds no configuration",
+            "the file contains no configuration",
             START,
-            "begin with `cluster:`",
+            "start with a `cluster:` section",
         )
 
     def _reject(self, message: str, event: events.Event, hint: str | None) -> NoReturn:

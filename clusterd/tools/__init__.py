@@ -1,1 +1,1 @@
-"""The helper commands of the field's agents: one small program under many names."""
+"""Pacemaker-compatible `crm_*` commands for resource agents, as one program."""

@@ -1,7 +1,7 @@
-"""Follows what happens and tells somebody: a command, or a URL.
+"""`clusterd_alerts`: deliver cluster events to a command or a webhook URL.
 
-How far it has come stands in the log, as an attribute of the cluster: whoever goes on
-on another node tells the rest. Nothing is left out; at worst something is told twice.
+The position in the event stream is stored as a cluster attribute, so delivery resumes
+on another node after a failover. No event is skipped, but one may be delivered twice.
 """
 
 import json
@@ -21,9 +21,9 @@ if TYPE_CHECKING:
     from clusterd.state.documents import HistoryDocument
 
 DELIVERY_TIMEOUT = 30.0
-"""Seconds a command or URL may take. As for Pacemaker's alert agents."""
+"""Seconds for a command or URL; the same as for Pacemaker's alert agents."""
 RETRY_DELAYS = (1.0, 2.0, 4.0, 8.0)
-"""Seconds between the attempts to tell one thing."""
+"""Seconds to wait after each failed delivery attempt."""
 _TASKS = {"started": "start", "stopped": "stop", "promoted": "promote"}
 _TASKS |= {"demoted": "demote", "migrated": "migrate_from", "reloaded": "reload"}
 _NODES = {"node-online": "member", "node-lost": "lost"}
@@ -31,7 +31,7 @@ _FENCING = ("fencing", "fenced", "fencing-failed")
 
 
 def clusterd_alerts(call: Call) -> None:
-    """Follow until somebody ends it. Options: --command, --url, --events, --trouble."""
+    """Deliver events until killed. Options: --command, --url, --events, --trouble."""
     options = dict(zip(call.arguments[::2], call.arguments[1::2], strict=True))
     kinds = frozenset(options["--events"].split())
     error_file = Path(options["--trouble"])
@@ -44,22 +44,25 @@ def clusterd_alerts(call: Call) -> None:
             _deliver(alert, options, error_file) or _back_off(each)
             for each in RETRY_DELAYS
         ):
-            _log_error(f"given up: {event['text']}")
+            _log_error(
+                f"alert dropped after {len(RETRY_DELAYS)} failed attempts:"
+                f" {event['text']}"
+            )
 
 
 class EventFollower:
-    """Yields each event once, also over restarts of the daemon and of itself."""
+    """Yields each event once, across restarts of the daemon and of this process."""
 
     def __init__(self, client: LocalClient, name: str) -> None:
         self._client = client
         self._name = name
         self._position = (0, 0)
-        """The last index of which something was told, and how many of its events: one
-        entry of the log may make several."""
+        """The last delivered log index, and how many of its events were delivered:
+        one log entry can produce several."""
         self.cluster = ""
 
     def events(self, kinds: frozenset[str]) -> Iterator["HistoryDocument"]:
-        """Yield events of these kinds for ever; one is done when the next is wanted."""
+        """Yield matching events forever; requesting the next acknowledges the last."""
         while True:
             try:
                 self._load_position()
@@ -87,7 +90,7 @@ class EventFollower:
                 self._save_position((index, delivered))
 
     def _load_position(self) -> None:
-        """Find out where to go on; what only this process knows may be further."""
+        """Resume at the stored position, unless this process is already further."""
         status = cast("Mapping[str, object]", self._client.request("status"))
         self.cluster = str(status["cluster"])
         asked = {"name": self._name, "kind": "cluster"}
@@ -100,7 +103,7 @@ class EventFollower:
             self._save_position((int(str(status["index"])) + 1, 0))
 
     def _save_position(self, place: tuple[int, int]) -> None:
-        """Keep how far this has come, here and, with a majority, in the log."""
+        """Save the position in memory and, if there is quorum, in the cluster."""
         self._position = place
         value = f"{place[0]}:{place[1]}"
         said = {"name": self._name, "value": value, "kind": "cluster"}
@@ -115,7 +118,7 @@ def _back_off(seconds: float) -> bool:
 def _deliver(
     event: Mapping[str, object], options: Mapping[str, str], error_file: Path
 ) -> bool:
-    """Tell an event; leave word of a failure where the agent's monitor finds it."""
+    """Deliver an event; record a failure in a file that the agent's monitor reads."""
     body = json.dumps(event).encode()
     ways: dict[str, Callable[[], None]] = {
         "--url": lambda: _post(options["--url"], body),
@@ -141,7 +144,7 @@ def _post(url: str, body: bytes) -> None:
 
 
 def _run(command: str, body: bytes, event: Mapping[str, object]) -> None:
-    subprocess.run(  # noqa: S603  # What the administrator wants.
+    subprocess.run(  # noqa: S603  # Configured by the administrator.
         shlex.split(command),
         input=body,
         env={
@@ -157,7 +160,7 @@ def _run(command: str, body: bytes, event: Mapping[str, object]) -> None:
 def alert_environment(
     event: Mapping[str, object], prefix: str = "CRM_alert_"
 ) -> dict[str, str]:
-    """Return the environment that alert agents of Pacemaker know."""
+    """Return the environment variables that Pacemaker's alert agents expect."""
     kind, wall = str(event["kind"]), float(str(event["at_wall"]))
     found = {
         "node": event["node"],

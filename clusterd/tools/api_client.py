@@ -1,7 +1,7 @@
-"""One question to the local daemon: a line of JSON there, a line back.
+"""Minimal client for the local API socket: one JSON line each way.
 
-The package `json` and the module `socket` cost more than the question itself; the
-halves of them that are written in C do not.
+Importing `json` and `socket` takes longer than the request, so this module uses their C
+implementations, `_json` and `_socket`, directly.
 """
 
 import _json
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     Plain: TypeAlias = "bool | int | float | str | None"
 
 REQUEST_TIMEOUT = 5.0
-"""Seconds for an answer: an election may be under way."""
+"""Seconds; long enough for a leader election."""
 TEARDOWN_TIMEOUT = 0.5
 """Seconds for an answer after a lost lease, when the daemon may be frozen."""
 _STATUS = {
@@ -38,7 +38,7 @@ _STATUS = {
 
 
 class ApiClient:
-    """The way to the daemon. `agent`: the resource on whose behalf it is asked."""
+    """Sends requests to the local daemon on behalf of the resource `agent`."""
 
     def __init__(
         self, path: str, agent: str = "", timeout: float = REQUEST_TIMEOUT
@@ -48,7 +48,7 @@ class ApiClient:
         self.timeout = timeout
 
     def request(self, method: str, **args: "Plain") -> "dict[str, Json]":
-        """Return what the daemon answers. Raises Failed."""
+        """Call an API method and return its result. Raises ToolError."""
         author = f"agent {self.agent}" if self.agent else "root"
         request = {"verb": method, "author": author, "timeout": self.timeout}
         line = _text({**request, "args": args})
@@ -83,7 +83,7 @@ class ApiClient:
 
 
 class _ScannerSettings:
-    """What the scanner of `json` wants to be told."""
+    """The decoder attributes that `_json.make_scanner` reads."""
 
     strict = True
     object_hook = None
@@ -91,7 +91,7 @@ class _ScannerSettings:
     parse_float = float
     parse_int = int
     parse_constant = float
-    memo: "dict[str, str]" = {}  # noqa: RUF012  # Of the scanner; never ours.
+    memo: "dict[str, str]" = {}  # noqa: RUF012  # Only the scanner uses it.
 
 
 def _read(line: bytes) -> "dict[str, Json]":

@@ -1,4 +1,4 @@
-"""crm_attribute, crm_master, crm_standby, attrd_updater, crm_failcount."""
+"""`crm_attribute`, `crm_master`, `crm_standby`, `attrd_updater` and `crm_failcount`."""
 
 from clusterd.tools.call import VERSION, Call, parse_duration
 from clusterd.tools.exit_codes import MISSING, NEVER_SEEN, USAGE, ToolError
@@ -43,7 +43,7 @@ _SCOPES = {
     "cluster": "crm_config",
 }
 _FIXED_PROPERTIES = {"dc-version": "2.1.5", "cluster-infrastructure": "corosync"}
-"""Options that Pacemaker itself sets; agents ask for them to know their cluster."""
+"""Properties that Pacemaker sets itself; agents read them to detect the stack."""
 _MISSING = "Error performing operation: No such device or address"
 
 
@@ -53,7 +53,7 @@ def crm_attribute(call: Call) -> None:
 
 
 def crm_master(call: Call) -> None:
-    """Do the same for the promotion score: an older spelling."""
+    """Set, delete or query a promotion score, with the older syntax."""
     options = _MASTER.read(call.arguments)
     options["promotion"] = options.pop("resource", "")
     options.setdefault("lifetime", "forever")
@@ -61,7 +61,7 @@ def crm_master(call: Call) -> None:
 
 
 def crm_standby(call: Call) -> None:
-    """Keep a node empty, or tell whether that is so."""
+    """Set, delete or query a node's standby attribute."""
     options = {"name": "standby", "default": "off", **_MASTER.read(call.arguments)}
     options.setdefault("lifetime", "forever")
     _attribute(call, options)
@@ -159,7 +159,7 @@ def _query(call: Call, name: str, kind: str, node: "str | None") -> "str | None"
 
 
 def attrd_updater(call: Call) -> None:
-    """Set, delete or query a transient attribute; the scheduler need not hear of it."""
+    """Set, delete or query a transient or private node attribute."""
     options = _UPDATER.read(call.arguments)
     if "version" in options:
         call.write_line(VERSION)
@@ -177,12 +177,12 @@ def attrd_updater(call: Call) -> None:
         _set(call, name, kind, node, value, dampen)
     elif "delete" in options:
         _set(call, name, kind, node, None, dampen)
-    elif "delay" not in options:  # A delay alone changes nothing that is kept here.
+    elif "delay" not in options:  # Changing only the delay has no effect.
         _print_values(call, name, node, all_nodes="all" in options)
 
 
 def _lifetime(call: Call, options: "dict[str, str]", name: str) -> str:
-    """Return the kind; a deletion need not say that the attribute is private."""
+    """Return the attribute kind; a deletion need not repeat `--private`."""
     if "private" in options or "delete" not in options:
         return "private" if "private" in options else "transient"
     known = _fetch_attributes(call, name, ("private", "transient"))
@@ -203,7 +203,7 @@ def _print_values(
 
 
 def crm_failcount(call: Call) -> None:
-    """Tell how often a resource failed on a node, or forget it."""
+    """Query or clear the fail count of a resource on a node."""
     options = _COUNT.read(call.arguments)
     resource = options.get("resource") or call.agent
     if not resource:

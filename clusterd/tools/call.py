@@ -1,4 +1,4 @@
-"""One call of a tool: its words, its surroundings, its way to the cluster."""
+"""One invocation of a tool: its arguments, environment, API client and output."""
 
 from clusterd.tools.api_client import REQUEST_TIMEOUT, TEARDOWN_TIMEOUT, ApiClient
 from clusterd.tools.exit_codes import USAGE, ToolError
@@ -9,11 +9,11 @@ if TYPE_CHECKING:
 
 META = "OCF_RESKEY_CRM_meta_"
 VERSION = "Pacemaker 2.1.5\nWritten by the authors of clusterd"
-"""Agents look for a version that has what they need."""
+"""Agents check the version to see which features they can use."""
 
 
 class Call:
-    """What a tool was asked. `say` collects what goes to stdout."""
+    """The context of one tool invocation; `lines` collects its standard output."""
 
     def __init__(
         self,
@@ -33,17 +33,17 @@ class Call:
         self.lines: list[str] = []
 
     def write_line(self, line: str) -> None:
-        """Print a line at the end."""
+        """Add a line to the output, which is printed when the tool exits."""
         self.lines.append(line)
 
     def node(self, name: "str | None") -> "str | None":
-        """Return the node that is meant; None: this one, which the daemon knows."""
+        """Resolve a node argument; None stands for the daemon's own node."""
         if name in (None, "", "localhost"):
             return self.environment.get(META + "on_node") or None
         return name
 
     def promotion_score(self, resource: str) -> str:
-        """Return the attribute of the promotion score (PLC-110). Raises Failed."""
+        """Return the promotion score attribute's name (PLC-110). Raises ToolError."""
         name = resource or self.environment.get("OCF_RESOURCE_INSTANCE", "")
         if not name:
             words = "-p/--promotion must be called from an OCF resource agent"
@@ -52,7 +52,7 @@ class Call:
 
 
 def parse_duration(text: str) -> float:
-    """Return a duration as the field writes it: `5`, `5s`, `500ms`, `1min`, `2h`."""
+    """Parse a Pacemaker duration (`5`, `5s`, `500ms`, `1min`, `2h`) into seconds."""
     digits = text.strip().rstrip("abcdefghijklmnopqrstuvwxyz")
     unit = text.strip()[len(digits) :]
     factors = {"": 1.0, "s": 1.0, "sec": 1.0, "ms": 0.001, "m": 60.0, "min": 60.0}

@@ -1,4 +1,4 @@
-"""cibadmin -Q: what agents look up in a CIB, and the few paths they look it up by."""
+"""`cibadmin --query`: a minimal CIB of nodes and attributes, with an XPath subset."""
 
 from clusterd.tools.call import VERSION, Call
 from clusterd.tools.crm_node import Member, Partition, partition
@@ -20,7 +20,7 @@ _NOTHING = "Call failed: No such device or address"
 
 
 def cibadmin(call: Call) -> None:
-    """Show the nodes and their attributes as a CIB has them."""
+    """Print the nodes and their attributes as CIB XML."""
     options = _ADMIN.read(call.arguments)
     if "version" in options:
         call.write_line(VERSION)
@@ -44,9 +44,9 @@ def cibadmin(call: Call) -> None:
 
 
 def select(root: Element, path: str) -> "list[Element]":
-    """Return what `//tag[@name='value']//tag...` selects, in the order of the text.
+    """Return the matches of `//tag[@name='value']//tag...` in document order.
 
-    `/` and `//` mean the same: nothing agents look for is ambiguous by that.
+    `/` is treated like `//`, which is unambiguous for the queries that agents make.
     """
     found = [root]
     for number, step in enumerate(_steps(path)):
@@ -76,7 +76,7 @@ def _steps(path: str) -> "list[tuple[str, list[tuple[str, str]]]]":
 
 
 def _split_path(path: str) -> "list[str]":
-    """Return the steps; a slash within quotes is no border."""
+    """Split a path into steps, ignoring slashes inside quotes."""
     steps, quote = [""], ""
     for sign in path:
         if sign in "'\"" and quote in ("", sign):

@@ -1,4 +1,9 @@
-"""crm_mon: as the XML that agents search, as a few lines, or as a page of HTML."""
+"""`crm_mon`: cluster status as XML, text or HTML, once or as a daemon.
+
+The ClusterMon agent starts the daemon mode, which rewrites a status file periodically
+and runs a program for each resource event. Its imports are deferred to keep one-shot
+calls fast.
+"""
 
 import posix
 import time
@@ -29,7 +34,7 @@ _MONITOR = Options(
 
 
 def crm_mon(call: Call) -> None:
-    """Show the cluster; once, unless it shall stay in the background."""
+    """Print the cluster status once, or keep running with `--daemonize`."""
     options = _MONITOR.read(call.arguments)
     if "html" in options:  # An older spelling.
         options |= {"as": "html", "file": options["html"]}
@@ -44,7 +49,7 @@ def crm_mon(call: Call) -> None:
 
 
 def write_status_file(call: Call, options: "dict[str, str]") -> None:
-    """Put what there is to see into the file that is asked for. Raises Failed."""
+    """Write the status to the output file atomically. Raises ToolError."""
     print_status(call, options)
     text = "".join(f"{line}\n" for line in call.lines)
     call.lines.clear()
@@ -59,7 +64,7 @@ def write_status_file(call: Call, options: "dict[str, str]") -> None:
 
 
 def print_status(call: Call, options: "dict[str, str]") -> None:
-    """Say what there is to see, in the form that is asked for."""
+    """Print the status in the requested format."""
     status, cluster = call.api.request("status"), partition(call)
     if options.get("as") == "xml" or "xml" in options:
         is_old = options.get("as") != "xml"
@@ -218,13 +223,12 @@ def _print_text(call: Call, status: "dict[str, Json]", cluster: Partition) -> No
     for resource in rows(status["resources"]):
         for instance in instances(resource):
             where = " ".join(texts(list(instance.nodes)))
-            call.write_line(
-                f"  * {instance.name}\t({instance.agent}):\t {instance.role} {where}".rstrip()
-            )
+            line = f"  * {instance.name}\t({instance.agent}):\t {instance.role} {where}"
+            call.write_line(line.rstrip())
 
 
 def _run_daemon(call: Call, options: "dict[str, str]") -> None:
-    """Go on in the background until somebody ends that process. Raises Failed."""
+    """Fork a background process that runs until it is killed. Raises ToolError."""
     import os  # noqa: PLC0415
     import threading  # noqa: PLC0415
     from pathlib import Path  # noqa: PLC0415
@@ -254,7 +258,7 @@ def _run_daemon(call: Call, options: "dict[str, str]") -> None:
 
 
 def _detach() -> None:
-    """Hold nothing of the agent that started us: it would be waited for."""
+    """Release the agent's session and pipes, so that the agent can finish."""
     import os  # noqa: PLC0415
 
     os.setsid()
@@ -266,12 +270,12 @@ def _detach() -> None:
 def _refresh(call: Call, options: "dict[str, str]") -> None:
     try:
         write_status_file(call, options)
-    except ToolError:  # The daemon may be starting again: the old page is the best.
+    except ToolError:  # The daemon may be restarting; keep the old file.
         call.lines.clear()
 
 
 def _follow_events(call: Call, options: "dict[str, str]", index: int) -> None:
-    """Call the program for what happens after `index`, for ever."""
+    """Run the external program for each event after log index `index`, forever."""
     from typing import cast  # noqa: PLC0415
 
     from clusterd.api.client import ApiError, LocalClient  # noqa: PLC0415
@@ -302,11 +306,11 @@ def _notify(event: "HistoryDocument", options: "dict[str, str]") -> None:
     fixed |= {"CRM_notify_recipient": options.get("recipient", "")}
     fixed |= {"CRM_notify_target_rc": "0", "CRM_notify_status": "0"}
     try:
-        subprocess.run(  # noqa: S603  # What the administrator wants.
+        subprocess.run(  # noqa: S603  # Configured by the administrator.
             [options["program"]],
             env=fixed | environment,
             timeout=alerts.DELIVERY_TIMEOUT,
             check=False,
         )
     except (OSError, subprocess.SubprocessError):
-        return  # Nobody reads what we say here; the next event may do better.
+        return  # There is no stderr to report to; continue with the next event.

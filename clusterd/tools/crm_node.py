@@ -1,4 +1,4 @@
-"""crm_node and pacemakerd: who is there, and who we are."""
+"""`crm_node` and `pacemakerd`: cluster membership, quorum and version."""
 
 from clusterd.tools.call import VERSION, Call
 from clusterd.tools.exit_codes import NO_HOST, ToolError
@@ -14,11 +14,11 @@ _NODE = Options(
     valued="of_number=N,name-for-id",
 )
 _STATE_NAMES = {"online": "member", "pending": "member"}
-"""Everything else is lost to the partition we are in."""
+"""Any other state is shown as `lost`."""
 
 
 class Member:
-    """One node as the daemon knows it."""
+    """A cluster member, as reported by the daemon."""
 
     def __init__(self, row: "dict[str, Json]") -> None:
         self.name = str(row["name"])
@@ -27,12 +27,12 @@ class Member:
 
     @property
     def is_online(self) -> bool:
-        """Tell whether it is in our partition."""
+        """Return whether the node is in the local partition."""
         return self.state == "online"
 
 
 class Partition:
-    """What we are part of."""
+    """The membership and quorum as seen by the local node."""
 
     def __init__(self, response: "dict[str, Json]") -> None:
         self.node = str(response["node"])
@@ -43,27 +43,27 @@ class Partition:
         self.members = [Member(each) for each in found if isinstance(each, dict)]
 
     def number_of(self, name: str) -> str:
-        """Return the number of a node; its name if it has none."""
+        """Return a node's ID, or its name if it is unknown."""
         named = [each.number for each in self.members if each.name == name]
         return named[0] if named else name
 
 
 def partition(call: Call) -> Partition:
-    """Ask who is there. Raises Failed."""
+    """Fetch the membership from the daemon. Raises ToolError."""
     return Partition(call.api.request("members"))
 
 
 def crm_node(call: Call) -> None:
-    """Tell names, numbers and quorum."""
+    """Print node names, node IDs or quorum."""
     options = _NODE.read(call.arguments)
     if "version" in options:
         call.write_line(VERSION)
         return
     here = call.node(None)
     asked = [each for each in options if each not in ("quiet", "verbose")]
-    wanted = asked[-1] if asked else "name"  # Of several the last one counts.
+    wanted = asked[-1] if asked else "name"  # The last option wins.
     if wanted == "name" and here is not None:
-        call.write_line(here)  # The agent was told where it runs.
+        call.write_line(here)  # Known from the agent's environment.
         return
     cluster = partition(call)
     match wanted:
@@ -94,5 +94,5 @@ def _print_name(call: Call, cluster: Partition, number: str) -> None:
 
 
 def pacemakerd(call: Call) -> None:
-    """Tell a version that agents know what to do with."""
+    """Print a Pacemaker version that agents accept."""
     call.write_line(VERSION)

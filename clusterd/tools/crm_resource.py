@@ -1,4 +1,4 @@
-"""crm_resource: where something runs, and what agents ask of it."""
+"""`crm_resource`: locate, ban and clean up resources, and read their settings."""
 
 from clusterd.tools.call import VERSION, Call
 from clusterd.tools.exit_codes import MISSING, OK, UNIMPLEMENTED, USAGE, ToolError
@@ -40,7 +40,7 @@ def crm_resource(call: Call) -> None:
 
 
 def _handle(call: Call, name: str, options: "dict[str, str]") -> None:
-    """Do what is about one resource."""
+    """Run a command that applies to one resource."""
     if "locate" in options:
         _locate(call, name, is_quiet="quiet" in options)
     elif "get" in options:
@@ -90,7 +90,7 @@ def _instances_of(status: "dict[str, Json]", name: str) -> "list[Instance]":
 
 
 def _ban(call: Call, name: str, node: "str | None", options: "dict[str, str]") -> None:
-    """Keep a resource off a node until somebody lifts that again."""
+    """Ban a resource from a node until the ban is cleared."""
     message = f"asked for by the agent of {call.agent}" if call.agent else ""
     node = node or str(call.api.request("members")["node"])
     call.api.request("ban", resource=name, node=node, message=message)
@@ -101,7 +101,7 @@ def _ban(call: Call, name: str, node: "str | None", options: "dict[str, str]") -
 
 
 def _list_operations(call: Call, name: str, node: str) -> None:
-    """Say a line for each operation in force; empty: of every resource, or node."""
+    """Print the last start and active monitors; an empty filter matches all."""
     histories = _histories(call.api.request("state"))
     for resource in rows(call.api.request("status")["resources"]):
         for instance in instances(resource):
@@ -143,22 +143,22 @@ def _print_operations(
 
 
 def _number(result: "dict[str, Json]", name: str) -> float:
-    """Return a number; what is 0 is not written down."""
+    """Return a numeric field; the codec omits zeros."""
     value = result.get(name, 0)
     return value if isinstance(value, int | float) else 0.0
 
 
 def _get_setting(call: Call, name: str, options: "dict[str, str]") -> None:
-    """Say the value that counts, also if it is inherited."""
+    """Print the effective value of a setting, which may be inherited."""
     table = call.api.request("settings", resource=name)[_setting_kind(options)]
     value = table.get(options["get"]) if isinstance(table, dict) else None
-    if value is None:  # No failure in the field either.
+    if value is None:  # Pacemaker also exits with 0 here.
         raise ToolError(OK, f"Attribute '{options['get']}' not found for '{name}'")
     call.write_line(str(value))
 
 
 def _change_setting(call: Call, name: str, options: "dict[str, str]") -> None:
-    """Set or delete what a resource needs of its node; nothing else is an agent's."""
+    """Set or delete a utilization value; agents cannot change other settings."""
     if _setting_kind(options) != "utilization":
         message = "the configuration is not changed by agents: clusterctl config apply"
         raise ToolError(UNIMPLEMENTED, message)

@@ -1,4 +1,4 @@
-"""crm_simulate -L: whether the cluster still has something to do."""
+"""`crm_simulate -L`: show the cluster status and the pending transition."""
 
 from clusterd.tools.call import VERSION, Call
 from clusterd.tools.crm_mon import print_status
@@ -14,7 +14,7 @@ _SIMULATE = Options(
 
 
 def crm_simulate(call: Call) -> None:
-    """Say what runs where, and what the scheduler would do now."""
+    """Print the status and the actions that the scheduler would take now."""
     options = _SIMULATE.read(call.arguments)
     if "version" in options:
         call.write_line(VERSION)

@@ -1,7 +1,7 @@
-"""crm_ticket: what `boothd` asks of its site. A ticket is an attribute of the cluster.
+"""`crm_ticket`: grant, revoke and query tickets, as used by `boothd`.
 
-What booth keeps with it (owner, term, expiry) are attributes, too, also while the
-ticket is elsewhere.
+A ticket is stored as a cluster attribute. So is booth's own data (owner, term, expiry),
+which is kept while another site holds the ticket.
 """
 
 import time
@@ -29,7 +29,7 @@ _GRANTED, _REST = "granted", "standby"
 
 
 class Ticket:
-    """One ticket as this site knows it; `state` is empty where it is not granted."""
+    """The local state of a ticket; `state` is empty if it is not granted."""
 
     def __init__(self, name: str) -> None:
         self.name = name
@@ -38,7 +38,7 @@ class Ticket:
         self.extra: dict[str, str] = {}
 
     def attributes(self) -> "dict[str, str]":
-        """Return what a CIB says of it."""
+        """Return the attributes of its `<ticket_state>` element."""
         found = {"id": self.name, "granted": boolean(self.state)}
         if self.state:
             found["last-granted"] = str(int(self.since))
@@ -100,7 +100,7 @@ def _line(ticket: Ticket) -> str:
 
 
 def _change(call: Call, ticket: Ticket, options: "dict[str, str]") -> None:
-    """Revoke first and grant last: in between, the ticket is nowhere."""
+    """Revoke first and grant last, with the attribute updates in between."""
     if ("grant" in options or "revoke" in options) and "force" not in options:
         words = "Ticket modification not allowed: say --force, or clusterctl ticket"
         raise ToolError(NOT_ALLOWED, words)

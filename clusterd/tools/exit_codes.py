@@ -1,4 +1,4 @@
-"""How the field's tools exit (`crm_error --exit` explains each)."""
+"""Exit codes of Pacemaker's tools (see `crm_error --exit`), and `ToolError`."""
 
 OK = 0
 ERROR = 1
@@ -14,7 +14,7 @@ TIMEOUT = 124
 
 
 class ToolError(Exception):
-    """The tool ends with `status` after these words on stderr."""
+    """Makes the tool print `message` to stderr and exit with `status`."""
 
     def __init__(self, status: int, message: str = "") -> None:
         super().__init__(message)

@@ -1,4 +1,4 @@
-"""Command lines as getopt reads them: `-n N`, `-nN`, `--name N`, `--name=N`, `-Gq`."""
+"""A getopt-style option parser: `-n N`, `-nN`, `--name N`, `--name=N`, `-Gq`."""
 
 from clusterd.tools.exit_codes import USAGE, ToolError
 
@@ -8,11 +8,11 @@ if TYPE_CHECKING:
 
 
 class Options:
-    """What a tool understands, by the name we give it.
+    """The options of one tool.
 
-    Each word is `NAME=spelling,spelling`; one letter is a short option. `flags`
-    take no value, `valued` take one, `optional` may have one: behind `=`, directly
-    behind the letter, or as the next word, if that is no option.
+    Each entry is `NAME=spelling,spelling`; a single letter is a short option. `flags`
+    take no value and `valued` require one. `optional` take a value after `=`, directly
+    after the letter, or from the next argument unless that is an option.
     """
 
     def __init__(self, flags: str, valued: str = "", optional: str = "") -> None:
@@ -21,7 +21,7 @@ class Options:
         self._optional = _spellings(optional)
 
     def read(self, words: "Sequence[str]") -> "dict[str, str]":
-        """Return the value of each option that is there; flags have an empty one."""
+        """Return the given options by name; flags have an empty value."""
         found: dict[str, str] = {}
         rest = list(words)
         while rest:

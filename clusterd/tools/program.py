@@ -1,4 +1,4 @@
-"""From the name the program is called by to its exit status."""
+"""Entry point of the `crm_*` tools: dispatch on the name the program was called by."""
 
 import posix
 import sys
@@ -27,11 +27,11 @@ TOOLS = {
     "pacemakerd": "crm_node",
     "clusterd_alerts": "alerts",
 }
-"""The tools, and in which module each is: only that one is imported."""
+"""The module of each tool; only that module is imported."""
 
 
 def main(path: str = DEFAULT_SOCKET) -> int:
-    """Be the tool this program is called as; return the exit status."""
+    """Run the tool named by `argv[0]` and return its exit status."""
     tool = sys.argv[0].rpartition("/")[2]
     status, out, words = run(tool, sys.argv[1:], _environment(), path)
     sys.stdout.write(out)
@@ -41,7 +41,7 @@ def main(path: str = DEFAULT_SOCKET) -> int:
 
 
 def _environment() -> "dict[str, str]":
-    """Return the environment; `os`, which has it too, costs 2 ms."""
+    """Return the environment without importing `os`, which takes 2 ms."""
     return {
         name.decode(errors="surrogateescape"): value.decode(errors="surrogateescape")
         for name, value in posix.environ.items()
@@ -51,10 +51,10 @@ def _environment() -> "dict[str, str]":
 def run(
     tool: str, words: "Sequence[str]", environment: "Mapping[str, str]", path: str
 ) -> "tuple[int, str, str]":
-    """Return the exit status, what goes to stdout, and what goes to stderr."""
+    """Run a tool and return its exit status, stdout and stderr."""
     if tool not in TOOLS:
         known = ", ".join(sorted(TOOLS))
-        return USAGE, "", f"no such tool; there are {known}"
+        return USAGE, "", f"unknown tool; available tools: {known}"
     module = __import__(f"clusterd.tools.{TOOLS[tool]}", fromlist=[tool])
     call = Call(tool, words, environment, environment.get("CLUSTERD_SOCKET") or path)
     try:

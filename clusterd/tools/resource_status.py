@@ -1,4 +1,4 @@
-"""What runs where, as the field's tools name it."""
+"""Read resource instances from the status document, with Pacemaker's role names."""
 
 TYPE_CHECKING = False  # Avoids importing `typing`, which takes 5 ms.
 if TYPE_CHECKING:
@@ -11,7 +11,7 @@ _STATES = {"started": "Started", "starting": "Starting", "stopping": "Stopping"}
 
 
 class Instance:
-    """One primitive or one copy of it. `name` is that of all copies."""
+    """A primitive or clone instance. `name` has no instance number."""
 
     def __init__(self, row: "dict[str, Json]", role: str = "") -> None:
         self.instance = str(row["name"])
@@ -26,12 +26,12 @@ class Instance:
 
     @property
     def is_active(self) -> bool:
-        """Tell whether it runs, perhaps badly."""
+        """Return whether it is running on any node, even if it has failed."""
         return bool(self.nodes)
 
 
 def instances(resource: "dict[str, Json]", role: str = "") -> "Iterator[Instance]":
-    """Yield the primitives in a resource, copy by copy."""
+    """Yield every primitive instance within a resource."""
     members = rows(resource["members"])
     if not members:
         yield Instance(resource, role)
@@ -40,11 +40,11 @@ def instances(resource: "dict[str, Json]", role: str = "") -> "Iterator[Instance
 
 
 def rows(value: "Json") -> "list[dict[str, Json]]":
-    """Return a list of objects."""
+    """Return a JSON value as a list of objects."""
     found = value if isinstance(value, list) else []
     return [each for each in found if isinstance(each, dict)]
 
 
 def texts(value: "Json") -> "list[str]":
-    """Return a list of texts."""
+    """Return a JSON value as a list of strings."""
     return [str(each) for each in value] if isinstance(value, list) else []

@@ -1,11 +1,11 @@
-"""stonith_admin: agents only ask whether it is there and what it has done."""
+"""`stonith_admin`: reports a version; agents cannot request fencing."""
 
 from clusterd.tools.call import VERSION, Call
 from clusterd.tools.exit_codes import UNIMPLEMENTED, ToolError
 
 
 def stonith_admin(call: Call) -> None:
-    """Answer queries; who is fenced is decided by the cluster alone."""
+    """Print the version, and reject every other request."""
     if "-$" in call.arguments or "--version" in call.arguments:
         call.write_line(VERSION)
         return

@@ -1,4 +1,4 @@
-"""Elements of XML, one to a line: agents read them with grep."""
+"""A minimal XML writer with one element per line, because agents grep the output."""
 
 TYPE_CHECKING = False  # Avoids importing `typing`, which takes 5 ms.
 if TYPE_CHECKING:
@@ -31,14 +31,14 @@ class Element:
         yield f"{indent}</{self.tag}>"
 
     def walk(self) -> "Iterator[Element]":
-        """Yield this element and everything in it, in the order of the text."""
+        """Yield this element and its descendants in document order."""
         yield self
         for child in self.children:
             yield from child.walk()
 
 
 def escaped(text: str) -> str:
-    """Return text as it stands in an attribute."""
+    """Escape text for use in an attribute value."""
     for sign, name in (("&", "amp"), ("<", "lt"), (">", "gt"), ('"', "quot")):
         text = text.replace(sign, f"&{name};")
     for sign, number in (("\n", 10), ("\t", 9), ("\r", 13)):

@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""A tiny HTTP API: `/` says which node answers, `/health` whether it can.
+"""A tiny HTTP API: `/` and `/health` return the name of the node.
 
-`python3 server.py --port 8080`. Only the standard library; it stands for whatever
-service a control plane has, and is what examples/control-plane.yaml runs.
+`python3 server.py --port 8080`. It uses only the standard library and stands in for
+a real service in examples/control-plane.yaml.
 """
 
 import argparse
@@ -15,7 +15,7 @@ class Api(http.server.BaseHTTPRequestHandler):
     """Answers GET with one small JSON document."""
 
     def do_GET(self) -> None:
-        """Answer `/` and `/health`; nothing else is here."""
+        """Serve `/` and `/health`; any other path is a 404."""
         found = self.path in ("/", "/health")
         answer = {"node": socket.gethostname(), "ok": found}
         body = json.dumps(answer).encode() + b"\n"
@@ -26,18 +26,18 @@ class Api(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def log_message(self, *_: object) -> None:
-        """Stay silent: health checks come ten times a second."""
+        """Disable logging: health checks arrive ten times a second."""
 
 
 class Server(http.server.ThreadingHTTPServer):
-    """One thread a connection, and a queue for bursts."""
+    """One thread per connection, with a listen backlog for bursts."""
 
     request_queue_size = 128
     daemon_threads = True
 
 
 def main() -> None:
-    """Serve until ended."""
+    """Serve until killed."""
     parser = argparse.ArgumentParser(description="A tiny HTTP API.")
     parser.add_argument("--port", type=int, default=8080)
     options = parser.parse_args()

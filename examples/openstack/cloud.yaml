@@ -1,18 +1,18 @@
-# An OpenStack control plane on three nodes, and compute nodes beside it.
+# An OpenStack control plane on three nodes, plus compute nodes.
 #
 #   client -> 192.0.2.10 (vip) -> HAProxy on the same node -> APIs on any control node
 #                                                          -> one Galera node at a time
 #
-# HAProxy knows where to send requests. The cluster starts what has died, also what
-# still runs and no longer answers, and moves the address when a node is lost. The units
-# are those of Debian's packages: disable them (`systemctl disable`), the cluster starts
-# them. docs/howto/run-openstack.md tells the rest.
+# HAProxy routes the requests. The cluster restarts services that die or stop
+# responding, and moves the virtual IP when a node is lost. The units are those of
+# Debian's packages; disable them (`systemctl disable`), because the cluster starts
+# them. See docs/howto/run-openstack.md.
 
 cluster:
   name: cloud
   properties:
-    # Nothing runs on a node unless `constraints` below say so: then another compute
-    # node needs one line, here or with `clusterctl node label`.
+    # Resources run only where `constraints` allow. A new compute node then needs only
+    # its attribute, set here or with `clusterctl node label`.
     symmetric: false
 
 nodes:
@@ -29,8 +29,8 @@ resources:
   haproxy:
     agent: clusterd:HAProxy
 
-  # What the services stand on. They need not wait for each other: every service of
-  # OpenStack tries again until its database and its queue are there.
+  # Infrastructure services. No order constraints are needed: OpenStack services retry
+  # until their database and message queue are available.
   galera:
     agent: clusterd:Galera
     params: &members
@@ -40,8 +40,8 @@ resources:
     params: {members: control1 control2 control3, cookie: "secret:rabbitmq"}
   memcached: {agent: "systemd:memcached"}
 
-  # APIs are asked whether they answer. Not all of /healthcheck looks at the database:
-  # that is good, or a slow one would restart every API on every node.
+  # APIs are monitored over HTTP. Not every /healthcheck tests the database, which is
+  # good: a slow database would otherwise restart every API on every node.
   keystone:
     agent: clusterd:ApiService
     params: {unit: keystone, url: "http://127.0.0.1:5000/healthcheck"}
@@ -61,14 +61,14 @@ resources:
     agent: clusterd:ApiService
     params: {unit: cinder-api, url: "http://127.0.0.1:8776/healthcheck"}
 
-  # Workers take their orders from the queue: there is nothing to ask them.
+  # Workers read from the message queue and have no endpoint to check.
   nova-scheduler: {agent: "systemd:nova-scheduler"}
   nova-conductor: {agent: "systemd:nova-conductor"}
   neutron-rpc-server: {agent: "systemd:neutron-rpc-server"}
   cinder-scheduler: {agent: "systemd:cinder-scheduler"}
 
-  # Only one may look after the volumes. It starts elsewhere when the old one is
-  # certainly gone, also if that node is only cut off.
+  # Only one instance may manage the volumes. It starts elsewhere only once the old one
+  # has certainly stopped, even if that node is merely partitioned.
   cinder-volume: {agent: "systemd:cinder-volume"}
 
   # On compute nodes.
@@ -107,5 +107,5 @@ constraints:
     - {resource: control, when: {attribute: role, value: control}, score: 0}
     - {resource: compute, when: {attribute: role, value: compute}, score: 0}
   colocation:
-    # The address is only where HAProxy works.
+    # Run the virtual IP only where HAProxy is running.
     - {resource: vip, with: haproxies}

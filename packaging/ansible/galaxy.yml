@@ -3,6 +3,6 @@ name: ha
 version: 0.2.0
 readme: README.md
 authors: [The clusterd authors]
-description: Configure and steer clusterd clusters.
+description: Configure and manage clusterd clusters.
 license: [Apache-2.0]
 tags: [cluster, infrastructure]

@@ -1,5 +1,5 @@
-# Alerts about a cluster kept by clusterd. Prometheus: `rule_files: [clusterd.rules.yaml]`.
-# Every node serves the same words as `clusterctl status`, which says what to do.
+# Prometheus alert rules for clusterd: `rule_files: [clusterd.rules.yaml]`. The metrics
+# use the same terms as `clusterctl status`, which suggests what to do.
 groups:
   - name: clusterd
     rules:
@@ -8,7 +8,7 @@ groups:
         for: 10s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} sees no majority: nothing is kept available there"
+          summary: "{{ $labels.instance }} has no quorum and cannot recover resources"
       - alert: ClusterNodeLost
         expr: max by (node) (clusterd_node_state{state="lost"}) == 1
         for: 30s
@@ -26,7 +26,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "fewer copies of {{ $labels.resource }} run than should: clusterctl explain {{ $labels.resource }}"
+          summary: "{{ $labels.resource }} has fewer running instances than expected: clusterctl explain {{ $labels.resource }}"
       - alert: ClusterResourceBlocked
         expr: max by (resource) (clusterd_resource_state{state="blocked"}) == 1
         labels: {severity: critical}
@@ -37,21 +37,21 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.resource }} failed on {{ $labels.node }} and nobody looked: clusterctl history"
+          summary: "{{ $labels.resource }} failed on {{ $labels.node }} and has not been cleaned up: clusterctl history"
       - alert: ClusterHoldForgotten
         expr: max by (kind, node, resource) (clusterd_hold) == 1
         for: 24h
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.kind }} of {{ $labels.node }} {{ $labels.resource }} since a day: clusterctl status"
+          summary: "{{ $labels.kind }} of {{ $labels.node }} {{ $labels.resource }} has been active for a day: clusterctl status"
       - alert: ClusterLinkDown
         expr: clusterd_peer_connected == 0 and on (instance) clusterd_quorum == 1
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not reach {{ $labels.peer }}: clusterctl cluster health"
+          summary: "{{ $labels.instance }} cannot reach {{ $labels.peer }}: clusterctl cluster health"
       - alert: ClusterCoordinatorChanges
         expr: changes(clusterd_raft_term[10m]) > 3
         labels: {severity: warning}
         annotations:
-          summary: "the coordinator changes often: look at load and network of the nodes"
+          summary: "the coordinator changes frequently: check node load and the network"

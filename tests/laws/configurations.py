@@ -57,7 +57,7 @@ from clusterd.model.score import INFINITY
 from tests.laws.rules import conditions, rule_lists
 
 Parts = dict[str, st.SearchStrategy[object]]
-"""Fields of something to draw."""
+"""Strategies for the fields of a dataclass."""
 
 NODES = tuple(NodeName(f"node{number}") for number in range(1, 4))
 NAMES = tuple(
@@ -417,7 +417,7 @@ def sets(names: list[ResourceName]) -> st.SearchStrategy[tuple[ResourceSet, ...]
 
 
 def _named(found: list[Constraint], are_derived: list[bool]) -> Iterator[Constraint]:
-    """Yield the constraints with names; two about the same cannot both be derived."""
+    """Name the constraints, using each derived name at most once."""
     taken: set[str] = set()
     for number, (each, is_derived) in enumerate(zip(found, are_derived, strict=True)):
         derived = derived_name(each)

@@ -1,4 +1,4 @@
-"""Laws of reading CIBs: whatever is in them, there is an answer."""
+"""Property tests: any input yields a `Cib` or a `CibError`."""
 
 import random
 
@@ -66,15 +66,14 @@ FULL = b"""\
 
 
 def answer(text: bytes) -> Cib | CibError:
-    """Read a text; nothing but these two may come out."""
+    """Return the CIB or the error; any other exception fails the test."""
     try:
         return read_cib(text)
     except CibError as fault:
         return fault
 
 
-def test_the_sample_itself_can_be_read() -> None:
-    """Otherwise the laws below would only see refusals."""
+def test_sample_cib_is_valid() -> None:
     read_from = read(FULL)
 
     assert [each.id for each in read_from.cib.resources] == ["a", "g", "m", "u"]
@@ -82,10 +81,9 @@ def test_the_sample_itself_can_be_read() -> None:
 
 
 @given(st.randoms(use_true_random=False))
-def test_a_damaged_cib_is_read_or_refused_with_a_line(
+def test_mutated_cib_is_read_or_rejected_with_a_line(
     dice: random.Random,
 ) -> None:
-    """Law: a `Cib`, or a `CibError` that says where; never anything else."""
     text = mutated(FULL, dice)
 
     found = answer(text)
@@ -96,20 +94,18 @@ def test_a_damaged_cib_is_read_or_refused_with_a_line(
 
 
 @given(st.binary(max_size=200))
-def test_rubbish_is_refused(text: bytes) -> None:
-    """Law: what is not a CIB from its first to its last byte never becomes one."""
+def test_random_bytes_are_rejected(text: bytes) -> None:
     assert isinstance(answer(text), CibError)
 
 
 @given(st.integers(0, len(FULL) - 2))
-def test_half_a_cib_is_refused(place: int) -> None:
-    """Law: a text that was cut off decides nothing."""
+def test_truncated_cib_is_rejected(place: int) -> None:
     assert isinstance(answer(FULL[:place]), CibError)
 
 
 @given(st.randoms(use_true_random=False))
-def test_reading_is_a_function_of_the_text(dice: random.Random) -> None:
-    """Law: the same text, the same answer (OVR-1)."""
+def test_reading_is_deterministic(dice: random.Random) -> None:
+    """Covers OVR-1."""
     text = mutated(FULL, dice)
 
     first, second = answer(text), answer(text)

@@ -1,4 +1,4 @@
-"""Laws of reading, writing and comparing configurations."""
+"""Property tests for loading, writing and comparing configurations."""
 
 import yaml
 from hypothesis import HealthCheck, given, settings
@@ -52,7 +52,7 @@ constraints:
     - {first: web-clone, then: pair, kind: optional}
 """
 
-SPLINTERS = (
+FRAGMENTS = (
     *("\t", ":", "-", "- ", "{", "}", "[", "]", "&a ", "*a", "!!int ", "<<: ", '"'),
     *("'", "#", "\n", "  ", "---\n", "...\n", "%YAML 1.1\n", "|\n", ">", "?", "~"),
     *("\0", "\x1b", "\ud800", "\u2028", "é", "\ufeff", '"\\UFFFFFFFF"', '"\\0"'),
@@ -62,18 +62,18 @@ SPLINTERS = (
 
 @SLOW
 @given(configurations())
-def test_what_is_written_reads_back_as_the_same_value(wanted: Configuration) -> None:
-    """Canonical YAML loses nothing and adds nothing."""
-    loaded = load(write(wanted), file="c.yaml", metadata=None)
+def test_write_then_load_round_trips(configuration: Configuration) -> None:
+    loaded = load(write(configuration), file="c.yaml", metadata=None)
 
-    assert loaded.configuration == wanted, [e.render() for e in loaded.diagnostics]
+    assert loaded.configuration == configuration, [
+        e.render() for e in loaded.diagnostics
+    ]
 
 
 @SLOW
 @given(configurations())
-def test_writing_is_stable(wanted: Configuration) -> None:
-    """Canonical means: reading and writing again changes no character."""
-    text = write(wanted)
+def test_canonical_yaml_is_stable(configuration: Configuration) -> None:
+    text = write(configuration)
 
     again = load(text, file="c.yaml", metadata=None).configuration
 
@@ -83,9 +83,8 @@ def test_writing_is_stable(wanted: Configuration) -> None:
 
 @SLOW
 @given(configurations())
-def test_canonical_yaml_satisfies_the_published_schema(wanted: Configuration) -> None:
-    """Editors that use the JSON Schema do not mark what we write ourselves."""
-    document = yaml.safe_load(write(wanted))
+def test_canonical_yaml_matches_json_schema(configuration: Configuration) -> None:
+    document = yaml.safe_load(write(configuration))
 
     faults = [each.message for each in VALIDATOR.iter_errors(document)]
 
@@ -97,36 +96,33 @@ VALIDATOR = Draft202012Validator(json_schema())
 
 @SLOW
 @given(configurations(), configurations())
-def test_diff_is_empty_only_between_equals(
+def test_diff_is_empty_only_for_equal_configurations(
     left: Configuration, right: Configuration
 ) -> None:
-    """What `config diff` does not show does not exist."""
     assert diff(left, left) == ()
     assert (diff(left, right) == ()) == (left == right)
 
 
 @given(st.floats(0, 31_000_000))
-def test_durations_keep_every_bit(seconds: float) -> None:
-    """A duration written and read again is the same float."""
+def test_duration_round_trips_exactly(seconds: float) -> None:
     assert read_duration(duration_text(seconds)) == seconds
 
 
 @st.composite
 def damaged(draw: st.DrawFn) -> str:
-    """Draw the sample with a few cuts, splinters and doubled lines."""
+    """Draw the sample with a few ranges replaced by fragments of YAML syntax."""
     text = SAMPLE
     for _ in range(draw(st.integers(1, 6))):
         start = draw(st.integers(0, len(text)))
         end = min(len(text), start + draw(st.integers(0, 12)))
-        splinter = draw(st.sampled_from(SPLINTERS) | st.text(max_size=5))
-        text = text[:start] + splinter + text[end:]
+        fragment = draw(st.sampled_from(FRAGMENTS) | st.text(max_size=5))
+        text = text[:start] + fragment + text[end:]
     return text
 
 
 @settings(max_examples=300, deadline=None)
 @given(damaged())
-def test_damaged_text_gives_a_configuration_or_faults_with_places(text: str) -> None:
-    """No text makes the loader raise, and every fault can be shown in the file."""
+def test_damaged_text_loads_or_has_located_errors(text: str) -> None:
     loaded = load(text, file="c.yaml", metadata={})
 
     lines = split_lines(text.removeprefix("\ufeff"))
@@ -141,8 +137,7 @@ def test_damaged_text_gives_a_configuration_or_faults_with_places(text: str) -> 
 
 @settings(max_examples=100, deadline=None)
 @given(st.binary(max_size=200))
-def test_any_bytes_give_a_configuration_or_faults(data: bytes) -> None:
-    """A file may hold anything at all."""
+def test_random_bytes_load_or_have_diagnostics(data: bytes) -> None:
     loaded = load(data, file="c.yaml", metadata=None)
 
     assert loaded.configuration is not None or loaded.diagnostics
@@ -150,8 +145,7 @@ def test_any_bytes_give_a_configuration_or_faults(data: bytes) -> None:
 
 @settings(max_examples=100, deadline=None)
 @given(damaged())
-def test_what_survives_damage_survives_writing(text: str) -> None:
-    """Whatever the loader accepts, the writer can say."""
+def test_any_loadable_text_round_trips(text: str) -> None:
     first = load(text, file="c.yaml", metadata=None).configuration
     if first is None:
         return

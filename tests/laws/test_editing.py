@@ -1,4 +1,4 @@
-"""Laws of changing a text in place and of merging two."""
+"""Property tests for in-place edits and three-way merges."""
 
 from collections.abc import Callable, Iterator
 
@@ -38,10 +38,9 @@ def _plain(text: str) -> Plain:
 
 @SLOW
 @given(configurations(), st.data())
-def test_a_changed_value_changes_one_line(
+def test_put_changes_exactly_one_line(
     wanted: Configuration, data: st.DataObject
 ) -> None:
-    """Whatever else stands in the file stays, to the character."""
     text = write(wanted)
     leaves = list(_leaves(_plain(text)))
     path, _ = data.draw(st.sampled_from(leaves))
@@ -55,8 +54,7 @@ def test_a_changed_value_changes_one_line(
 
 @SLOW
 @given(configurations())
-def test_what_is_added_and_removed_leaves_no_trace(wanted: Configuration) -> None:
-    """An edit and its undoing give back the very same text."""
+def test_put_then_drop_restores_text(wanted: Configuration) -> None:
     text = write(wanted)
     vip = Block((("agent", "clusterd:VIP"), ("params", Flow((("ip", '"::1"'),)))))
 
@@ -68,10 +66,9 @@ def test_what_is_added_and_removed_leaves_no_trace(wanted: Configuration) -> Non
 
 @settings(max_examples=60, deadline=None)
 @given(damaged(), st.data())
-def test_a_text_is_changed_as_meant_or_not_at_all(
+def test_edit_of_damaged_text_gives_valid_yaml_or_raises(
     text: str, data: st.DataObject
 ) -> None:
-    """There is YAML nobody has thought of: then a person has to do it."""
     try:
         leaves = [path for path, _ in _leaves(_plain(text))]
     except EditError:
@@ -92,10 +89,9 @@ def test_a_text_is_changed_as_meant_or_not_at_all(
 
 @settings(SLOW, max_examples=3)
 @given(configurations(), configurations())
-def test_merging_takes_the_changes_of_the_only_one_who_made_any(
+def test_merge_with_one_unchanged_side_takes_the_other(
     base: Configuration, theirs: Configuration
 ) -> None:
-    """Nothing of one side is lost when the other side changed nothing."""
     old, new = write(base), write(theirs)
 
     merged = merge(old, old, new)
@@ -108,7 +104,7 @@ def test_merging_takes_the_changes_of_the_only_one_who_made_any(
 
 
 def _as_set(configuration: Configuration) -> object:
-    """Return what does not depend on the order of things in the file."""
+    """Return the configuration in a form that ignores order."""
     return (
         configuration.properties,
         {each.name: each for each in configuration.nodes},

@@ -1,4 +1,4 @@
-"""The Ansible collection, played by real ansible-core against a real daemon."""
+"""The Ansible collection, run by real ansible-core against a real daemon."""
 
 import json
 import os
@@ -65,7 +65,7 @@ PLAY = """\
       register: invalid
       ignore_errors: true
     - ansible.builtin.copy:
-        dest: FOLDER/said.json
+        dest: FOLDER/results.json
         content: "{{ dict(names | zip(names | map('extract', vars))) | to_json }}"
       vars:
         names:
@@ -82,7 +82,7 @@ def node() -> Iterator[LocalDaemon]:
 
 
 def _played(node: LocalDaemon, folder: Path) -> dict[str, dict[str, object]]:
-    """Play all tasks; return what each said, by the name it was registered under."""
+    """Run the playbook; return each task's result by its registered name."""
     collections = folder / "ansible_collections/clusterd"
     collections.mkdir(parents=True)
     (collections / "ha").symlink_to(ROOT / "packaging/ansible")
@@ -114,18 +114,19 @@ def _played(node: LocalDaemon, folder: Path) -> dict[str, dict[str, object]]:
     )
     assert done.returncode == 0, done.stdout + done.stderr
     assert "MARKER" not in done.stdout + done.stderr
-    said: dict[str, dict[str, object]] = json.loads((folder / "said.json").read_text())
-    return said
+    results: dict[str, dict[str, object]] = json.loads(
+        (folder / "results.json").read_text()
+    )
+    return results
 
 
 @pytest.mark.long
-def test_a_play_changes_what_differs_and_nothing_else(
+def test_playbook_is_idempotent_and_supports_check_mode(
     node: LocalDaemon, tmp_path: Path
 ) -> None:
-    """Check mode, idempotence, and a mistake that is told in clusterctl's words."""
-    said = _played(node, tmp_path)
+    results = _played(node, tmp_path)
 
-    changed = {name: result["changed"] for name, result in said.items()}
+    changed = {name: result["changed"] for name, result in results.items()}
     assert changed == {
         "preview": True,
         "apply": True,
@@ -138,10 +139,10 @@ def test_a_play_changes_what_differs_and_nothing_else(
         "hidden": True,
         "invalid": False,
     }
-    assert "params.state" in str(said["hidden"]["changes"])
-    assert "C151" in str(said["invalid"]["msg"])
+    assert "params.state" in str(results["hidden"]["changes"])
+    assert "C151" in str(results["invalid"]["msg"])
     assert node.status()["config"]["message"] == "from a play"
-    status = said["look"]["status"]
+    status = results["look"]["status"]
     assert isinstance(status, dict)
     assert status["resources"][0]["state"] == "started"
-    assert 'no node "n7". Did you mean n1?' in str(said["mistake"]["msg"])
+    assert 'no node "n7". Did you mean n1?' in str(results["mistake"]["msg"])

@@ -1,4 +1,4 @@
-"""crm_mon as the agents ClusterMon start it."""
+"""`crm_mon --daemonize`, as the ClusterMon agent starts it."""
 
 import os
 import signal
@@ -16,17 +16,17 @@ from tests.fakes.backend import FakeBackend
 
 pytestmark = pytest.mark.process
 
-PATIENCE = 20.0
+TIMEOUT = 20.0
 
 
 @contextmanager
 def monitor(folder: Path, *words: str) -> Iterator[subprocess.CompletedProcess[str]]:
-    """Start `crm_mon -d`, which comes back at once; end what it left running."""
+    """Start `crm_mon -d`, and kill its background process afterwards."""
     write_tool_directory(folder / "tools", folder / "api.sock")
     pid = folder / "pid"
     command = [str(folder / "tools/crm_mon"), "-d", "-p", str(pid), *words]
     done = subprocess.run(
-        command, check=False, capture_output=True, text=True, timeout=PATIENCE
+        command, check=False, capture_output=True, text=True, timeout=TIMEOUT
     )
     try:
         yield done
@@ -38,26 +38,24 @@ def monitor(folder: Path, *words: str) -> Iterator[subprocess.CompletedProcess[s
 @pytest.mark.parametrize(
     "words", [("-h", "PAGE"), ("--output-as=html", "--output-to=PAGE")]
 )
-def test_a_page_is_there_at_once_and_again_later(
+def test_status_file_is_written_at_once_and_refreshed(
     words: tuple[str, ...], tmp_path: Path
 ) -> None:
-    """The agent that started it is not kept waiting by a pipe that stays open."""
     page = tmp_path / "page.html"
     door = ApiServerThread(
         FakeBackend.with_nodes("n1", "n2"), str(tmp_path / "api.sock")
     )
-    told = [each.replace("PAGE", str(page)) for each in words]
-    with door.serving(), monitor(tmp_path, "-i", "50ms", *told) as started:
+    arguments = [each.replace("PAGE", str(page)) for each in words]
+    with door.serving(), monitor(tmp_path, "-i", "50ms", *arguments) as started:
         assert started.returncode == 0, started.stderr
         assert "Online: [ n1 n2 ]" in page.read_text()
         page.unlink()
         wait_until("a new page", page.exists)
 
 
-def test_a_program_is_called_for_what_happens_to_resources(tmp_path: Path) -> None:
-    """With the variables that such programs know."""
-    program, heard = tmp_path / "program", tmp_path / "heard"
-    program.write_text(f"#!/bin/sh\nenv | grep CRM_notify >>{heard}\n")
+def test_external_agent_is_called_for_resource_events(tmp_path: Path) -> None:
+    program, output = tmp_path / "program", tmp_path / "output"
+    program.write_text(f"#!/bin/sh\nenv | grep CRM_notify >>{output}\n")
     program.chmod(0o755)
     server = ApiServerThread(
         FakeBackend.with_nodes("n1", "n2"), str(tmp_path / "api.sock")
@@ -71,6 +69,6 @@ def test_a_program_is_called_for_what_happens_to_resources(tmp_path: Path) -> No
         serving.on_loop(serving.backend.settle)
         wait_until(
             "a notification",
-            lambda: heard.exists() and "CRM_notify_task=start" in heard.read_text(),
+            lambda: output.exists() and "CRM_notify_task=start" in output.read_text(),
         )
-    assert "CRM_notify_recipient=somebody" in heard.read_text()
+    assert "CRM_notify_recipient=somebody" in output.read_text()

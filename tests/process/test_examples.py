@@ -1,4 +1,4 @@
-"""The examples are correct, also in the eyes of the agents we ship."""
+"""The example configurations are valid with the shipped agents' metadata."""
 
 import subprocess
 import sys
@@ -31,14 +31,14 @@ def shipped() -> dict[str, AgentMetadata]:
 
 @pytest.mark.process
 @pytest.mark.parametrize("example", EXAMPLES, ids=lambda path: path.name)
-def test_example_has_no_fault(example: Path, shipped: dict[str, AgentMetadata]) -> None:
-    """A first user copies these; not even a warning is acceptable."""
+def test_example_loads_without_diagnostics(
+    example: Path, shipped: dict[str, AgentMetadata]
+) -> None:
     loaded = load(example.read_bytes(), file=example.name, metadata=shipped)
 
     assert render_all(loaded.diagnostics) == ""
     assert loaded.configuration is not None
 
 
-def test_there_are_examples() -> None:
-    """An empty folder would pass silently."""
+def test_examples_exist() -> None:
     assert any(path.name == "control-plane.yaml" for path in EXAMPLES)

@@ -1,1 +1,1 @@
-"""Pacemaker's CIB: XML text to the typed `clusterd.model.cib`."""
+"""Read Pacemaker's CIB XML and convert it to a clusterd configuration."""

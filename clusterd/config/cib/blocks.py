@@ -1,4 +1,4 @@
-"""Blocks of name-value pairs: attributes, meta-attributes, utilization, options."""
+"""Read CIB blocks of `<nvpair>`: attributes, meta attributes, utilization, options."""
 
 from clusterd.config.cib.document import Document, Element, line_of
 from clusterd.config.cib.rules import read_rules
@@ -12,9 +12,9 @@ def read_blocks(
     tag: str,
     ignored: frozenset[str] = frozenset(),
 ) -> tuple[Block, ...]:
-    """Return the blocks `tag` under `parent` in document order (INP-17).
+    """Return the `tag` blocks under `parent` in document order (INP-17).
 
-    Pairs named in `ignored` meant something once and mean nothing now (INP-3).
+    Pairs named in `ignored` are obsolete and are dropped (INP-3).
     """
     if parent is None:
         return ()
@@ -27,7 +27,7 @@ def _block(document: Document, block: Element, ignored: frozenset[str]) -> Block
     for each in block.iterchildren("nvpair"):
         pair = _pair(document, each)
         if pair is not None and pair[0] not in ignored:
-            # In one block only the first of a name counts (INP-3).
+            # Within a block, the first pair with a name wins (INP-3).
             pairs.setdefault(*pair)
     return Block(
         id=block.get("id", ""),
@@ -39,13 +39,15 @@ def _block(document: Document, block: Element, ignored: frozenset[str]) -> Block
 
 
 def _pair(document: Document, written: Element) -> tuple[str, str] | None:
-    """Return name and value; a reference with a name of its own keeps it (INP-4)."""
+    """Return name and value; an `id-ref` may override the name (INP-4)."""
     meant = document.resolved(written)
     if meant is None:
         return None
     name = written.get("name") or meant.get("name")
     value = meant.get("value")
     if name is None:
-        document.warn(Code.CIB_LACKS, "an `<nvpair>` without a name", written)
+        document.warn(
+            Code.CIB_LACKS, "an `<nvpair>` has no name; it is ignored", written
+        )
         return None
     return None if value is None else (name, value)

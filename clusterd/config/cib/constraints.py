@@ -1,4 +1,4 @@
-"""The constraints section."""
+"""Read the `<constraints>` and `<tags>` sections of a CIB."""
 
 from dataclasses import replace
 
@@ -25,7 +25,7 @@ def read_tags(document: Document, section: Element | None) -> tuple[Tag, ...]:
 
 
 def references(parent: Element, tag: str) -> tuple[str, ...]:
-    """Return the ids that the children `tag` name."""
+    """Return the ids of the `tag` children."""
     return tuple(name for each in parent.iterchildren(tag) if (name := each.get("id")))
 
 

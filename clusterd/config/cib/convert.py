@@ -1,4 +1,4 @@
-"""A CIB as a configuration of ours that plans the same, and a report about it."""
+"""Import a CIB as an equivalent clusterd configuration, with a report."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
@@ -24,27 +24,24 @@ from clusterd.model.cib import Cib
 from clusterd.model.configuration import Configuration
 
 _UNSUPPORTED_SECTIONS = {
-    "acls": "access rules; who may do what is said elsewhere here",
-    "alerts": "alerts; metrics and events replace them",
+    "acls": "ACLs; clusterd manages access with its own users and roles",
+    "alerts": "alerts; use clusterd's metrics and events instead",
 }
-"""Sections that configure something else than where resources run."""
+"""Sections that are not imported, with the note for the report."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ImportResult:
-    """A configuration, and what became of the parts of the CIB it comes from."""
+    """An imported configuration and the report of what was changed or omitted."""
 
     configuration: Configuration
     report: tuple[ImportNote, ...] = ()
     errors: tuple[Diagnostic, ...] = ()
-    """What our reader does not accept of it; none for what Pacemaker accepts."""
+    """Loader errors in the result; empty for a CIB that Pacemaker accepts."""
 
 
 def import_cib(text: bytes, *, file: str = "cib.xml") -> ImportResult:
-    """Return the configuration in a CIB, and what became of each part of it.
-
-    Raises CibError if it is none.
-    """
+    """Parse and convert a CIB. Raises CibError if it is invalid."""
     found = read(text, file=file)
     root = parse(text, file).root
     imported = to_configuration(found.cib)
@@ -70,10 +67,10 @@ def import_cib(text: bytes, *, file: str = "cib.xml") -> ImportResult:
 
 
 def to_configuration(cib: Cib) -> ImportResult:
-    """Return what a CIB configures; its status is no part of it.
+    """Convert the configuration section of a CIB; the status is ignored.
 
-    Whatever our reader would choose otherwise is said explicitly, so the result plans
-    as the CIB does.
+    Values whose clusterd default differs are set explicitly, so the result is scheduled
+    like the CIB.
     """
     report = ImportReport()
     name, properties = convert_properties(cib, report)
@@ -109,7 +106,7 @@ def to_configuration(cib: Cib) -> ImportResult:
 
 
 def _load_errors(configuration: Configuration) -> tuple[Diagnostic, ...]:
-    """Return why our reader would refuse a configuration, if it would."""
+    """Return the diagnostics if the loader would reject the configuration."""
     loaded = load(write(configuration), file="imported", metadata=None)
     return loaded.diagnostics if loaded.configuration is None else ()
 
@@ -122,7 +119,7 @@ def _unsupported_sections(root: Element) -> Iterator[Element]:
 
 
 def _summary(configuration: Configuration) -> Iterator[ImportNote]:
-    """Yield how much of each kind is there."""
+    """Yield the number of imported objects of each type."""
     primitives = sum(1 for _ in configuration.primitives())
     counts = {
         "nodes": len(configuration.nodes),

@@ -1,4 +1,4 @@
-"""Blocks with scores and rules as plain values and a list of choices (INP-17)."""
+"""Merge scored CIB attribute blocks into plain and conditional values (INP-17)."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
@@ -13,12 +13,12 @@ _BOOTSTRAP_OPTIONS = "cib-bootstrap-options"
 """The block of cluster options that comes first whatever its score."""
 
 NO_VALUE = "#default"
-"""The value that takes away what was set before (INP-18)."""
+"""The value that unsets an attribute (INP-18)."""
 
 
 @dataclass(slots=True)
 class ConditionalValues:
-    """Values of one block, and when they count; None: always."""
+    """The values of one block and their condition; None means always."""
 
     when: Condition | None
     values: dict[str, str]
@@ -26,16 +26,16 @@ class ConditionalValues:
 
 @dataclass(slots=True)
 class MergedBlocks:
-    """Plain values, and what outranks them, the first one most."""
+    """Plain values, and conditional overrides in descending precedence."""
 
     plain: dict[str, str] = field(default_factory=dict)
     conditional: list[ConditionalValues] = field(default_factory=list)
 
 
 def merge_blocks(blocks: Sequence[Block], report: ImportReport) -> MergedBlocks:
-    """Return what the blocks of one list say; blocks without a rule become one.
+    """Merge the blocks without rules and keep the others as conditional values.
 
-    A block that outranks one with a rule has to stay what it is.
+    A block without a rule stays separate if it takes precedence over one with a rule.
     """
     ordered = _in_order(blocks)
     last = max((n for n, each in enumerate(ordered, 1) if each.rules), default=0)
@@ -59,7 +59,7 @@ def _merged(blocks: Iterable[Block], report: ImportReport) -> dict[str, str]:
         for name, value in block.pairs:
             if not _is_name(name):
                 report.left_behind(
-                    block.line, f"`{name}` is no name that YAML can hold"
+                    block.line, f"`{name}` is not a valid parameter or attribute name"
                 )
             elif NO_VALUE in (value.lower(), values.get(name, NO_VALUE).lower()):
                 values[name] = value
@@ -86,9 +86,9 @@ def _when(rules: Sequence[Rule]) -> Condition | None:
 
 
 def normalize_condition(condition: Condition) -> Condition:
-    """Return a condition without ids, lines and what only locations read.
+    """Return a condition without ids, line numbers, scores and roles.
 
-    A rule of one condition is that condition.
+    A rule with a single condition is replaced by that condition.
     """
     if isinstance(condition, DateExpression) and condition.operation is None:
         condition = replace(condition, operation="in_range")
@@ -98,7 +98,7 @@ def normalize_condition(condition: Condition) -> Condition:
         condition.boolean_op and condition.boolean_op.lower()
     )
     if operator is None:
-        return Malformed(text=f"no boolean-op is called {condition.boolean_op}")
+        return Malformed(text=f"unknown boolean-op {condition.boolean_op}")
     conditions = tuple(normalize_condition(each) for each in condition.conditions)
     if len(conditions) == 1:
         return conditions[0]
@@ -108,4 +108,4 @@ def normalize_condition(condition: Condition) -> Condition:
 def _never(condition: Condition) -> Malformed:
     if isinstance(condition, Malformed):
         return replace(condition, line=0)
-    return Malformed(text=f"not understood: {condition}")
+    return Malformed(text=f"unsupported condition: {condition}")

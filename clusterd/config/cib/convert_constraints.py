@@ -1,4 +1,4 @@
-"""Constraints of a CIB, as our configuration has them."""
+"""Convert CIB constraints to clusterd constraints."""
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
@@ -40,41 +40,41 @@ _KINDS = ("rsc_location", "rsc_colocation", "rsc_order", "rsc_ticket")
 
 
 class _InvalidConstraintError(Exception):
-    """A constraint that Pacemaker ignores; its text says why."""
+    """Pacemaker would ignore this constraint; the message says why."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ConstraintConverter:
-    """Turns the constraints of one CIB into ours."""
+    """Converts the constraints of one CIB."""
 
     references: References
     properties: Properties
     report: ImportReport
 
     def convert(self, found: Iterable[CibConstraint]) -> tuple[Constraint, ...]:
-        """Return those that have a meaning; the order within each kind counts."""
+        """Return the valid constraints, keeping their order within each type."""
         made: list[Constraint] = []
         taken: set[str] = set()
         for each in sorted(found, key=lambda each: _KINDS.index(each.kind)):
             try:
                 made += self._distinct(self._constraint(each), each.line, taken)
             except _InvalidConstraintError as error:
-                self.report.left_behind(
-                    each.line, f"the {each.kind} `{each.id}`: {error}"
-                )
+                self.report.left_behind(each.line, f"{each.kind} `{each.id}`: {error}")
         return tuple(made)
 
     def _distinct(
         self, found: list[Constraint], line: int, taken: set[str]
     ) -> Iterator[Constraint]:
-        """Give each constraint a name of its own."""
+        """Make constraint names unique by appending a number."""
         for each in found:
             name, number = each.name, 1
             while name in taken:
                 number += 1
                 name = ConstraintName(f"{each.name}-{number}")
             if number > 1:
-                self.report.changed(line, f"another `{each.name}` is called `{name}`")
+                self.report.changed(
+                    line, f"duplicate `{each.name}` renamed to `{name}`"
+                )
             taken.add(name)
             yield replace(each, name=name)
 
@@ -154,7 +154,9 @@ class ConstraintConverter:
         try:
             read_name(node)
         except InvalidValueError:
-            raise _InvalidConstraintError(f"`{node}` is no name of a node") from None
+            raise _InvalidConstraintError(
+                f"`{node}` is not a valid node name"
+            ) from None
         resource = wanted.resource
         if resource is None or resource not in self.references.targets:
             return wanted
@@ -173,7 +175,9 @@ class ConstraintConverter:
             return None
         known = next((each for each in Discovery if each.value == text), None)
         if known is None:
-            self.report.changed(found.line, f"resource-discovery `{text}`: always")
+            self.report.changed(
+                found.line, f"unknown resource-discovery `{text}`; using `always`"
+            )
         return known
 
     def _colocation(self, found: CibConstraint) -> list[Constraint]:
@@ -219,7 +223,7 @@ class ConstraintConverter:
         then_action = found.get("then-action") or first_action
         for action in (first_action, then_action):
             if action not in ORDER_ACTIONS:
-                raise _InvalidConstraintError(f"`{action}` is no action to be ordered")
+                raise _InvalidConstraintError(f"`{action}` is not a valid order action")
         return [
             Order(
                 name=self._name(found),
@@ -234,7 +238,7 @@ class ConstraintConverter:
         ]
 
     def _kind(self, found: CibConstraint) -> OrderKind:
-        """Return how binding an order is (ORD-1)."""
+        """Return the kind of an order constraint (ORD-1)."""
         text = found.get("kind")
         if text is None:
             old = found.get("score")
@@ -242,7 +246,7 @@ class ConstraintConverter:
             return OrderKind.OPTIONAL if is_optional else OrderKind.MANDATORY
         known = _kind_of(text)
         if known is None:
-            self.report.changed(found.line, f"kind `{text}`: it means mandatory")
+            self.report.changed(found.line, f"unknown kind `{text}`; using `mandatory`")
         return known or OrderKind.MANDATORY
 
     def _ticket(self, found: CibConstraint) -> list[Constraint]:
@@ -271,7 +275,7 @@ class ConstraintConverter:
         kind = found.get("kind")
         return ResourceSet(
             members=members,
-            # The name stands in that of an action, if one member is enough.
+            # Without require-all, the set's name appears in a pseudo action's name.
             name="" if require_all else found.id,
             sequential=flag_of(found.get("sequential")),
             require_all=require_all,
@@ -291,18 +295,18 @@ class ConstraintConverter:
             if target is not None:
                 yield target
             elif within.kind == "rsc_location":
-                text = f"`{name}` in `{within.id}`: there is no such resource"
+                text = f"unknown resource `{name}` in `{within.id}`"
                 self.report.left_behind(within.line, text)
             else:
-                raise _InvalidConstraintError(f"there is no resource `{name}`")
+                raise _InvalidConstraintError(f"unknown resource `{name}`")
 
     def _referenced(self, found: CibConstraint, key: str) -> ResourceName:
         name = found.get(key)
         target = self.references.find(name)
         if name is None or target is None:
-            raise _InvalidConstraintError(f"there is no resource `{name}`")
+            raise _InvalidConstraintError(f"unknown resource `{name}`")
         if target != name:
-            text = f"`{found.id}` names `{target}`, which `{name}` is in"
+            text = f"`{found.id}` now refers to `{target}`, which contains `{name}`"
             self.report.changed(found.line, text)
         return target
 
@@ -310,7 +314,7 @@ class ConstraintConverter:
         try:
             return ConstraintName(read_name(found.id))
         except InvalidValueError:
-            raise _InvalidConstraintError("its id is no name here") from None
+            raise _InvalidConstraintError("its id is not a valid name") from None
 
     def _role(self, found: CibConstraint, key: str) -> Role | None:
         return self._role_of(found.get(key))
@@ -318,17 +322,17 @@ class ConstraintConverter:
     def _role_of(self, text: str | None) -> Role | None:
         role = role_of(text)
         if text is not None and role is None and text.lower() != "unknown":
-            raise _InvalidConstraintError(f"there is no role `{text}`")
+            raise _InvalidConstraintError(f"unknown role `{text}`")
         return role
 
     def _score(self, text: str | None, line: int) -> int:
-        """Return a score; a colour is what the options say (INP-61)."""
+        """Return a score; health colours use the cluster properties (INP-61)."""
         exact = score_of(text)
         if exact is not None or text is None:
             return exact or 0
         is_named = is_colour(text)
         points = self._colour(text.lower()) if is_named else loose_score(text)
-        self.report.changed(line, f"the score `{text}` is {points}")
+        self.report.changed(line, f"score `{text}` converted to {points}")
         return points
 
     def _colour(self, colour: str) -> int:

@@ -1,4 +1,4 @@
-"""Which devices fence which nodes: `<fencing-topology>` (INP-116)."""
+"""Convert a CIB's `<fencing-topology>` to fencing levels (INP-116)."""
 
 from collections.abc import Collection, Iterator
 
@@ -18,31 +18,31 @@ def convert_fencing_levels(
     nodes: Collection[str],
     report: ImportReport,
 ) -> Iterator[FencingLevel]:
-    """Yield the levels that make sense; the others are remarked on."""
+    """Yield the valid fencing levels and report the others."""
     for each in root.iterfind("configuration/fencing-topology/fencing-level"):
         problem = _invalid_reason(each, resources, nodes)
         if problem is None:
             yield _level(each)
         else:
-            report.left_behind(line_of(each), f"a fencing level: {problem}")
+            report.left_behind(line_of(each), f"fencing level: {problem}")
 
 
 def _invalid_reason(
     level: Element, resources: Collection[str], nodes: Collection[str]
 ) -> str | None:
-    """Return what is wrong with a level, if something is."""
+    """Return why a fencing level is invalid, or None."""
     index = level.get("index", "")
     if not index.isdecimal() or int(index[:3]) not in _LEVELS:
-        return f"`{index}` is no level from 1 to 9"
+        return f"index `{index}` is not between 1 and 9"
     if sum(level.get(each) is not None for each in _TARGETS) != 1:
-        return "it does not say of which nodes"
+        return "it needs exactly one of target, target-pattern and target-attribute"
     if (level.get("target-attribute") is None) != (level.get("target-value") is None):
-        return "an attribute and its value go together"
+        return "target-attribute and target-value must be used together"
     target = level.get("target")
     if target is not None and (target not in nodes or not _is_name(target)):
-        return f"there is no node `{target}`"
+        return f"unknown node `{target}`"
     unknown = [each for each in _devices(level) if each not in resources]
-    return f"there is no resource `{unknown[0]}`" if unknown else None
+    return f"unknown resource `{unknown[0]}`" if unknown else None
 
 
 def _level(level: Element) -> FencingLevel:

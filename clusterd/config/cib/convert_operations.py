@@ -1,4 +1,4 @@
-"""Operations of a CIB, as our configuration has them."""
+"""Convert CIB operations to clusterd operations."""
 
 from collections.abc import Iterator
 
@@ -11,13 +11,13 @@ from clusterd.model.cib import CibPrimitive, Op
 from clusterd.model.resource import OnFail, OperationSpec, Ruled
 
 _LEGACY_ON_FAIL = {"migrate": OnFail.BAN, "nothing": OnFail.IGNORE}
-"""Other words for what a failure leads to (HIS-62)."""
+"""Alternative spellings of `on-fail` values (HIS-62)."""
 
 
 def convert_operations(
     primitive: CibPrimitive, report: ImportReport
 ) -> tuple[OperationSpec, ...]:
-    """Return the operations that can be expressed, those of one name together."""
+    """Return the supported operations, grouped by name."""
     found = list(_each(primitive, report))
     names = list(dict.fromkeys(each.name for each in found))
     return tuple(sorted(found, key=lambda each: names.index(each.name)))
@@ -35,20 +35,22 @@ def _each(primitive: CibPrimitive, report: ImportReport) -> Iterator[OperationSp
                 seen.add(key)
                 yield _operation(op, name, interval, report)
                 continue
-            problem = "there is another one of this interval"
-        written = f"`{name}` every {op.get('interval')} of `{primitive.id}`"
+            problem = "another operation has the same name, interval and role"
+        written = (
+            f"operation `{name}` (interval {op.get('interval')}) of `{primitive.id}`"
+        )
         report.left_behind(op.line, f"{written}: {problem}")
 
 
 def _unsupported_reason(name: str, interval: float | None) -> str | None:
-    """Return why an operation cannot be expressed, if it cannot."""
+    """Return why an operation cannot be imported, or None."""
     if name not in CLUSTER_OPERATIONS:
-        return "no cluster asks for it"
+        return "the cluster never schedules this action"
     if interval is None:
-        return "the interval is none"
+        return "invalid interval"
     if interval and name != "monitor":
-        return "it does not recur"
-    return "too often" if 0 < interval < INTERVAL_MIN else None
+        return "only `monitor` can have an interval"
+    return "the interval is too short" if 0 < interval < INTERVAL_MIN else None
 
 
 def _operation(
@@ -68,7 +70,7 @@ def _operation(
         enabled=enabled is not False,
         start_delay=values.seconds("start-delay") or 0.0,
         params=params.plain,
-        # What stands at the operation itself outranks its meta attributes.
+        # XML attributes of the operation override its meta attributes.
         meta={**meta.plain, **values.remaining()},
         rules=(
             *(Ruled(when=each.when, meta=each.values) for each in meta.conditional),
@@ -81,14 +83,14 @@ _TYPED_ATTRIBUTES = frozenset({"name", "interval", "timeout"})
 
 
 def _timeout(op: Op, report: ImportReport) -> float:
-    """Return the time limit; 20 s if it is not well-formed (INP-14)."""
+    """Return the timeout: 0 if unset, 20 s if invalid (INP-14)."""
     written = op.get("timeout")
     if written is None:
         return 0.0
     seconds = seconds_of(written)
     if seconds:
         return seconds
-    report.changed(op.line, f"the timeout `{written}`: it means 20s")
+    report.changed(op.line, f"invalid timeout `{written}`; using 20s")
     return 20.0
 
 

@@ -1,4 +1,4 @@
-"""What the constraints of a CIB may call its resources (INP-107)."""
+"""Resolve the resource, tag and template names in CIB constraints (INP-107)."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -12,17 +12,17 @@ from clusterd.model.resource import Clone, Group, Resource, primitives_of
 
 @dataclass(slots=True)
 class References:
-    """Names that lead to something, and to what."""
+    """The names that constraints may use, and what each refers to."""
 
     targets: dict[str, ResourceName] = field(default_factory=dict)
-    """What is called so: for what runs in copies, the clone."""
+    """The resource for each name; anything inside a clone maps to the clone."""
     tags: dict[str, tuple[str, ...]] = field(default_factory=dict)
     used: set[str] = field(default_factory=set)
-    """Templates that constraints named: they live on as tags."""
+    """Templates that constraints refer to; they are imported as tags."""
     templates: dict[str, tuple[str, ...]] = field(default_factory=dict)
 
     def find(self, name: str | None) -> ResourceName | None:
-        """Return what a constraint has to name instead of `name`; None: nothing."""
+        """Return the name to use for `name`, or None if it is unknown."""
         if name is None:
             return None
         target = self.targets.get(name) or self.targets.get(_without_number(name))
@@ -34,7 +34,7 @@ class References:
         return ResourceName(name) if name in self.tags else None
 
     def all_tags(self) -> tuple[Tag, ...]:
-        """Return the tags, and the templates that became some."""
+        """Return the tags, including those made from templates."""
         templates = {name: self.templates[name] for name in sorted(self.used)}
         return tuple(
             Tag(name=name, members=members)
@@ -43,7 +43,7 @@ class References:
 
 
 def references_of(cib: Cib, kept: tuple[Resource, ...]) -> References:
-    """Return the names for what was kept of a CIB."""
+    """Index the imported resources and the CIB's tags and templates."""
     found = References()
     unique = {
         each.id
@@ -76,11 +76,11 @@ def _names(
     if isinstance(resource.child, Group):
         inside.append(resource.child.name)
     for name in inside:
-        # Copies of a unique clone are only known by their numbers.
+        # Instances of a unique clone can only be referred to by number.
         yield (f"{name}:" if is_hidden else name), resource.name
 
 
 def _without_number(name: str) -> str:
-    """Return what a copy is a copy of; with a colon, as for unique ones."""
+    """Strip the instance number from a name such as `db:0`."""
     base, colon, number = name.rpartition(":")
     return base if colon and number.isdigit() else name

@@ -1,11 +1,11 @@
-"""What became of each part of a CIB when it was imported."""
+"""The import report: which parts of a CIB were kept, changed or left behind."""
 
 from dataclasses import dataclass, field
 from enum import Enum
 
 
 class Disposition(Enum):
-    """What happened to one thing."""
+    """What the import did with one part of the CIB."""
 
     CARRIED = "carried over"
     CHANGED = "changed"
@@ -14,7 +14,7 @@ class Disposition(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ImportNote:
-    """One line of the report. `line` is the place in the CIB, 0 if it has none."""
+    """One line of the report. `line` is the CIB line number, or 0 if unknown."""
 
     disposition: Disposition
     line: int
@@ -28,20 +28,20 @@ class ImportNote:
 
 @dataclass(slots=True)
 class ImportReport:
-    """The report while it is written."""
+    """Collects the notes of an import, without duplicates."""
 
     notes: list[ImportNote] = field(default_factory=list)
 
     def carried(self, line: int, text: str) -> None:
-        """Say that something is there under another name."""
+        """Note that something was imported under another name."""
         self._add(Disposition.CARRIED, line, text)
 
     def changed(self, line: int, text: str) -> None:
-        """Say that something is there in another form, with the same effect."""
+        """Note that something was imported in another form with the same effect."""
         self._add(Disposition.CHANGED, line, text)
 
     def left_behind(self, line: int, text: str) -> None:
-        """Say that something is not there any more."""
+        """Note that something was not imported."""
         self._add(Disposition.LEFT, line, text)
 
     def _add(self, fate: Disposition, line: int, text: str) -> None:

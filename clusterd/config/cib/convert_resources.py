@@ -1,4 +1,4 @@
-"""Resources of a CIB, as our configuration has them."""
+"""Convert CIB resources and meta attributes to clusterd resources."""
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
@@ -41,10 +41,10 @@ from clusterd.model.resource import (
 from clusterd.model.score import INFINITY
 
 _STANDARDS = {"stonith": "fence"}
-"""Classes that have another name here."""
+"""Agent classes that have another name in clusterd."""
 
 _NOT_META = frozenset({"class", "provider", "type", "template"})
-"""XML attributes that say what a resource is; others are meta attributes (INP-40)."""
+"""XML attributes that identify the agent; the rest are meta attributes (INP-40)."""
 
 _CLONE_FLAGS = ("interleave", "ordered", "notify", "promotable")
 
@@ -52,7 +52,7 @@ _CLONE_FLAGS = ("interleave", "ordered", "notify", "promotable")
 def convert_resources(
     found: Sequence[CibResource], defaults: MergedBlocks, report: ImportReport
 ) -> tuple[Resource, ...]:
-    """Return the resources that can be expressed, in their order."""
+    """Return the supported resources in document order."""
     reader = _ResourceConverter(defaults=defaults, report=report)
     made: list[Resource] = []
     before = 0
@@ -66,7 +66,7 @@ def convert_resources(
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Parts:
-    """What every kind of resource has."""
+    """The settings common to all resource types."""
 
     values: AttributeValues
     params: Mapping[str, str]
@@ -76,7 +76,7 @@ class _Parts:
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _ResourceConverter:
     defaults: MergedBlocks
-    """The defaults of resources: where they speak, silence is not the same."""
+    """Resource defaults; a value that overrides one must stay explicit."""
     report: ImportReport
 
     def resource(self, found: CibResource, before: int) -> Resource | None:
@@ -98,7 +98,7 @@ class _ResourceConverter:
         parts = self._parts(found)
         utilization = merge_blocks(found.utilization, self.report)
         if found.template:
-            text = f"`{name}` is written out; the template `{found.template}` is gone"
+            text = f"template `{found.template}` expanded into `{name}`"
             self.report.changed(found.line, text)
         return Primitive(
             name=name,
@@ -122,7 +122,7 @@ class _ResourceConverter:
         kept = tuple(each for each in members if each is not None)
         if name is None or not kept:
             self.report.left_behind(
-                found.line, f"the group `{found.id}`: it has no members"
+                found.line, f"group `{found.id}`: it has no members"
             )
             return None
         parts = self._parts(found)
@@ -151,7 +151,7 @@ class _ResourceConverter:
                 pass
         if name is None or child is None:
             self.report.left_behind(
-                found.line, f"the clone `{found.id}`: nothing is in it"
+                found.line, f"clone `{found.id}`: it contains no resource"
             )
             return None
         parts = self._parts(found)
@@ -188,7 +188,7 @@ class _ResourceConverter:
         name = self._name(found)
         if name is None or found.engine not in ENGINES:
             self.report.left_behind(
-                found.line, f"the bundle `{found.id}`: no known engine"
+                found.line, f"bundle `{found.id}`: no supported container engine"
             )
             return None
         child = None if found.child is None else self.primitive(found.child)
@@ -230,7 +230,9 @@ class _ResourceConverter:
         try:
             return ResourceName(read_name(found.id))
         except InvalidValueError:
-            self.report.left_behind(found.line, f"`{found.id}`: it is no name here")
+            self.report.left_behind(
+                found.line, f"`{found.id}` is not a valid resource name"
+            )
             return None
 
     def _agent(self, found: CibPrimitive) -> AgentName | None:
@@ -240,20 +242,20 @@ class _ResourceConverter:
         is_ocf = standard == Standard.OCF.value
         is_well_formed = re.fullmatch(AGENT_PATTERN[1:-1], str(agent)) is not None
         if not known or not is_well_formed or is_ocf != bool(found.provider):
-            text = f"`{found.id}`: no agent can be called `{agent}`"
+            text = f"`{found.id}`: `{agent}` is not a valid agent name"
             self.report.left_behind(found.line, text)
             return None
         if standard != found.standard:
-            text = f"the class {found.standard} of `{found.id}` is called {standard}"
+            text = f"class `{found.standard}` of `{found.id}` renamed to `{standard}`"
             self.report.carried(found.line, text)
         return agent
 
     def _take_enabled(
         self, values: AttributeValues, word: str, *, is_inherited: bool
     ) -> bool:
-        """Take a flag that is off unless set.
+        """Consume a flag that defaults to false.
 
-        A "no" stays where a default says yes, or where a group inside hears it.
+        An explicit false is kept if a resource default or an inheriting group needs it.
         """
         found = values.flag(word)
         if found is False and (is_inherited or self._has_default(word)):
@@ -263,7 +265,7 @@ class _ResourceConverter:
     def _take_disabled(
         self, values: AttributeValues, word: str, *, is_cloned: bool
     ) -> bool:
-        """Take a flag that is on unless set, and tell whether it is off."""
+        """Consume a flag that defaults to true; return whether it is false."""
         found = values.flag(word)
         if found is True and (is_cloned or self._has_default(word)):
             values.remaining()[word] = "true"
@@ -284,7 +286,7 @@ def _ruled_meta(choices: Iterable[ConditionalValues]) -> list[Ruled]:
 
 
 def is_unique(clone: CibClone) -> bool:
-    """Tell whether the copies of a clone are something of their own (INP-43)."""
+    """Return whether a clone is globally unique (INP-43)."""
     child = clone.child
     values: dict[str, str] = {}
     for block in clone.meta:
@@ -310,7 +312,7 @@ def _primitives(child: CibPrimitive | CibGroup | None) -> tuple[CibPrimitive, ..
 
 
 def convert_meta(values: AttributeValues) -> Meta:
-    """Return the meta attributes; what is not well-formed is kept as written."""
+    """Convert meta attributes; invalid values stay in `extra` as written."""
     return Meta(
         target_role=values.role("target-role"),
         is_managed=values.flag("is-managed"),
@@ -332,7 +334,7 @@ def convert_meta(values: AttributeValues) -> Meta:
 
 
 def _threshold(values: AttributeValues) -> int | None:
-    """Take the threshold; 0 and more than the most are what they are."""
+    """Consume `migration-threshold`, unless it is invalid or out of range."""
     found = AttributeValues(values.remaining()).score("migration-threshold")
     if found is None or not 0 <= found <= INFINITY:
         return None

@@ -1,4 +1,4 @@
-"""Cluster options, nodes and defaults of a CIB, as our configuration has them."""
+"""Convert a CIB's cluster properties, nodes and defaults."""
 
 from collections.abc import Collection, Iterator, Sequence
 
@@ -31,10 +31,9 @@ _COUNT_MAX = 100_000
 
 
 def convert_properties(cib: Cib, report: ImportReport) -> tuple[str, Properties]:
-    """Return the name of the cluster and its options.
+    """Return the cluster name and properties.
 
-    Nothing is filled in by agents' advice, and nothing that Pacemaker accepts is
-    refused.
+    `advice` is turned off, so agent metadata adds no operations or timeouts.
     """
     found = merge_blocks(cib.options, report)
     values = AttributeValues(found.plain)
@@ -42,7 +41,7 @@ def convert_properties(cib: Cib, report: ImportReport) -> tuple[str, Properties]
     ruled = {name for each in found.conditional for name in each.values}
     action = values.text("fencing-action", "stonith-action")
     if action is not None and action not in FENCING_ACTIONS:
-        report.changed(0, f"fencing-action `{action}`: it means reboot")
+        report.changed(0, f"unknown fencing-action `{action}`; using `reboot`")
         action = None
     recheck = values.seconds("cluster-recheck-interval")
     built_in = Properties()
@@ -86,7 +85,9 @@ def convert_properties(cib: Cib, report: ImportReport) -> tuple[str, Properties]
         ),
     )
     if ruled:
-        report.changed(0, f"options with rules: {', '.join(sorted(ruled))}")
+        report.changed(
+            0, f"properties set by rules moved to `rules`: {', '.join(sorted(ruled))}"
+        )
     return name, properties
 
 
@@ -116,7 +117,7 @@ def _cluster_name(values: AttributeValues, report: ImportReport) -> str:
     try:
         return read_name(written)
     except InvalidValueError:
-        report.left_behind(0, f"the cluster's name `{written}`: it is no name here")
+        report.left_behind(0, f"cluster name `{written}` is not a valid name")
         return "cluster"
 
 
@@ -125,7 +126,10 @@ def convert_nodes(cib: Cib, report: ImportReport) -> Iterator[NodeSettings]:
     taken: set[str] = set()
     for each in cib.nodes:
         if each.type not in _KINDS:
-            text = f"the node `{each.name}` and those after it: it is a {each.type}"
+            text = (
+                f"node `{each.name}` and all later nodes: unknown node type"
+                f" `{each.type}`"
+            )
             report.left_behind(each.line, text)
             return
         problem = _unsupported_reason(each.name, taken)
@@ -133,16 +137,16 @@ def convert_nodes(cib: Cib, report: ImportReport) -> Iterator[NodeSettings]:
             taken.add(each.name)
             yield _node(each, report)
         else:
-            report.left_behind(each.line, f"the node `{each.name}`: {problem}")
+            report.left_behind(each.line, f"node `{each.name}`: {problem}")
 
 
 def _unsupported_reason(name: str, taken: Collection[str]) -> str | None:
-    """Return why a node cannot be expressed, if it cannot."""
+    """Return why a node cannot be imported, or None."""
     try:
         read_name(name)
     except InvalidValueError:
-        return "it is no name here"
-    return "there is another one of this name" if name in taken else None
+        return "invalid name"
+    return "duplicate name" if name in taken else None
 
 
 def _node(node: CibNode, report: ImportReport) -> NodeSettings:
@@ -170,7 +174,7 @@ def _node(node: CibNode, report: ImportReport) -> NodeSettings:
 
 
 def _is_on(values: AttributeValues, name: str) -> bool:
-    """Take a flag that is set; what is not set may matter to a rule and stays."""
+    """Consume a flag only if it is true; a false one may matter to a rule."""
     if AttributeValues(values.remaining()).flag(name):
         return values.flag(name) is True
     return False
@@ -179,17 +183,17 @@ def _is_on(values: AttributeValues, name: str) -> bool:
 def convert_defaults(
     blocks: Sequence[Block], report: ImportReport
 ) -> tuple[Meta, tuple[Ruled, ...]]:
-    """Return the meta attributes of resources that do not set their own."""
+    """Return the resource defaults and their rules."""
     found = merge_blocks(blocks, report)
     return convert_meta(AttributeValues(found.plain)), ruled_meta(found.conditional)
 
 
 def convert_operation_defaults(cib: Cib, report: ImportReport) -> OperationDefaults:
-    """Return the options of operations that do not set their own."""
+    """Return the operation defaults."""
     found: MergedBlocks = merge_blocks(cib.op_defaults, report)
     return OperationDefaults(meta=found.plain, rules=ruled_meta(found.conditional))
 
 
 def ruled_meta(choices: Sequence[ConditionalValues]) -> tuple[Ruled, ...]:
-    """Return choices of meta attributes."""
+    """Convert conditional values to rules that set meta attributes."""
     return tuple(Ruled(when=each.when, meta=each.values) for each in choices)

@@ -1,6 +1,6 @@
-"""Texts of a CIB as typed values, where they are well-formed (INP-10 to INP-16).
+"""Parse CIB strings into typed values (INP-10 to INP-16).
 
-What is not is kept as it is written: the scheduler knows what it means.
+Invalid values are kept as written, for the scheduler to interpret.
 """
 
 import re
@@ -54,12 +54,12 @@ def role_of(text: str | None) -> Role | None:
 
 
 def number_of(text: str | None) -> int | None:
-    """Return a whole number that is not negative."""
+    """Return a non-negative integer."""
     return int(text) if text and re.fullmatch(r"[0-9]{1,6}", text) else None
 
 
 def score_of(text: str | None) -> int | None:
-    """Return a score (INP-12); None for colours and nonsense."""
+    """Return a score (INP-12); None for health colours and invalid text."""
     if text is None:
         return None
     match = re.fullmatch(r"([+-]?)(INFINITY|[0-9]+)", text)
@@ -70,7 +70,7 @@ def score_of(text: str | None) -> int | None:
 
 
 def loose_score(text: str | None) -> int:
-    """Return a score, 0 for nonsense; of a number only its beginning counts."""
+    """Return a score, parsing a numeric prefix if necessary; 0 if there is none."""
     exact = score_of(text)
     if exact is not None or text is None:
         return exact or 0
@@ -106,43 +106,46 @@ def seconds_of(text: str | None) -> float | None:
 
 
 class AttributeValues:
-    """Values by name; what is taken as something typed is gone afterwards."""
+    """Named strings; a value is removed once it has been parsed successfully.
+
+    Each method takes the current name followed by any older names.
+    """
 
     def __init__(self, values: Mapping[str, str]) -> None:
         self._left = dict(values)
 
     def flag(self, *names: str) -> bool | None:
-        """Take a flag by its name, else by its old ones."""
+        """Consume a boolean."""
         return self._consume(names, flag_of(self._text(names)))
 
     def score(self, *names: str) -> int | None:
-        """Take a score."""
+        """Consume a score."""
         return self._consume(names, score_of(self._text(names)))
 
     def number(self, *names: str) -> int | None:
-        """Take a whole number that is not negative."""
+        """Consume a non-negative integer."""
         return self._consume(names, number_of(self._text(names)))
 
     def seconds(self, *names: str) -> float | None:
-        """Take a duration."""
+        """Consume a duration."""
         return self._consume(names, interval_of(self._text(names)))
 
     def role(self, *names: str) -> Role | None:
-        """Take a role."""
+        """Consume a role."""
         return self._consume(names, role_of(self._text(names)))
 
     def word(self, enum: type[E], *names: str) -> E | None:
-        """Take a member of a closed set."""
+        """Consume an enum member."""
         text = (self._text(names) or "").lower()
         found = next((each for each in enum if each.value == text), None)
         return self._consume(names, found)
 
     def text(self, *names: str) -> str | None:
-        """Take a text as it is written."""
+        """Consume a string."""
         return self._consume(names, self._text(names))
 
     def remaining(self) -> dict[str, str]:
-        """Return what nobody took."""
+        """Return the values that have not been consumed."""
         return self._left
 
     def _text(self, names: tuple[str, ...]) -> str | None:

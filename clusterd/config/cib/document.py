@@ -1,7 +1,7 @@
-"""The XML document of a CIB: parsed safely, with places and `id-ref` resolved.
+"""Parse CIB XML safely and resolve `id-ref` references.
 
-The text may come from a stranger. Nothing outside it is ever loaded, no entity is
-expanded, and size, depth and what `id-ref` multiplies are bounded.
+The input is untrusted: no external resource is loaded, no entity is expanded, and size,
+depth and `id-ref` expansion are bounded.
 """
 
 import re
@@ -15,19 +15,19 @@ from clusterd.config.cib.streaming import ParsedTree, parse_tree
 from clusterd.config.diagnostic import Code
 
 SIZE_MAX = 128 << 20
-"""Bytes. Pacemaker's own largest clusters have a few million."""
+"""Bytes. The largest Pacemaker clusters have CIBs of a few megabytes."""
 
 DIGITS_MAX = 1_000
-"""Digits in a row; a number of that length means nothing anywhere."""
+"""Consecutive digits; no valid CIB value is this long."""
 
 TAGS_MAX = 4_000_000
-"""Start and end tags: an element costs a hundred times its shortest text."""
+"""Start and end tags; a parsed element takes 100 times its shortest text."""
 
 COPIED_MAX = 200_000
-"""Elements that all `id-ref` together may stand for."""
+"""Total number of elements that `id-ref` references may expand to."""
 
 _PLACE = re.compile(r", line [0-9]+, column [0-9]+$")
-"""What libxml2 adds to its messages; the diagnostic says it better."""
+"""The position suffix of libxml2 messages; the diagnostic shows it separately."""
 
 _IDENTITY = frozenset({"id", "id-ref"})
 
@@ -35,12 +35,12 @@ Element: TypeAlias = etree._Element  # noqa: SLF001  # lxml has no public name f
 
 
 class Document:
-    """One parsed CIB. `root` holds elements only: no comments, no instructions."""
+    """A parsed CIB. `root` has no comments or processing instructions."""
 
     def __init__(self, tree: ParsedTree, diagnostics: CibDiagnostics) -> None:
         self.root = tree.root
         self.histories = tree.histories
-        """What nodes remember, by the `<lrm_resources>` it was in."""
+        """Resource histories, keyed by their `<lrm_resources>` element."""
         self.packer = tree.packer
         self.diagnostics = diagnostics
         self._by_id: dict[tuple[str, str], Element] | None = None
@@ -54,7 +54,7 @@ class Document:
                 yield found
 
     def resolved(self, element: Element) -> Element | None:
-        """Return what `element` stands for; None for a dangling `id-ref` (INP-4)."""
+        """Resolve an `id-ref` to its target; None if it is dangling (INP-4)."""
         name = element.get("id-ref")
         if name is None:
             return element
@@ -79,7 +79,7 @@ class Document:
         mark: str = "",
         hint: str = "",
     ) -> None:
-        """Add a remark on `element`; `mark` is what to underline, else its tag."""
+        """Record a warning at `element`, underlining `mark` or else its tag."""
         self.diagnostics.warn(
             code, message, line_of(element), mark=mark or f"<{element.tag}", hint=hint
         )
@@ -94,12 +94,12 @@ class Document:
         return self._by_id
 
     def _count(self, target: Element) -> None:
-        """Refuse a CIB whose references multiply without end."""
+        """Reject the CIB if its references expand to too many elements."""
         self._copied += sum(1 for _ in target.iter())
         if self._copied > COPIED_MAX:
             self.diagnostics.error(
                 Code.CIB_UNSAFE,
-                f"the `id-ref` of this CIB stand for more than {COPIED_MAX} elements",
+                f"`id-ref` references expand to more than {COPIED_MAX} elements",
                 line_of(target),
                 mark=f"<{target.tag}",
             )
@@ -108,15 +108,15 @@ class Document:
 
 def line_of(element: Element) -> int:
     """Return the line on which the start tag ends, from 1; 0 if unknown."""
-    # The stubs of lxml know no type for it.
+    # The lxml stubs do not type this attribute.
     line: object = element.sourceline
     return line if isinstance(line, int) else 0
 
 
 def all_attributes(element: Element) -> dict[str, str]:
-    """Return every attribute, the id too, but those of foreign namespaces."""
+    """Return all attributes except those in foreign namespaces."""
     written = cast("dict[str, str]", dict(element.items()))
-    if "{" in "".join(written):  # No other name has one; the quick way to ask.
+    if "{" in "".join(written):  # Fast check for namespaced names.
         return {name: value for name, value in written.items() if name[0] != "{"}
     return written
 
@@ -124,7 +124,7 @@ def all_attributes(element: Element) -> dict[str, str]:
 def attributes_of(
     element: Element, ignored: frozenset[str] = frozenset()
 ) -> dict[str, str]:
-    """Return the attributes but id, id-ref, foreign namespaces and `ignored`."""
+    """Return the attributes except id, id-ref, foreign ones and `ignored`."""
     return {
         name: value
         for name, value in all_attributes(element).items()
@@ -133,7 +133,7 @@ def attributes_of(
 
 
 def parse(text: bytes, file: str) -> Document:
-    """Return the document. Raises CibError if the text is no safe XML."""
+    """Parse a CIB. Raises CibError if the XML is malformed or unsafe."""
     diagnostics = CibDiagnostics(file, text)
     _reject_unsafe(text, diagnostics)
     try:
@@ -148,26 +148,26 @@ def parse(text: bytes, file: str) -> Document:
 def _reject_unsafe(text: bytes, diagnostics: CibDiagnostics) -> None:
     if len(text) > SIZE_MAX:
         diagnostics.error(
-            Code.CIB_UNSAFE, f"the text is longer than {SIZE_MAX >> 20} MiB", 1
+            Code.CIB_UNSAFE, f"the CIB is larger than {SIZE_MAX >> 20} MiB", 1
         )
     elif text.count(b"<") > TAGS_MAX:
-        diagnostics.error(Code.CIB_UNSAFE, f"the text has more than {TAGS_MAX} tags", 1)
-    # No field of a CIB has such a number, and reading one costs its length squared.
+        diagnostics.error(Code.CIB_UNSAFE, f"the CIB has more than {TAGS_MAX} tags", 1)
+    # Parsing an integer takes time quadratic in its length.
     if endless := re.search(rb"\d{%d}" % DIGITS_MAX, text):
         diagnostics.error(
             Code.CIB_UNSAFE,
             f"a number has {DIGITS_MAX} digits or more",
             text.count(b"\n", 0, endless.start()) + 1,
         )
-    # Entities live in a document type only; a CIB never has one.
+    # Entities can only be declared in a DOCTYPE, which a CIB never has.
     place = text.find(b"<!DOCTYPE")
     if place >= 0:
         diagnostics.error(
             Code.CIB_UNSAFE,
-            "a CIB has no document type declaration",
+            "a document type declaration is not allowed in a CIB",
             text.count(b"\n", 0, place) + 1,
             mark="<!DOCTYPE",
-            hint="remove it, and write what its entities stand for",
+            hint="remove it and replace its entities with their values",
         )
     diagnostics.raise_if_errors()
 
@@ -182,5 +182,5 @@ def _report_syntax_error(
         f"not well-formed XML: {reason[0] if reason else 'the document is empty'}",
         line,
         column=column,
-        hint="a CIB is a text in UTF-8, as `cibadmin --query` prints it",
+        hint="expected UTF-8 XML, as printed by `cibadmin --query`",
     )

@@ -1,4 +1,4 @@
-"""What is wrong with a CIB: errors refuse it, warnings only tell."""
+"""Collect errors and warnings while reading a CIB."""
 
 from clusterd.config.diagnostic import (
     Code,
@@ -9,17 +9,17 @@ from clusterd.config.diagnostic import (
 )
 
 MESSAGE_MAX = 400
-"""Characters; what a message quotes may be as long as its author likes."""
+"""Characters; messages quote input of arbitrary length."""
 
 EXCERPT_MAX = 1_000_000
 """Bytes; a longer line is not shown."""
 
 SHOWN_MAX = 100
-"""Of each severity; a document of rubbish must not cost minutes."""
+"""Per severity; bounds the time spent on a garbage document."""
 
 
 class CibError(Exception):
-    """A text that cannot be decided from; `diagnostics` say where and why."""
+    """The CIB was rejected; `diagnostics` give the locations and reasons."""
 
     def __init__(self, diagnostics: tuple[Diagnostic, ...]) -> None:
         super().__init__(render_all(diagnostics))
@@ -32,7 +32,7 @@ class CibError(Exception):
 
 
 class CibDiagnostics:
-    """The faults of one text, in the order in which they were found."""
+    """The errors and warnings of one CIB, in the order they were found."""
 
     def __init__(self, file: str, text: bytes) -> None:
         self._file = file
@@ -52,9 +52,9 @@ class CibDiagnostics:
         mark: str = "",
         hint: str = "",
     ) -> None:
-        """Add a fault that refuses the CIB.
+        """Record an error, which rejects the CIB.
 
-        It stands at `column` (from 1), or where `mark` stands in the line.
+        It points at `column` (from 1), or else at `mark` within the line.
         """
         if len(self._errors) < SHOWN_MAX:
             excerpt = self._excerpt(line)
@@ -75,7 +75,7 @@ class CibDiagnostics:
     def warn(
         self, code: Code, message: str, line: int, *, mark: str = "", hint: str = ""
     ) -> None:
-        """Add a remark that refuses nothing; the same message is said once."""
+        """Record a warning, unless the same message was already recorded."""
         if message in self._seen_warnings or len(self._warnings) >= SHOWN_MAX:
             return
         self._seen_warnings.add(message)
@@ -93,7 +93,7 @@ class CibDiagnostics:
         )
 
     def to_error(self) -> CibError:
-        """Return every error found so far, to be raised; there is at least one."""
+        """Return a CibError with all recorded errors; there must be at least one."""
         assert self._errors
         return CibError(tuple(self._errors))
 
@@ -103,7 +103,7 @@ class CibDiagnostics:
             raise self.to_error()
 
     def warnings(self) -> tuple[Diagnostic, ...]:
-        """Return the remarks, sorted by place."""
+        """Return the warnings in document order."""
         return tuple(sorted(self._warnings, key=lambda each: each.span))
 
     def _excerpt(self, line: int) -> str:
@@ -118,9 +118,9 @@ class CibDiagnostics:
 
 
 def _span(excerpt: str, line: int, mark: str) -> Span:
-    """Return where `mark` stands, else where the line begins to say something.
+    """Return the span of `mark`, or else of the line's first non-blank character.
 
-    A line may hold the whole document: what stands there twice marks nothing.
+    One line may hold the whole document, so an ambiguous mark is not used.
     """
     found = excerpt.find(mark) if mark else -1
     if found >= 0 and excerpt.find(mark, found + 1) < 0:

@@ -1,6 +1,8 @@
-"""What schemas 1 and 2 wrote elsewhere or under other names (INP-3).
+"""Rewrite obsolete CIB constructs into their current form (INP-3).
 
-Observed by upgrading such documents with Pacemaker's `cibadmin --upgrade`.
+Covers the options and operation settings of schemas 1 and 2, `<lifetime>` in location
+constraints, and references to resources that are no longer supported. The schema rules
+were observed by upgrading documents with `cibadmin --upgrade`.
 """
 
 from collections.abc import Iterator, Mapping
@@ -67,7 +69,7 @@ _IN_RULE = frozenset({"node", "score", "role"})
 
 
 def upgrade_schema(cib: Cib) -> Cib:
-    """Return a CIB of schema 1 or 2 as schema 3 would write it."""
+    """Convert a CIB of schema 1 or 2 to schema 3."""
     return replace(
         cib,
         options=tuple(_renamed(each) for each in cib.options),
@@ -88,7 +90,7 @@ def _renamed(options: Block) -> Block:
 def _fallback(
     options: tuple[Block, ...], names: Mapping[str, str]
 ) -> tuple[Block, ...]:
-    """Return what options say about `names` as the block that every other outranks."""
+    """Return the options in `names` as defaults with the lowest precedence."""
     return tuple(
         replace(block, score="-INFINITY", pairs=pairs)
         for block in options
@@ -123,7 +125,7 @@ def _group(group: CibGroup) -> CibGroup:
 
 
 def _primitive(primitive: CibPrimitive) -> CibPrimitive:
-    """Return the primitive with `requires` where it belongs: said of the resource."""
+    """Move `requires` from the operations to the primitive's meta attributes."""
     return replace(
         primitive,
         meta=_requires(primitive.operations) + primitive.meta,
@@ -132,7 +134,7 @@ def _primitive(primitive: CibPrimitive) -> CibPrimitive:
 
 
 def _requires(operations: tuple[Op, ...]) -> tuple[Block, ...]:
-    """Return what start or promote require; what the resource says outranks it."""
+    """Return `requires` of start or promote as a block with the lowest precedence."""
     for each in operations:
         value = each.get("requires")
         if each.get("name") in {"start", "promote"} and value is not None:
@@ -175,7 +177,7 @@ def _without(block: Block, names: frozenset[str]) -> Block:
 def apply_lifetime(
     location: CibConstraint, lifetime: tuple[Rule, ...]
 ) -> CibConstraint:
-    """Return `location` as one that holds only while one of `lifetime` passes."""
+    """Restrict a location constraint to when one of the `lifetime` rules passes."""
     if not lifetime:
         return location
     during = Rule(boolean_op="or", conditions=lifetime)
@@ -193,12 +195,12 @@ def apply_lifetime(
 
 
 def _names_node(location: CibConstraint) -> bool:
-    """Tell whether node and score count, and not a rule (INP-108)."""
+    """Return whether `node` and `score` are set, which overrides a rule (INP-108)."""
     return location.get("node") is not None and location.get("score") is not None
 
 
 def _and_rules(rule: Rule, during: Rule) -> Rule:
-    """Return the rule with both as conditions; score and role stay outside."""
+    """Combine two rules with `and`; score and role stay on the outer rule."""
     bare = replace(rule, score=None, score_attribute=None, role=None)
     return replace(rule, boolean_op="and", conditions=(bare, during))
 
@@ -220,7 +222,7 @@ def _as_rule(location: CibConstraint, during: Rule) -> Rule:
 
 
 def drop_references(cib: Cib, names: frozenset[str]) -> Cib:
-    """Return `cib` with no set, tag or constraint that names one of `names`."""
+    """Remove all references to `names` from constraints, sets and tags."""
     if not names:
         return cib
     return replace(

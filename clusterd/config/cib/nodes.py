@@ -1,4 +1,4 @@
-"""The nodes section."""
+"""Read the `<nodes>` section of a CIB."""
 
 from clusterd.config.cib.blocks import read_blocks
 from clusterd.config.cib.document import Document, Element, line_of
@@ -18,7 +18,7 @@ def read_nodes(document: Document, section: Element | None) -> tuple[CibNode, ..
 
 
 def read_ping_bans(section: Element | None) -> tuple[CibConstraint, ...]:
-    """Return a ban of everything from each node of the old type ping (INP-3)."""
+    """Return a ban of all resources for each obsolete `ping` node (INP-3)."""
     if section is None:
         return ()
     return tuple(
@@ -45,7 +45,7 @@ def _node(document: Document, element: Element) -> CibNode | None:
         return None
     name = element.get("uname")
     if not name:
-        message = f"the node `{number}` has no uname; its id serves as its name"
+        message = f"node `{number}` has no uname; using its id as the name"
         document.warn(Code.CIB_LACKS, message, element)
     kind = element.get("type", "member")
     return CibNode(

@@ -1,4 +1,4 @@
-"""`<primitive>` and `<template>`: templates are merged into who uses them (INP-51)."""
+"""Read CIB primitives and their operations, expanding templates (INP-51)."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -9,22 +9,22 @@ from clusterd.config.diagnostic import Code
 from clusterd.model.cib import Block, CibPrimitive, Op
 
 OBSOLETE_OP_META = frozenset({"can_fail", "role_after_failure"})
-"""Old settings of operations that have no meaning any more (INP-3)."""
+"""Operation settings that are ignored (INP-3)."""
 
 _PLAIN_ROLES = frozenset({"", "started", "unpromoted", "slave"})
 """Roles that count as one when operations replace those of a template (INP-51)."""
 
 
 OBSOLETE_RESOURCE_META = frozenset({"restart-type"})
-"""Old meta-attributes of resources that have no meaning any more (INP-3)."""
+"""Resource meta attributes that are ignored (INP-3)."""
 
 OBSOLETE_STANDARDS = frozenset({"nagios", "upstart"})
-"""Kinds of agents that no longer exist: their resources vanish (INP-3)."""
+"""Unsupported agent classes, whose resources are dropped (INP-3)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Parts:
-    """What a primitive or a template says."""
+    """The settings of a primitive or template."""
 
     attributes: Mapping[str, str]
     meta: tuple[Block, ...]
@@ -34,7 +34,7 @@ class _Parts:
 
 
 class PrimitiveReader:
-    """Reads the primitives of one document; knows its templates."""
+    """Reads the primitives of one document and expands their templates."""
 
     def __init__(self, document: Document, section: Element) -> None:
         self._document = document
@@ -49,7 +49,7 @@ class PrimitiveReader:
         return tuple(self._written)
 
     def primitive(self, element: Element) -> CibPrimitive | None:
-        """Return the primitive; None, with a warning, if it cannot be one."""
+        """Return the primitive, or warn and return None if it is invalid."""
         name = element.get("id")
         template = element.get("template", "")
         parts = self._with_template(element, template)
@@ -59,9 +59,9 @@ class PrimitiveReader:
         if not (attributes.get("class") and attributes.get("type")):
             self._document.warn(
                 Code.CIB_LACKS,
-                f"the primitive `{name}` has no class or no type; it is ignored",
+                f"primitive `{name}` has no class or no type; it is ignored",
                 element,
-                hint="a primitive names its agent: class, provider (if ocf) and type",
+                hint="a primitive needs a class, a type and, for ocf, a provider",
             )
             return None
         return CibPrimitive(
@@ -85,8 +85,7 @@ class PrimitiveReader:
         if template not in self._written:
             self._document.warn(
                 Code.CIB_REFERENCE,
-                f"no template has the id `{template}`;"
-                f" `{element.get('id')}` is ignored",
+                f"unknown template `{template}`; `{element.get('id')}` is ignored",
                 element,
                 mark=f'template="{template}"',
             )
@@ -112,10 +111,10 @@ class PrimitiveReader:
 
 
 def _merge_template(template: _Parts, own: _Parts) -> _Parts:
-    """Return the template with the own blocks behind its blocks (INP-51).
+    """Append a primitive's own blocks to those of its template (INP-51).
 
-    Behind, because of two equal scores the later block wins (INP-17). The XML
-    attributes are the template's: it is the template that is copied.
+    They come last because the later of two equally scored blocks wins (INP-17). The XML
+    attributes are the template's.
     """
     return _Parts(
         attributes=template.attributes,

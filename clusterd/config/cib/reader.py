@@ -1,4 +1,4 @@
-"""XML of a CIB to `Cib`, or the reasons why not."""
+"""Parse CIB XML into the typed `Cib` model."""
 
 from dataclasses import dataclass
 
@@ -27,7 +27,7 @@ from clusterd.model.cib import Cib
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CibRead:
-    """A CIB and what its reader wondered about."""
+    """A parsed CIB and its warnings."""
 
     cib: Cib
     warnings: tuple[Diagnostic, ...] = ()
@@ -56,10 +56,10 @@ def _check_root(document: Document) -> None:
     if root.tag != "cib":
         document.diagnostics.error(
             Code.CIB_ROOT,
-            f"the document is a `<{root.tag}>`, not a `<cib>`",
+            f"the root element is `<{root.tag}>`, not `<cib>`",
             line_of(root),
             mark=root.tag,
-            hint="a whole CIB is needed, as `cibadmin --query` prints it",
+            hint="expected a complete CIB, as printed by `cibadmin --query`",
         )
     elif root.find("configuration") is None:
         document.diagnostics.error(

@@ -1,4 +1,4 @@
-"""The resources of a CIB: groups, clones and bundles around primitives."""
+"""Read the `<resources>` section of a CIB: groups, clones and bundles."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -29,12 +29,12 @@ TAGS = ("primitive", "group", "clone", "master", "bundle", "template")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Resources:
-    """What the resources section says."""
+    """The contents of the `<resources>` section."""
 
     resources: tuple[CibResource, ...] = ()
     templates: tuple[str, ...] = ()
     obsolete: frozenset[str] = frozenset()
-    """Ids of resources that no program can run any more (INP-3)."""
+    """Ids of the resources dropped because they are no longer supported (INP-3)."""
 
 
 def read_resources(document: Document, section: Element | None) -> Resources:
@@ -46,7 +46,7 @@ def read_resources(document: Document, section: Element | None) -> Resources:
 
 
 def _reject_duplicate_ids(document: Document, section: Element) -> None:
-    """Nobody can tell which of two resources a constraint means."""
+    """Report duplicate resource ids, which would make constraints ambiguous."""
     first: dict[str, int] = {}
     for each in section.iter(*TAGS):
         name = each.get("id")
@@ -58,11 +58,10 @@ def _reject_duplicate_ids(document: Document, section: Element) -> None:
         if name in first:
             document.diagnostics.error(
                 Code.CIB_TWIN,
-                f"`{name}` is the id of two resources",
+                f"duplicate resource id `{name}`",
                 line_of(each),
                 mark=f'id="{name}"',
-                hint=f"the first one ends its start tag on line {first[name]};"
-                " rename one of them",
+                hint=f"first used on line {first[name]}; rename one of them",
             )
         first.setdefault(name, line_of(each))
 
@@ -100,13 +99,15 @@ class _Reader:
         read = self._primitives.primitive(element)
         if read is None or read.standard not in OBSOLETE_STANDARDS:
             return read
-        self._drop_obsolete(element, f"nothing runs `{read.standard}` resources")
+        self._drop_obsolete(
+            element, f"`{read.standard}` resources are no longer supported"
+        )
         return None
 
     def _group(self, element: Element) -> CibGroup | None:
         members = tuple(self._members(element))
         if not members and self._has_obsolete_child(element):
-            self._drop_obsolete(element, "all its members are gone")
+            self._drop_obsolete(element, "all its members were dropped")
             return None
         return CibGroup(
             id=element.get("id", ""),
@@ -128,7 +129,7 @@ class _Reader:
     def _clone(self, element: Element) -> CibClone | None:
         child = self._child(element)
         if child is None and self._has_obsolete_child(element):
-            self._drop_obsolete(element, "what it cloned is gone")
+            self._drop_obsolete(element, "the cloned resource was dropped")
             return None
         attributes = attributes_of(element, OBSOLETE_RESOURCE_META)
         if element.tag == "master":
@@ -157,7 +158,7 @@ class _Reader:
 
     def _bundle(self, element: Element) -> CibBundle | None:
         if next(element.iterchildren("rkt"), None) is not None:
-            self._drop_obsolete(element, "nothing runs `rkt` bundles")
+            self._drop_obsolete(element, "`rkt` bundles are no longer supported")
             return None
         child = next(element.iterchildren("primitive"), None)
         read = None if child is None else self._primitive(child)
@@ -168,7 +169,7 @@ class _Reader:
 
     def _drop_obsolete(self, element: Element, reason: str) -> None:
         name = element.get("id", "")
-        message = f"`{name}` is left out: {reason}"
+        message = f"`{name}` is dropped: {reason}"
         mark = f'id="{name}"'
         self._document.warn(Code.CIB_OBSOLETE, message, element, mark=mark)
         self._obsolete.update(each.get("id", "") for each in element.iter(*TAGS))
@@ -177,7 +178,7 @@ class _Reader:
 def read_bundle(
     document: Document, element: Element, child: CibPrimitive | None
 ) -> CibBundle:
-    """Return the bundle around `child`."""
+    """Return the bundle that contains `child` (INP-70)."""
     container = next(element.iterchildren(*ENGINES), None)
     network = next(element.iterchildren("network"), None)
     return CibBundle(

@@ -1,4 +1,4 @@
-"""`<rule>` and its conditions. What a condition means is told by INP-100 ff."""
+"""Read CIB `<rule>` elements; the scheduler evaluates them (INP-100 and following)."""
 
 from collections.abc import Mapping
 
@@ -15,7 +15,7 @@ from clusterd.model.cib import (
 )
 
 NESTING_MAX = 50
-"""Rules within rules; also the end of rules that refer to each other in a circle."""
+"""Maximum rule depth; also stops rules that refer to each other in a cycle."""
 
 
 def read_rules(document: Document, parent: Element) -> tuple[Rule, ...]:
@@ -57,14 +57,14 @@ def _condition(document: Document, element: Element, depth: int) -> Condition:
                 name=element.get("name"), interval=element.get("interval")
             )
         case _:
-            text = f"`<{element.tag}>` is no condition"
+            text = f"`<{element.tag}>` is not a rule condition"
             return Malformed(text=text, line=line_of(element))
 
 
 def _nested(document: Document, rule: Element, depth: int) -> Condition:
     if depth < NESTING_MAX:
         return _rule(document, rule, depth + 1)
-    message = f"rules are nested more than {NESTING_MAX} deep, or in a circle"
+    message = f"rules are nested more than {NESTING_MAX} deep or form a cycle"
     document.warn(Code.CIB_REFERENCE, message, rule)
     return Malformed(text=message, line=line_of(rule))
 

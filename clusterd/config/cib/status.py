@@ -1,4 +1,4 @@
-"""The status section: what every node reported and did (HIS-1, HIS-10)."""
+"""Read the CIB `<status>` section: node states, histories, tickets (HIS-1, HIS-10)."""
 
 from clusterd.config.cib.blocks import read_blocks
 from clusterd.config.cib.document import Document, Element, all_attributes, line_of

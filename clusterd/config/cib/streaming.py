@@ -1,7 +1,7 @@
-"""The XML tree of a CIB, grown without the histories of resources.
+"""Parse CIB XML incrementally, extracting resource histories to save memory.
 
-They are nine tenths of a large CIB, and an element takes ten times the memory of what
-is remembered of it: each is read and cut off as soon as it is complete.
+Histories are 90% of a large CIB, and an XML element takes ten times the memory of its
+extracted data. Each is converted and removed from the tree once it is complete.
 """
 
 from dataclasses import dataclass, field
@@ -20,14 +20,14 @@ _OPERATION = "lrm_rsc_op"
 
 
 class AttributePacker:
-    """Makes attributes that share their names, and equal texts."""
+    """Builds attribute mappings that share key tables and equal strings."""
 
     def __init__(self) -> None:
         self._places: dict[tuple[str, ...], dict[str, int]] = {}
         self._texts: dict[str, str] = {}
 
     def attributes(self, element: Element) -> PackedMapping:
-        """Return every attribute but those of foreign namespaces."""
+        """Return all attributes except those in foreign namespaces."""
         # The stubs of lxml allow bytes as well.
         written = [(str(name), str(text)) for name, text in element.items()]
         own = [each for each in written if each[0][0] != "{"]
@@ -40,7 +40,7 @@ class AttributePacker:
         return PackedMapping(places, tuple([known(text, text) for _, text in own]))
 
     def history(self, element: Element, name: str) -> HistoryResource:
-        """Return what one node did with the resource `name`."""
+        """Convert an `<lrm_resource>` to the history of resource `name`."""
         return HistoryResource(
             id=name,
             attributes=self.attributes(element),
@@ -54,12 +54,14 @@ class AttributePacker:
 
 @dataclass(slots=True)
 class ParsedTree:
-    """A tree, and what was cut off."""
+    """An XML tree and the histories extracted from it."""
 
     root: Element
     histories: dict[Element, list[HistoryResource | Element]]
-    """By the element they were in, in document order. Those that a reader may have to
-    say something about are elements, and still in the tree."""
+    """Keyed by parent element, in document order.
+
+    Histories that may need a warning remain elements in the tree.
+    """
     packer: AttributePacker
 
 
@@ -72,7 +74,7 @@ class _HistoryCollector:
     _cut: Element | None = None
 
     def take(self, element: Element) -> None:
-        """Read a history that is complete."""
+        """Extract a completely parsed history element."""
         self.clear()
         parent = element.getparent()
         if parent is None or parent.tag != _PARENT:
@@ -86,7 +88,7 @@ class _HistoryCollector:
         self._cut = element
 
     def clear(self) -> None:
-        """Cut off the last one. Not earlier: the parser was still at it."""
+        """Remove the previous history element, which the parser has now left."""
         parent = None if self._cut is None else self._cut.getparent()
         if self._cut is not None and parent is not None:
             parent.remove(self._cut)
@@ -94,9 +96,9 @@ class _HistoryCollector:
 
 
 def parse_tree(text: bytes) -> ParsedTree:
-    """Return the tree of `text`. Raises XMLSyntaxError.
+    """Parse `text`. Raises XMLSyntaxError.
 
-    Nothing outside the text is loaded and no entity is expanded.
+    No external resource is loaded and no entity is expanded.
     """
     collector = _HistoryCollector()
     events = etree.iterparse(
@@ -122,6 +124,6 @@ def _is_plain(operation: Element) -> bool:
 
 
 def _line(element: Element) -> int:
-    # The stubs of lxml know no type for it.
+    # The lxml stubs do not type this attribute.
     line: object = element.sourceline
     return line if isinstance(line, int) else 0

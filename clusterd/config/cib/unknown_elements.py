@@ -1,4 +1,4 @@
-"""Which element may stand where; strangers are told, not refused."""
+"""Warn about unknown or misplaced elements in a CIB."""
 
 from collections.abc import Mapping
 
@@ -9,7 +9,7 @@ _RULES = ("expression", "date_expression", "rsc_expression", "op_expression", "r
 _BLOCK = ("nvpair", "rule")
 _RESOURCES = ("primitive", "group", "clone", "master", "bundle", "template")
 _OPAQUE = frozenset({"acls", "alerts", "fencing-topology"})
-"""Sections that say nothing about where resources run; their content is not read."""
+"""Sections that do not affect placement; their content is not checked."""
 
 _CHILDREN: Mapping[str, frozenset[str]] = {
     tag: frozenset(children)
@@ -69,7 +69,7 @@ _CHILDREN: Mapping[str, frozenset[str]] = {
 
 
 def warn_unknown_elements(document: Document) -> None:
-    """Warn of elements that have no meaning where they stand."""
+    """Warn about each element that its parent does not allow."""
     waiting: list[Element] = [document.root]
     while waiting:
         parent = waiting.pop()
@@ -82,6 +82,6 @@ def warn_unknown_elements(document: Document) -> None:
 
 
 def _warn(document: Document, parent: Element, element: Element) -> None:
-    what = "it never passes" if parent.tag == "rule" else "it is ignored"
-    message = f"`<{element.tag}>` has no meaning in `<{parent.tag}>`; {what}"
+    what = "it evaluates to false" if parent.tag == "rule" else "it is ignored"
+    message = f"unexpected element `<{element.tag}>` in `<{parent.tag}>`; {what}"
     document.warn(Code.CIB_ELEMENT, message, element)

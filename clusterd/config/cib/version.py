@@ -1,4 +1,4 @@
-"""Which CIBs are understood: feature set and schema (INP-1)."""
+"""Check that a CIB's feature set and schema version are supported (INP-1)."""
 
 import re
 
@@ -16,13 +16,13 @@ _SCHEMA = re.compile(r"pacemaker-([0-9]+)\.")
 
 
 def check_version(document: Document) -> None:
-    """Add an error if the CIB is newer than what is understood."""
+    """Record an error if the CIB is newer than supported."""
     _check_feature_set(document)
     _check_schema(document)
 
 
 def is_legacy_schema(document: Document) -> bool:
-    """Tell whether the CIB is written for a schema of the series 1 or 2."""
+    """Return whether the CIB uses schema 1.x or 2.x."""
     found = _SCHEMA.match(document.root.get("validate-with", ""))
     return found is not None and _number(found[1]) < 3
 
@@ -33,17 +33,17 @@ def _check_feature_set(document: Document) -> None:
         return
     found = _FEATURE_SET.match(written)
     if found is None:
-        message = f"`{written}` is no feature set; it is ignored"
+        message = f"invalid feature set `{written}`; it is ignored"
         document.warn(Code.CIB_VALUE, message, document.root, mark=f'"{written}"')
         return
     if (_number(found[1]), _number(found[2] or "0")) > FEATURE_SET:
         newest = ".".join(map(str, FEATURE_SET))
         document.diagnostics.error(
             Code.CIB_NEWER,
-            f"the CIB has feature set {written}; {newest} is the newest understood",
+            f"the CIB has feature set {written}; the newest supported is {newest}",
             line_of(document.root),
             mark=f'"{written}"',
-            hint="what is new in it could be misread; update this program",
+            hint="newer features could be misread; upgrade clusterd",
         )
 
 
@@ -53,14 +53,14 @@ def _check_schema(document: Document) -> None:
     if found is not None and _number(found[1]) > SCHEMA:
         document.diagnostics.error(
             Code.CIB_NEWER,
-            f"the CIB is written for `{written}`;"
-            f" `pacemaker-{SCHEMA}` is the newest understood",
+            f"the CIB uses schema `{written}`; the newest supported is"
+            f" `pacemaker-{SCHEMA}`",
             line_of(document.root),
             mark=f'"{written}"',
-            hint="what is new in it could be misread; update this program",
+            hint="newer features could be misread; upgrade clusterd",
         )
 
 
 def _number(digits: str) -> int:
-    """Return the number; beyond nine digits it is only newer than everything."""
+    """Parse a version number; ten digits suffice to show that it is too new."""
     return int(digits[:10])

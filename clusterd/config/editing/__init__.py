@@ -1,1 +1,1 @@
-"""Changes the text of a configuration and leaves everything else as it stands."""
+"""Edit configuration text in place, preserving comments and formatting."""

@@ -1,4 +1,4 @@
-"""Words of a command line to values of the file, by the table of all fields."""
+"""Turn `KEY=VALUE` arguments into configuration edits, using the schema."""
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
@@ -35,7 +35,7 @@ class Add:
 
 @dataclass(frozen=True, slots=True)
 class Drop:
-    """Remove a value; that it is not there is no fault."""
+    """Remove a value if it exists."""
 
     path: Path
 
@@ -58,10 +58,10 @@ def apply_edits(text: str, edits: Iterable[Edit]) -> str:
 
 
 def field_value(field: Field | None, value: str) -> Tree:
-    """Return `value` as the file writes it in `field`.
+    """Convert a command-line value to the YAML for `field`.
 
-    Tables and lists are taken as YAML on one line. An unknown field (None) keeps its
-    value: reading the text says what is wrong with it. Raises CannotEdit.
+    Mappings and lists are parsed as one-line YAML. For an unknown field (None) the
+    value is kept, and the loader reports the error later. Raises EditError.
     """
     kind = field.kind if field is not None else Kind.WORD
     if kind in _NAMES:
@@ -74,7 +74,7 @@ def field_value(field: Field | None, value: str) -> Tree:
 
 
 def value_of(text: str) -> Tree:
-    """Return YAML on one line as a value. Raises CannotEdit."""
+    """Parse one line of YAML into an emitter tree. Raises EditError."""
     document = YamlDocument.of(text)
     return tree_of(document, document.root) if document.root is not None else Block(())
 
@@ -85,7 +85,7 @@ def field_of(shape: Shape, key: str) -> Field | None:
 
 
 def field_edits(shape: Shape, path: Path, pairs: Mapping[str, str]) -> Iterator[Edit]:
-    """Yield what sets the fields at `path`; an empty value removes one."""
+    """Yield edits that set schema fields at `path`; an empty value removes one."""
     for key, value in pairs.items():
         if value:
             yield Put((*path, key), field_value(field_of(shape, key), value))
@@ -94,13 +94,13 @@ def field_edits(shape: Shape, path: Path, pairs: Mapping[str, str]) -> Iterator[
 
 
 def text_edits(path: Path, pairs: Mapping[str, str]) -> Iterator[Edit]:
-    """Yield what sets free texts such as parameters; an empty value removes one."""
+    """Yield edits that set strings such as parameters; an empty value removes one."""
     for key, value in pairs.items():
         yield Put((*path, key), quoted(value)) if value else Drop((*path, key))
 
 
 def table(shape: Shape, pairs: Mapping[str, str], *, is_short: bool = False) -> Tree:
-    """Return a new table of these fields; short: on one line if it fits."""
+    """Return a new mapping of these fields; in flow style if `is_short`."""
     given = [(key, value) for key, value in pairs.items() if value]
     trees = [(key, field_value(field_of(shape, key), value)) for key, value in given]
     texts_only = tuple((key, tree) for key, tree in trees if isinstance(tree, str))
@@ -109,5 +109,5 @@ def table(shape: Shape, pairs: Mapping[str, str], *, is_short: bool = False) -> 
 
 
 def text_table(pairs: Mapping[str, str]) -> Block:
-    """Return a new table of free texts."""
+    """Return a new mapping of strings."""
     return Block(tuple((key, quoted(value)) for key, value in pairs.items()))

@@ -1,4 +1,4 @@
-"""Constraints by their names: where each stands in the text."""
+"""Locate constraints in the configuration text by name."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -12,7 +12,7 @@ from clusterd.config.loader import load
 
 @dataclass(frozen=True, slots=True)
 class ConstraintEntry:
-    """One entry of `constraints`. `names`: `requires` makes one for each node."""
+    """One entry under `constraints`; a `requires` entry has a name per node."""
 
     names: tuple[str, ...]
     kind: str
@@ -22,7 +22,7 @@ class ConstraintEntry:
     data: Plain
 
     def is_about(self, resource: str) -> bool:
-        """Tell whether the entry names a resource."""
+        """Return whether the entry refers to the resource."""
         return _mentions(self.data, resource)
 
 
@@ -30,7 +30,9 @@ def list_constraints(text: str) -> tuple[ConstraintEntry, ...]:
     """Return the constraints of a text, in file order. Raises CannotEdit."""
     loaded = load(text, file="configuration", metadata=None)
     if loaded.configuration is None:
-        raise EditError("the configuration has faults: clusterctl config validate")
+        raise EditError(
+            "the configuration has errors; run `clusterctl config validate`"
+        )
     names: dict[tuple[int, int], list[str]] = {}
     for name, span in loaded.places.items():
         names.setdefault((span.line, span.column), []).append(name)
@@ -38,7 +40,7 @@ def list_constraints(text: str) -> tuple[ConstraintEntry, ...]:
 
 
 def find_constraint(text: str, name: str) -> ConstraintEntry:
-    """Return the constraint of that name. Raises Unknown, CannotEdit."""
+    """Return the named constraint. Raises UnknownObjectError or EditError."""
     found = list_constraints(text)
     for each in found:
         if name in each.names:

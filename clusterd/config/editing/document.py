@@ -1,4 +1,4 @@
-"""A YAML text and what stands where in it, to the character."""
+"""Parse YAML into a tree with exact character offsets, for in-place editing."""
 
 import re
 from collections.abc import Iterator
@@ -9,10 +9,10 @@ from typing import Any, TypeAlias
 import yaml
 
 Path: TypeAlias = tuple[str | int, ...]
-"""Keys and places in lists from the root to a value."""
+"""Keys and list indexes from the root to a value."""
 
 Plain: TypeAlias = dict[str, "Plain"] | list["Plain"] | str | None
-"""A value without its form: every scalar is text, nothing is None."""
+"""Data without formatting: every scalar is a string, and empty values are None."""
 
 _LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 """Ten times faster where PyYAML was built with libyaml."""
@@ -21,31 +21,31 @@ _NULLS = frozenset({"", "~", "null", "Null", "NULL"})
 
 
 class EditError(Exception):
-    """The text is of a form that has to be changed by a person, or is no YAML."""
+    """The text is not valid YAML, or cannot be edited automatically."""
 
 
 class Form(Enum):
-    """What a value is."""
+    """The type of a YAML node."""
 
     SCALAR = auto()
     MAPPING = auto()
     SEQUENCE = auto()
     ALIAS = auto()
-    """It stands elsewhere, behind an anchor."""
+    """A reference to an anchor."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Node:
-    """A value and its place: from `begin` to before `end`, its anchor included."""
+    """A value and its offsets, `begin` to `end` (exclusive), including any anchor."""
 
     form: Form
     begin: int
     end: int
     text: str = ""
-    """Of a scalar."""
+    """The value of a scalar."""
     entries: tuple["Entry", ...] = ()
     is_block: bool = False
-    """A mapping or list with a line for each entry."""
+    """Whether a mapping or list is in block style."""
     is_null: bool = False
 
     @property
@@ -55,14 +55,14 @@ class Node:
         return self.is_null if is_scalar else not self.entries
 
     def entry(self, key: str | int) -> "Entry | None":
-        """Return the entry with that key or place, or None."""
+        """Return the entry with that key or index, or None."""
         if self.form is Form.SEQUENCE:
             is_there = isinstance(key, int) and 0 <= key < len(self.entries)
             return self.entries[int(key)] if is_there else None
         return next((each for each in self.entries if each.key == key), None)
 
     def plain(self) -> Plain:
-        """Return what it says, whatever its form."""
+        """Return the value as plain data."""
         if self.is_empty:
             return None
         match self.form:
@@ -76,7 +76,7 @@ class Node:
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Entry:
-    """One entry of a mapping or list (no key), and where its key or value begins."""
+    """An entry of a mapping or list; `begin` is the offset of its key or value."""
 
     begin: int
     value: Node
@@ -85,19 +85,19 @@ class Entry:
 
 @dataclass(frozen=True, slots=True)
 class YamlDocument:
-    """The text and its root; None: there is nothing in it."""
+    """A YAML text and its root node, which is None if the text is empty."""
 
     text: str
     root: Node | None
 
     @classmethod
     def of(cls, text: str) -> "YamlDocument":
-        """Read a text. Raises CannotEdit if it is no YAML."""
+        """Parse a text. Raises EditError if it is not valid YAML."""
         text = text.removeprefix("\ufeff")
         try:
             return cls(text, _Composer(text).document())
         except (yaml.YAMLError, ValueError, OverflowError, RecursionError) as error:
-            raise EditError(f"this is no YAML: {error}") from None
+            raise EditError(f"invalid YAML: {error}") from None
 
     def find(self, path: Path) -> Node | None:
         """Return the value at `path`, or None."""
@@ -119,11 +119,11 @@ class YamlDocument:
         return len(self.text) if found < 0 else found + 1
 
     def is_blank(self, begin: int, end: int) -> bool:
-        """Tell whether nothing but white space stands there."""
+        """Return whether the range contains only whitespace."""
         return not self.text[begin:end].strip()
 
     def has_gap(self, begin: int, end: int) -> bool:
-        """Tell whether there is a blank line between two places."""
+        """Return whether the range contains a blank line."""
         return re.search(r"\n[ \t\r]*\n", self.text[begin:end]) is not None
 
 
@@ -144,7 +144,9 @@ class _Composer:
         root = self._node(next(self._events))
         next(self._events)
         if not isinstance(next(self._events), yaml.StreamEndEvent):
-            raise EditError("a second document begins; keep one per file")
+            raise EditError(
+                "the file contains a second YAML document; use one per file"
+            )
         return None if root.is_null else root
 
     def _node(self, event: Any) -> Node:
@@ -152,7 +154,7 @@ class _Composer:
         if isinstance(event, yaml.AliasEvent):
             name = f"*{event.anchor}"
             if event.anchor not in self._anchors:
-                raise EditError(f"`{name}` stands for nothing above it")
+                raise EditError(f"alias `{name}` refers to an undefined anchor")
             return Node(form=Form.ALIAS, begin=begin, end=end, text=name)
         if event.anchor is not None:
             self._anchors.add(event.anchor)
@@ -176,7 +178,7 @@ class _Composer:
         )
 
     def _entries(self, *, is_mapping: bool) -> tuple[tuple[Entry, ...], int]:
-        """Return the entries and where the bracket that ends a flow stands."""
+        """Return the entries and the offset at which the collection ends."""
         found: list[Entry] = []
         event: Any = next(self._events)
         while not isinstance(event, yaml.CollectionEndEvent):
@@ -189,5 +191,5 @@ class _Composer:
         return tuple(found), int(closed.end_mark.index)
 
     def _trimmed(self, begin: int, end: int) -> int:
-        """Return the end without the lines a block scalar is followed by."""
+        """Return the end offset without a block scalar's trailing whitespace."""
         return begin + len(self._text[begin:end].rstrip())

@@ -1,7 +1,7 @@
-"""One change of a text: set, add or remove a value, every other line as it stands.
+"""Set, append or remove one value in YAML text without touching other lines.
 
-A result is read again and compared with what was meant, so that no form of YAML
-this does not know can be damaged: the answer is then CannotEdit.
+Every result is parsed again and compared with the expected data, so unusual YAML causes
+an EditError instead of a corrupted file.
 """
 
 from collections.abc import Callable
@@ -26,7 +26,7 @@ from clusterd.config.editing.layout import (
 from clusterd.config.emitter import Block, Items, Tree, entry_lines, inline, item_lines
 
 _KEEP_WHEN_EMPTY = "nodes"
-"""What is listed there exists without saying anything of it."""
+"""An entry in this section stays when its last key is removed."""
 
 
 def put(text: str, path: Path, tree: Tree) -> str:
@@ -46,13 +46,13 @@ def put(text: str, path: Path, tree: Tree) -> str:
 
 
 def add(text: str, path: Path, tree: Tree) -> str:
-    """Return `text` with a value more in the list at `path`. Raises CannotEdit."""
+    """Return `text` with an item appended to the list at `path`. Raises EditError."""
     document = YamlDocument.of(text)
     listing = document.find(path)
     if listing is None or listing.is_empty:
         return put(text, path, Items((tree,)))
     if listing.form is not Form.SEQUENCE:
-        raise EditError(f"`{path_text(path)}` is no list")
+        raise EditError(f"`{path_text(path)}` is not a list")
     changed = _insert(document, listing, None, tree)
 
     def longer(old: Plain) -> Plain:
@@ -62,10 +62,9 @@ def add(text: str, path: Path, tree: Tree) -> str:
 
 
 def drop(text: str, path: Path) -> str:
-    """Return `text` without the value at `path`, and without what this leaves empty.
+    """Remove the value at `path`, its leading comment and any emptied parents.
 
-    The comment right above it goes with it. Raises CannotEdit; KeyError: it is not
-    there.
+    Raises KeyError if the value does not exist, or EditError.
     """
     document = YamlDocument.of(text)
     container = document.find(path[:-1])
@@ -80,18 +79,18 @@ def drop(text: str, path: Path) -> str:
 
 
 def plain_of(tree: Tree) -> Plain:
-    """Return what a value says."""
+    """Convert an emitter tree to plain data."""
     root = YamlDocument.of(inline(tree)).root
     return root.plain() if root is not None else None
 
 
 def path_text(path: Path) -> str:
-    """Return `resources.vip.params` for people."""
+    """Format a path as `resources.vip.params`."""
     return ".".join(str(each) for each in path)
 
 
 def _existing_depth(document: YamlDocument, path: Path) -> int:
-    """Return how much of `path` is there already, apart from its last key."""
+    """Return how many leading keys of `path` exist, excluding the last key."""
     node = document.root
     for depth, key in enumerate(path[:-1]):
         found = node.entry(key) if node is not None else None
@@ -99,21 +98,23 @@ def _existing_depth(document: YamlDocument, path: Path) -> int:
             return depth
         node = found.value
         if node.form is Form.ALIAS:
-            raise EditError(f"`{path_text(path[: depth + 1])}` stands behind an alias")
+            raise EditError(
+                f"`{path_text(path[: depth + 1])}` is a YAML alias; edit it by hand"
+            )
     return len(path) - 1
 
 
 def _insert(
     document: YamlDocument, container: Node | None, key: str | None, tree: Tree
 ) -> str:
-    """Put an entry behind the last one of a mapping, or of a list (no key)."""
+    """Append an entry to a mapping, or to a list if `key` is None."""
     text = document.text
     if container is None:
         assert key is not None, "a document is a mapping"
         head = text.rstrip() + "\n\n" if text.strip() else text
         return head + "\n".join(entry_lines(key, tree, "")) + "\n"
     if container.form in (Form.SCALAR, Form.ALIAS):
-        raise EditError(f"`{container.text}` is no mapping")
+        raise EditError(f"`{container.text}` is not a mapping")
     if not container.is_block:
         flow = inline(tree) if key is None else inline(Block(((key, tree),)))[1:-1]
         at = container.end - 1
@@ -144,12 +145,14 @@ def _replace(document: YamlDocument, container: Node, entry: Entry, tree: Tree) 
 def _verify(
     changed: str, document: YamlDocument, path: Path, expected: Callable[[Plain], Plain]
 ) -> str:
-    """Return the text if it says what was meant. Raises CannotEdit."""
+    """Return the edited text if it parses to the expected data. Raises EditError."""
     before = document.root.plain() if document.root is not None else None
     root = YamlDocument.of(changed).root
     after_it = root.plain() if root is not None else None
     if _without_empty(after_it) != _without_empty(_with(before, path, expected)):
-        raise EditError(f"`{path_text(path)}` is written in a way only you can change")
+        raise EditError(
+            f"`{path_text(path)}` cannot be edited automatically; edit it by hand"
+        )
     return changed
 
 
@@ -168,7 +171,7 @@ def _with(data: Plain, path: Path, expected: Callable[[Plain], Plain]) -> Plain:
 
 
 def _without_empty(data: Plain) -> Plain:
-    """Return `data` without what says nothing."""
+    """Return `data` without nulls and empty collections."""
     if isinstance(data, dict):
         pairs = ((key, _without_empty(value)) for key, value in data.items())
         return {key: value for key, value in pairs if value is not None} or None

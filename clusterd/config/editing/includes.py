@@ -1,13 +1,12 @@
-"""One configuration for several environments: `include`, `variables`, `${name}`.
+"""Expand `include`, `variables` and `${name}` in a configuration file.
 
-A file that begins so is put together before it is read:
+A file with these keys is expanded before it is loaded:
 
     include: [common.yaml]
     variables: {vip: 203.0.113.10}
 
-What the file says itself counts before what it includes, field by field; lists of
-constraints grow. Variables of the outer file count before those of the inner one.
-`$${name}` stands for `${name}` itself.
+The including file overrides included files field by field, and its variables override
+theirs. Constraint lists are concatenated. `$${name}` is a literal `${name}`.
 """
 
 import re
@@ -19,7 +18,7 @@ from clusterd.config.editing.edits import add, put
 from clusterd.config.editing.merging import copy_entry, merge_units, tree_of
 
 DEPTH_MAX = 8
-"""Files that include each other; deeper is a circle."""
+"""Deeper nesting is treated as a circular include."""
 
 _KEYS = ("include", "variables")
 _NAME = re.compile(r"\$(\$?)\{([A-Za-z_][A-Za-z0-9_-]*)\}")
@@ -32,13 +31,15 @@ def expand_includes(
     given: Mapping[str, str],
     depth: int = 0,
 ) -> str:
-    """Return the text with everything it includes, and values for variables.
+    """Return the text with includes merged and variables substituted.
 
-    `read` returns the text of an included file. A text that neither includes, is
-    included, nor has variables is returned as it is. Raises CannotEdit.
+    `read` returns the text of an included file. A top-level text without includes or
+    variables is returned unchanged. Raises EditError.
     """
     if depth > DEPTH_MAX:
-        raise EditError("files include each other in a circle")
+        raise EditError(
+            f"circular include, or includes nested more than {DEPTH_MAX} deep"
+        )
     heads = {key: _top_level_block(text, key) for key in _KEYS}
     if not (depth or given or any(heads.values())):
         return text
@@ -53,14 +54,14 @@ def expand_includes(
 
 
 def overlay(base: str, over: str) -> str:
-    """Return `base` with all that `over` says. Raises CannotEdit."""
+    """Return `base` with the values of `over` applied. Raises EditError."""
     if not base.strip():
         return over
     document = YamlDocument.of(over)
     for path in merge_units(document):
         node = document.find(path)
         known = YamlDocument.of(base).find(path)
-        assert node is not None, "it was found there"
+        assert node is not None, "merge_units returned this path"
         if path[0] in _LISTS and known is not None:
             for each in node.entries:
                 base = add(base, path, tree_of(document, each.value))
@@ -81,7 +82,7 @@ def _leaves(node: Node, path: Path) -> Iterator[tuple[Path, Node]]:
 
 
 def _top_level_block(text: str, key: str) -> str:
-    """Return the lines of a key at the left margin, with what is indented below."""
+    """Return the text of a top-level key and its indented value."""
     found = re.search(rf"^{key}:.*(?:\n+[ \t-].*)*\n?", text, re.MULTILINE)
     return found[0] if found else ""
 
@@ -99,7 +100,7 @@ def _includes(head: str) -> list[str]:
 
 
 def _substitute(text: str, variables: Mapping[str, str]) -> str:
-    """Return `text` with values for `${name}`; `$${name}` stands for itself."""
+    """Replace each `${name}` by its value, and `$${name}` by `${name}`."""
 
     def value(found: re.Match[str]) -> str:
         escaped, name = found.groups()
@@ -108,7 +109,7 @@ def _substitute(text: str, variables: Mapping[str, str]) -> str:
         if name not in variables:
             near = get_close_matches(name, variables, n=1)
             tail = f"; did you mean {near[0]}?" if near else ""
-            raise EditError(f"`${{{name}}}` has no value{tail}")
+            raise EditError(f"variable `${{{name}}}` is not defined{tail}")
         return variables[name]
 
     return _NAME.sub(value, text)

@@ -1,4 +1,4 @@
-"""Which lines belong to an entry, and where a new one goes."""
+"""Compute text offsets and indentation of YAML entries for in-place edits."""
 
 from collections.abc import Iterable
 from itertools import pairwise
@@ -7,7 +7,7 @@ from clusterd.config.editing.document import Entry, Form, Node, YamlDocument
 
 
 def insert_lines(text: str, at: int, lines: Iterable[str], *, is_apart: bool) -> str:
-    """Return `text` with lines before the line at `at`; apart: after a blank one."""
+    """Insert lines at offset `at`, after a blank line if `is_apart`."""
     head, tail = text[:at], text[at:]
     if head and not head.endswith("\n"):
         head += "\n"
@@ -16,7 +16,7 @@ def insert_lines(text: str, at: int, lines: Iterable[str], *, is_apart: bool) ->
 
 
 def is_spaced(document: YamlDocument, container: Node) -> bool:
-    """Tell whether the author keeps the entries apart by blank lines."""
+    """Return whether the container's entries are separated by blank lines."""
     return container is document.root or any(
         document.has_gap(one.value.end, other.begin)
         for one, other in pairwise(container.entries)
@@ -24,20 +24,20 @@ def is_spaced(document: YamlDocument, container: Node) -> bool:
 
 
 def start_of_entry(document: YamlDocument, container: Node, entry: Entry) -> int:
-    """Return where an entry begins: its key, or the dash before it."""
+    """Return the offset of an entry's key, or of a list item's dash."""
     if container.form is Form.SEQUENCE:
         return document.text.rfind("-", 0, entry.begin)
     return entry.begin
 
 
 def column_of(document: YamlDocument, container: Node, entry: Entry) -> int:
-    """Return how far a key, or the dash of an item, is from the left."""
+    """Return the indentation of an entry's key or dash."""
     begin = start_of_entry(document, container, entry)
     return begin - document.line_start(begin)
 
 
 def end_of_entry(document: YamlDocument, container: Node, entry: Entry) -> int:
-    """Return the line behind an entry and the comments that belong to it."""
+    """Return the offset of the line after an entry and its trailing comments."""
     column = column_of(document, container, entry)
     at = document.next_line(entry.value.end)
     while at < len(document.text):
@@ -50,15 +50,13 @@ def end_of_entry(document: YamlDocument, container: Node, entry: Entry) -> int:
 
 
 def extent(document: YamlDocument, container: Node, entry: Entry) -> tuple[int, int]:
-    """Return from where to where an entry goes with all that belongs to it."""
+    """Return the start and end offsets of an entry, including its comments."""
     if not container.is_block:
         return _extent_in_flow(container, entry)
     begin = start_of_entry(document, container, entry)
     start, column = document.line_start(begin), column_of(document, container, entry)
     is_first = entry is container.entries[0]
-    if not document.is_blank(
-        start, begin
-    ):  # The first key of an item, behind its dash.
+    if not document.is_blank(start, begin):  # The first key after an item's dash.
         return begin, container.entries[1].begin
     begin = _with_comment(document, start, column)
     end = end_of_entry(document, container, entry)
@@ -78,7 +76,7 @@ def _extent_in_flow(container: Node, entry: Entry) -> tuple[int, int]:
 
 
 def _with_comment(document: YamlDocument, begin: int, column: int) -> int:
-    """Return where the comment right above a line begins."""
+    """Return the offset of the comment directly above a line."""
     while begin:
         above = document.line_start(begin - 1)
         if not document.text[above:begin].startswith(" " * column + "#"):
@@ -88,7 +86,7 @@ def _with_comment(document: YamlDocument, begin: int, column: int) -> int:
 
 
 def _with_gap(document: YamlDocument, begin: int, end: int, *, is_first: bool) -> int:
-    """Return `end` so that no two blank lines meet where something was."""
+    """Extend `end` so that a removal does not leave two adjacent blank lines."""
     above = document.line_start(begin - 1) if begin else 0
     if not is_first and not document.is_blank(above, begin):
         return end

@@ -1,8 +1,7 @@
-"""Two people changed the same version: one text with both changes, or what clashes.
+"""Three-way merge of configuration texts.
 
-What is compared are things: a node, a resource, a group, one property, one
-constraint. Who changed different things gets both; a thing that both changed, each in
-another way, is a clash for people to solve.
+The unit of comparison is a node, resource, group, property or constraint. Changes to
+different units are combined. A unit that both sides changed differently is a conflict.
 """
 
 from collections.abc import Iterator
@@ -22,19 +21,19 @@ from clusterd.config.editing.layout import (
 from clusterd.config.emitter import Block, Flow, Items, Tree, quoted
 
 _DEEPER = (("cluster", "properties"),)
-"""What is listed there are things of their own."""
+"""Mappings whose entries are separate merge units."""
 
 _LISTS = frozenset({"constraints", "fencing-levels"})
-"""Sections of lists; each item is a thing."""
+"""Sections that hold lists; each item is a merge unit."""
 
 Units: TypeAlias = dict[Path, Plain]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Merged:
-    """One text with the changes of both; with clashes it is only `mine`.
+    """The result of a merge; if there are conflicts, `text` is just `mine`.
 
-    `kept` (what the other one changed) and `clashes` name things: `resources.vip`.
+    `kept` (the other side's changes) and `conflicts` are paths such as `resources.vip`.
     """
 
     text: str
@@ -43,7 +42,7 @@ class Merged:
 
 
 def merge(base: str, mine: str, theirs: str) -> Merged:
-    """Return `mine` with what `theirs` changed since `base`. Raises CannotEdit."""
+    """Apply the changes from `base` to `theirs` onto `mine`. Raises EditError."""
     old, own, new = (
         merge_units(YamlDocument.of(each)) for each in (base, mine, theirs)
     )
@@ -65,7 +64,7 @@ def merge(base: str, mine: str, theirs: str) -> Merged:
 
 
 def merge_units(document: YamlDocument) -> Units:
-    """Return what people change one by one, by its path."""
+    """Return the merge units of a document by path."""
     return dict(_units_below(document.root, ())) if document.root is not None else {}
 
 
@@ -78,7 +77,7 @@ def _units_below(node: Node, path: Path) -> Iterator[tuple[Path, Plain]]:
 
 
 def _can_merge(path: Path, old: Units, own: Units, new: Units) -> bool:
-    """Tell whether their change fits: the thing is as it was, or a list grew."""
+    """Return whether their change applies: ours is unchanged, or lists combine."""
     if own.get(path) == old.get(path):
         return True
     if path[0] not in _LISTS:
@@ -94,7 +93,7 @@ def _items(value: Plain) -> list[Plain]:
 def _with_items(
     text: str, theirs: str, path: Path, was: list[Plain], now: list[Plain]
 ) -> str:
-    """Add to a list what was added there, and remove what was removed."""
+    """Apply their additions and removals to a list."""
     for gone in (each for each in was if each not in now):
         listing = YamlDocument.of(text).find(path)
         here = _items(listing.plain() if listing is not None else None)
@@ -108,7 +107,7 @@ def _with_items(
 
 
 def copy_entry(text: str, source: str, path: Path) -> str:
-    """Return `text` with the entry at `path` as it stands in `source`, comments too."""
+    """Copy the entry at `path` from `source` into `text`, with its comments."""
     theirs, mine = YamlDocument.of(source), YamlDocument.of(text)
     there, here = theirs.find(path[:-1]), mine.find(path[:-1])
     entry = there.entry(path[-1]) if there is not None else None
@@ -130,7 +129,7 @@ def copy_entry(text: str, source: str, path: Path) -> str:
 
 
 def tree_of(document: YamlDocument, node: Node) -> Tree:
-    """Return a value as it can be written elsewhere; scalars keep their quotes."""
+    """Convert a node to an emitter tree; scalars keep their quoting."""
     match node.form:
         case Form.SEQUENCE:
             return Items(tuple(tree_of(document, each.value) for each in node.entries))

@@ -1,4 +1,4 @@
-"""Things by their names: where they stand, and who speaks of them."""
+"""Find, remove and rename named objects and their references in configuration text."""
 
 import fnmatch
 from collections.abc import Iterator
@@ -7,17 +7,17 @@ from clusterd.config.editing.document import Form, Node, Path, Plain, YamlDocume
 from clusterd.config.editing.edits import drop
 
 SECTIONS = ("resources", "groups", "clones", "bundles")
-"""Where things with a place of their own stand."""
+"""The sections that define resources."""
 
 _REFERENCE_KEYS = frozenset({"resource", "with", "apart-from", "first", "then"})
-"""Keys of constraints, clones and bundles that name one thing."""
+"""Keys of constraints, clones and bundles whose value is a resource name."""
 
 _OPAQUE_KEYS = frozenset({"resources", "params", "meta", "rules", "container"})
-"""What stands there speaks of other things."""
+"""Keys whose contents never refer to resources."""
 
 
 class UnknownObjectError(Exception):
-    """There is nothing of that name; `known` are those there are."""
+    """No object has this name; `known` lists the existing names."""
 
     def __init__(self, noun: str, name: str, known: tuple[str, ...]) -> None:
         super().__init__(f'no {noun} "{name}"')
@@ -25,10 +25,10 @@ class UnknownObjectError(Exception):
 
 
 class ObjectExistsError(Exception):
-    """Something of that name is there already, and it is different."""
+    """An object with this name already exists and has different settings."""
 
     def __init__(self, noun: str, name: str) -> None:
-        super().__init__(f"{name} is there already, and it is different")
+        super().__init__(f"{name} already exists with different settings")
         self.noun, self.name = noun, name
 
 
@@ -39,7 +39,7 @@ def names_in(text: str, section: str) -> tuple[str, ...]:
 
 
 def path_of(text: str, name: str, *sections: str) -> Path:
-    """Return the path of a thing in one of these sections. Raises Unknown."""
+    """Return an object's path in one of `sections`. Raises UnknownObjectError."""
     asked = sections or SECTIONS
     found = {each: names_in(text, each) for each in asked}
     for section, names in found.items():
@@ -51,9 +51,9 @@ def path_of(text: str, name: str, *sections: str) -> Path:
 
 
 def match_resources(text: str, pattern: str) -> tuple[str, ...]:
-    """Return the resources a pattern such as `api-*` means, without what is in them.
+    """Return the outermost resources that match a glob such as `api-*`.
 
-    A plain name is returned as it is.
+    A name without wildcards is returned unchanged.
     """
     if not any(sign in pattern for sign in "*?["):
         return (pattern,)
@@ -66,7 +66,7 @@ def match_resources(text: str, pattern: str) -> tuple[str, ...]:
 
 
 def exists_unchanged(text: str, path: Path, wanted: Plain) -> bool:
-    """Tell whether a thing exists just so. Raises Exists if it is different."""
+    """Return whether the object exists. Raises ObjectExistsError if it differs."""
     node = YamlDocument.of(text).find(path)
     if node is None:
         return False
@@ -76,10 +76,10 @@ def exists_unchanged(text: str, path: Path, wanted: Plain) -> bool:
 
 
 def remove_object(text: str, name: str, *sections: str) -> str:
-    """Return `text` without a thing of these sections and without what speaks of it.
+    """Remove an object and everything that refers to it.
 
-    Constraints about it, copies of it, its place in groups and tags. Raises
-    Unknown, CannotEdit.
+    That includes its constraints, its clones, and its membership in groups and tags.
+    Raises UnknownObjectError or EditError.
     """
     text = drop(text, path_of(text, name, *sections))
     while (path := next(_mentions(_plain(text), (), name), None)) is not None:
@@ -91,15 +91,15 @@ def remove_object(text: str, name: str, *sections: str) -> str:
 
 
 def rename_object(text: str, name: str, new: str) -> str:
-    """Return `text` with a thing called `new` wherever it is spoken of.
+    """Rename an object and update all references to it.
 
-    Raises Unknown, Exists.
+    Raises UnknownObjectError or ObjectExistsError.
     """
     section, _ = path_of(text, name)
     if any(new in names_in(text, each) for each in SECTIONS):
         raise ObjectExistsError(str(section).removesuffix("s"), new)
     document = YamlDocument.of(text)
-    assert document.root is not None, "the thing is in it"
+    assert document.root is not None, "path_of found the object"
     places = [
         each.begin
         for entry in document.root.entries
@@ -109,13 +109,13 @@ def rename_object(text: str, name: str, new: str) -> str:
     ]
     places += _reference_offsets(document.root, name)
     for begin in sorted(places, reverse=True):
-        at = text.index(name, begin)  # Behind a quotation mark or an anchor.
+        at = text.index(name, begin)  # Skip an opening quote or an anchor.
         text = text[:at] + new + text[at + len(name) :]
     return text
 
 
 def _reference_offsets(node: Node, name: str) -> Iterator[int]:
-    """Yield where in the text the name stands as a value that means the thing."""
+    """Yield the text offsets of the values that refer to `name`."""
     is_list = node.form is Form.SEQUENCE
     for each in node.entries:
         if each.key in _OPAQUE_KEYS:
@@ -146,7 +146,7 @@ def inner_names(text: str, name: str) -> tuple[str, ...]:
 
 
 def related_resources(text: str, name: str) -> frozenset[str]:
-    """Return a thing, what is in it, and the clones it is copied by."""
+    """Return a resource, its descendants, and the clones that contain them."""
     found = {name}
     for each in inner_names(text, name):
         found |= related_resources(text, each)
@@ -155,7 +155,7 @@ def related_resources(text: str, name: str) -> frozenset[str]:
 
 
 def _mentions(value: Plain, path: Path, name: str) -> Iterator[Path]:
-    """Yield what goes with a thing: a place in a list, or the whole that needs it."""
+    """Yield the paths to remove with `name`: list items, or entries that need it."""
     pairs = value.items() if isinstance(value, dict) else ()
     for key, inner in pairs:
         if key in _OPAQUE_KEYS:

@@ -1,7 +1,6 @@
-"""Text cases: YAML above the line, what is said about it below.
+"""Golden tests: YAML above the `----` line, expected diagnostics below it.
 
-`CLUSTERD_ACCEPT=1 pytest tests/golden/config` writes what is said now into the
-cases; the diff is what to review.
+`CLUSTERD_ACCEPT=1 pytest tests/golden/config` updates the files; review the diff.
 """
 
 import os
@@ -17,22 +16,20 @@ CASES = sorted((Path(__file__).parent / "cases").glob("*.txt"))
 
 LINE = "\n----\n"
 
-NO_FAULTS = "no faults"
+NO_DIAGNOSTICS = "no diagnostics"
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.stem)
-def test_case(case: Path) -> None:
-    """What a user reads about a file is exactly this."""
+def test_diagnostics_match_golden_file(case: Path) -> None:
     text, _, expected = case.read_text().partition(LINE)
 
     loaded = load(text, file="cluster.yaml", metadata=METADATA)
 
-    said = render_all(loaded.diagnostics) or NO_FAULTS
+    actual = render_all(loaded.diagnostics) or NO_DIAGNOSTICS
     if os.environ.get("CLUSTERD_ACCEPT"):
-        case.write_text(f"{text}{LINE}{said}\n")
-    assert f"{said}\n" == expected
+        case.write_text(f"{text}{LINE}{actual}\n")
+    assert f"{actual}\n" == expected
 
 
 def test_cases_exist() -> None:
-    """An empty folder would pass silently."""
     assert len(CASES) > 15

@@ -1,4 +1,4 @@
-"""Metadata against the rules."""
+"""Linting of OCF metadata."""
 
 import pytest
 
@@ -15,41 +15,38 @@ def errors(xml: str) -> list[str]:
     return [e.text for e in lint_metadata(xml, SHOP) if e.weight is Weight.ERROR]
 
 
-def test_what_we_write_for_beginners_is_clean() -> None:
-    """Not even advice is needed."""
+def test_shell_skeleton_has_no_findings() -> None:
     assert lint_metadata(GOOD, SHOP) == []
 
 
 @pytest.mark.parametrize(
-    ("old", "new", "told"),
+    ("old", "new", "expected"),
     [
-        ('name="Shop"', 'name="Ship"', "the file is `Shop`"),
-        ("<version>1.1<", "<version>7<", "not 1.0 or 1.1"),
-        ("<version>1.1</version>", "", "no `<version>`"),
-        ('type="string"', 'type="text"', "no type is `text`"),
-        ('name="argument"', 'name="command"', "described twice"),
+        ('name="Shop"', 'name="Ship"', "the file is named `Shop`"),
+        ("<version>1.1<", "<version>7<", "must be 1.0 or 1.1"),
+        ("<version>1.1</version>", "", "missing `<version>`"),
+        ('type="string"', 'type="text"', "unknown type `text`"),
+        ('name="argument"', 'name="command"', "duplicate parameter"),
         ('name="argument"', 'name="a-b"', "shell variable"),
-        ('required="0"', 'required="no"', "not 0 or 1"),
+        ('required="0"', 'required="no"', "must be 0 or 1"),
         ('<action name="stop" timeout="20s"/>', "", "`stop` is not listed"),
-        ('name="stop" timeout="20s"', 'name="stop"', "advises no timeout"),
-        ('name="validate-all"', 'name="promote"', "only one is listed"),
-        ('required="0"', 'reloadable="1"', "without `reload-agent`"),
-        ("<actions>", "<actions><acton/>", "`<acton>` has no place"),
+        ('name="stop" timeout="20s"', 'name="stop"', "has no `timeout`"),
+        ('name="validate-all"', 'name="promote"', "must be listed together"),
+        ('required="0"', 'reloadable="1"', "require the action `reload-agent`"),
+        ("<actions>", "<actions><acton/>", "`<acton>` is not allowed"),
         ("</actions>", "", "not well-formed"),
-        ('timeout="20s"', 'timeout="soon"', "`soon` is no time"),
-        ('interval="10s"', 'interval="10s" role="Boss"', "no role is `Boss`"),
+        ('timeout="20s"', 'timeout="soon"', "`soon` is not a duration"),
+        ('interval="10s"', 'interval="10s" role="Boss"', "unknown role `Boss`"),
     ],
 )
-def test_each_rule_has_its_sentence(old: str, new: str, told: str) -> None:
-    """One thing wrong, one error that names it."""
+def test_each_violation_is_reported(old: str, new: str, expected: str) -> None:
     broken = GOOD.replace(old, new)
     assert broken != GOOD
 
-    assert any(told in each for each in errors(broken)), errors(broken)
+    assert any(expected in each for each in errors(broken)), errors(broken)
 
 
-def test_a_finding_has_its_line() -> None:
-    """Metadata of large agents has a thousand of them."""
+def test_finding_has_line_number() -> None:
     broken = GOOD.replace('type="string" default="1000000"', 'type="text"')
     line = 1 + broken[: broken.index('type="text"')].count("\n")
 

@@ -1,4 +1,4 @@
-"""Init scripts: words, exit codes, the comment block."""
+"""LSB init scripts: arguments, exit codes and the `INIT INFO` block."""
 
 import pytest
 
@@ -12,24 +12,20 @@ WEB = AgentName("lsb", "", "web")
 @pytest.mark.parametrize(
     ("status", "code"), [(0, 0), (1, 7), (2, 7), (3, 7), (4, 1), (150, 5), (151, 4)]
 )
-def test_status_has_exit_codes_of_its_own(status: int, code: int) -> None:
-    """LSB 5.0: dead is 1 to 3 there, and 4 means that nobody knows."""
+def test_status_exit_codes_map_to_ocf(status: int, code: int) -> None:
     assert to_ocf_code("monitor", status) == code
 
 
 @pytest.mark.parametrize(("status", "code"), [(0, 0), (5, 5), (7, 7), (8, 1), (150, 1)])
-def test_other_actions_answer_as_ocf_agents_do(status: int, code: int) -> None:
-    """Up to 7 the two standards agree; so a stop that says 7 has failed."""
+def test_other_actions_use_ocf_codes_up_to_7(status: int, code: int) -> None:
     assert to_ocf_code("stop", status) == code
 
 
-def test_a_script_has_no_monitor() -> None:
-    """It calls that status; all else goes by the same name."""
+def test_monitor_calls_status() -> None:
     assert (argument("monitor"), argument("start")) == ("status", "start")
 
 
-def test_metadata_stands_in_the_comment_block() -> None:
-    """A line that is indented goes on with the one before."""
+def test_metadata_is_read_from_init_info_block() -> None:
     script = """#!/bin/sh
 ### BEGIN INIT INFO
 # Provides:          web
@@ -47,11 +43,9 @@ echo "# Description: not this"
     assert found.supports("monitor")
 
 
-def test_a_script_without_the_block_is_named_after_itself() -> None:
-    """Old scripts work, too."""
+def test_script_without_init_info_uses_its_name_as_summary() -> None:
     assert metadata(WEB, "#!/bin/sh\n").summary == "web"
 
 
-def test_codes_are_ocf_codes() -> None:
-    """Rooms above compare them with expectations."""
+def test_result_is_an_exit_code_member() -> None:
     assert to_ocf_code("start", 0) is ExitCode.SUCCESS

@@ -1,4 +1,4 @@
-"""What agents say about themselves, well and badly."""
+"""Parsing of valid and invalid agent metadata."""
 
 import pytest
 
@@ -42,7 +42,7 @@ def parse(text: str | bytes) -> AgentMetadata:
 
 
 def refused(text: str | bytes) -> MetadataError:
-    """Return what is said about unusable metadata."""
+    """Return the error raised for invalid metadata."""
     with pytest.raises(MetadataError) as caught:
         parse(text)
     return caught.value
@@ -53,8 +53,7 @@ def wrapped(body: str) -> str:
     return f"<resource-agent name='x'>\n{body}\n</resource-agent>"
 
 
-def test_all_that_matters_is_read() -> None:
-    """Old and new spellings: bare seconds, Master, unique, a DOCTYPE."""
+def test_ocf_1_0_and_1_1_metadata_is_parsed() -> None:
     found = parse(GOOD)
 
     assert found == AgentMetadata(
@@ -86,8 +85,7 @@ def test_all_that_matters_is_read() -> None:
     )
 
 
-def test_marked_secrets_replace_guessed_ones() -> None:
-    """An agent that marks anything as private has thought about it."""
+def test_explicit_private_parameters_disable_guessing() -> None:
     found = parse(
         wrapped("<parameter name='user'/><parameter name='key' private='1'/>")
     )
@@ -95,15 +93,13 @@ def test_marked_secrets_replace_guessed_ones() -> None:
     assert [each.private for each in found.parameters] == [False, True]
 
 
-def test_bytes_and_their_encoding_are_read() -> None:
-    """Agents print bytes; the XML declaration says which."""
+def test_declared_encoding_is_honoured() -> None:
     text = "<?xml version='1.0' encoding='iso-8859-1'?><resource-agent version='é'/>"
 
     assert parse(text.encode("iso-8859-1")).version == "é"
 
 
-def test_a_bomb_is_refused_before_it_is_parsed() -> None:
-    """Ten lines of entities would take all memory of the node."""
+def test_entity_bomb_is_rejected_before_parsing() -> None:
     error = refused(
         '<?xml version="1.0"?>\n<!DOCTYPE x [\n<!ENTITY a "aaaa">\n'
         '<!ENTITY b "&a;&a;&a;&a;">\n]>\n<resource-agent>&b;</resource-agent>'
@@ -112,19 +108,18 @@ def test_a_bomb_is_refused_before_it_is_parsed() -> None:
     assert (error.line, error.message) == (3, "entities are not allowed")
 
 
-def test_no_file_is_read_for_an_entity() -> None:
-    """Metadata must not be a way to print /etc/shadow into the log."""
+def test_external_entity_is_rejected() -> None:
     refused(
         '<!DOCTYPE x [<!ENTITY a SYSTEM "file:///etc/hostname">]>'
         "<resource-agent><longdesc>&a;</longdesc></resource-agent>"
     )
 
 
-def test_hidden_entities_are_refused_as_well() -> None:
-    """UTF-16 hides the sign from a search for bytes."""
+def test_utf_16_is_rejected() -> None:
+    """Covers UTF-16."""
     text = '<!DOCTYPE x [<!ENTITY a "a">]><resource-agent>&a;</resource-agent>'
 
-    assert refused(text.encode("utf-16")).message == "not text in UTF-8"
+    assert refused(text.encode("utf-16")).message == "the output is not UTF-8 text"
 
 
 @pytest.mark.parametrize(
@@ -135,8 +130,8 @@ def test_hidden_entities_are_refused_as_well() -> None:
         pytest.param("usage: x {start|stop}", 1, "not well-formed", id="usage text"),
         pytest.param("<a>\n<b></a>", 2, "not well-formed", id="open element"),
         pytest.param("<html/>", 1, "`<html>`", id="another document"),
-        pytest.param(wrapped("<parameter/>"), 2, "without `name`", id="no name"),
-        pytest.param(wrapped("<action/>"), 2, "without `name`", id="no action"),
+        pytest.param(wrapped("<parameter/>"), 2, "has no `name`", id="no name"),
+        pytest.param(wrapped("<action/>"), 2, "has no `name`", id="no action"),
         pytest.param(
             wrapped("<action name='start' timeout='soon'/>"), 2, "`soon`", id="no time"
         ),
@@ -146,12 +141,13 @@ def test_hidden_entities_are_refused_as_well() -> None:
         pytest.param(
             wrapped("<action name='monitor' depth='x'/>"), 2, "`x`", id="no depth"
         ),
-        pytest.param("x" * (SIZE_MAX + 1), 1, "at most", id="too long"),
+        pytest.param("x" * (SIZE_MAX + 1), 1, "the limit is", id="too long"),
         pytest.param(wrapped("<a/>" * 20_001), 1, "elements", id="too many"),
     ],
 )
-def test_unusable_metadata_says_why_and_where(text: str, line: int, words: str) -> None:
-    """The author of an agent reads this."""
+def test_invalid_metadata_reports_reason_and_line(
+    text: str, line: int, words: str
+) -> None:
     error = refused(text)
 
     assert error.line == line
@@ -159,8 +155,7 @@ def test_unusable_metadata_says_why_and_where(text: str, line: int, words: str) 
     assert "`ocf:clusterd:Thing`" in str(error)
 
 
-def test_deep_nesting_is_an_error_and_not_a_crash() -> None:
-    """libxml2 has a limit; reaching it must not end the process."""
+def test_deep_nesting_is_rejected() -> None:
     assert "not well-formed" in refused("<a>" * 100_000).message
 
 

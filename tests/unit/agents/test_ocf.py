@@ -44,11 +44,11 @@ def operation(
 
 def test_environment_of_a_recurring_monitor() -> None:
     """Letter by letter what an agent sees under Pacemaker, less its own names."""
-    told = environment(
+    variables = environment(
         operation(interval=10.0, params={"p1": "a b"}, meta={"name": "monitor"}), NODE
     )
 
-    assert told == {
+    assert variables == {
         "PATH": "/usr/sbin:/usr/bin:/sbin:/bin",
         "LC_ALL": "C",
         "OCF_ROOT": "/usr/lib/ocf",
@@ -70,51 +70,47 @@ def test_environment_of_a_recurring_monitor() -> None:
 
 
 @pytest.mark.parametrize("action", ["monitor", "start", "stop"])
-def test_only_what_recurs_has_an_interval(action: str) -> None:
-    """Agents take a monitor without interval for a probe (OCF 1.1, 3.4)."""
-    told = environment(operation(action, meta={"interval": "10000"}), NODE)
+def test_interval_is_set_only_for_recurring_operations(action: str) -> None:
+    variables = environment(operation(action, meta={"interval": "10000"}), NODE)
 
-    assert "OCF_RESKEY_CRM_meta_interval" not in told
+    assert "OCF_RESKEY_CRM_meta_interval" not in variables
 
 
-def test_check_level_goes_without_prefix() -> None:
-    """OCF_CHECK_LEVEL is a variable of its own, not a parameter."""
-    told = environment(operation(params={"OCF_CHECK_LEVEL": "10"}), NODE)
+def test_check_level_has_no_prefix() -> None:
+    variables = environment(operation(params={"OCF_CHECK_LEVEL": "10"}), NODE)
 
-    assert told["OCF_CHECK_LEVEL"] == "10"
-    assert "OCF_RESKEY_OCF_CHECK_LEVEL" not in told
+    assert variables["OCF_CHECK_LEVEL"] == "10"
+    assert "OCF_RESKEY_OCF_CHECK_LEVEL" not in variables
 
 
 def test_meta_attributes_become_variable_names() -> None:
     """Dashes become underscores; names no shell could hold are dropped."""
-    told = environment(
+    variables = environment(
         operation(meta={"on-fail": "block", "#kind": "x", "a:b": "y"}), NODE
     )
 
-    assert told["OCF_RESKEY_CRM_meta_on_fail"] == "block"
-    assert not any("#" in name or ":" in name for name in told)
+    assert variables["OCF_RESKEY_CRM_meta_on_fail"] == "block"
+    assert not any("#" in name or ":" in name for name in variables)
 
 
 @pytest.mark.parametrize(
     ("unique", "name"), [("false", "C"), ("true", "C:1")], ids=["anonymous", "unique"]
 )
-def test_copies_are_told_apart_only_if_unique(unique: str, name: str) -> None:
-    """Copies of an anonymous clone are interchangeable, so are their names."""
-    told = environment(
+def test_instance_number_is_kept_only_for_unique_clones(unique: str, name: str) -> None:
+    variables = environment(
         operation(instance="C:1", meta={"globally_unique": unique, "clone": "1"}), NODE
     )
 
-    assert told["OCF_RESOURCE_INSTANCE"] == name
-    assert told["OCF_RESKEY_CRM_meta_clone"] == "1"
+    assert variables["OCF_RESOURCE_INSTANCE"] == name
+    assert variables["OCF_RESKEY_CRM_meta_clone"] == "1"
 
 
-def test_metadata_depends_on_no_parameter() -> None:
-    """It describes the agent, not a resource."""
-    told = environment(operation("meta-data", params={"ip": "x"}), NODE)
+def test_meta_data_call_gets_no_parameters() -> None:
+    variables = environment(operation("meta-data", params={"ip": "x"}), NODE)
 
-    assert "OCF_RESKEY_ip" not in told
-    assert told["OCF_RESKEY_CRM_meta_on_node"] == "n1"
-    assert "OCF_RESKEY_CRM_meta_timeout" not in told
+    assert "OCF_RESKEY_ip" not in variables
+    assert variables["OCF_RESKEY_CRM_meta_on_node"] == "n1"
+    assert "OCF_RESKEY_CRM_meta_timeout" not in variables
 
 
 @pytest.mark.parametrize(
@@ -129,23 +125,20 @@ def test_metadata_depends_on_no_parameter() -> None:
         (255, ExitCode.GENERIC_ERROR),
     ],
 )
-def test_exit_status_has_a_meaning(status: int, code: ExitCode) -> None:
-    """Codes that OCF does not define are generic errors."""
+def test_exit_status_maps_to_ocf_code(status: int, code: ExitCode) -> None:
     verdict = interpret(status, "")
 
     assert (verdict.outcome, verdict.code) == (Outcome.DONE, code)
 
 
-def test_undefined_statuses_are_explained() -> None:
-    """127 tells the author of an agent more than "generic error"."""
+def test_undefined_exit_status_has_a_reason() -> None:
     assert "not found" in interpret(127, "").reason
     assert "99" in interpret(99, "").reason
     assert interpret(1, "").reason == ""
     assert interpret(7, "").reason == ""
 
 
-def test_the_last_exit_reason_counts() -> None:
-    """Agents refine the reason as they go; the log around it is not the reason."""
+def test_last_exit_reason_wins() -> None:
     stderr = (
         "INFO: looking\nocf-exit-reason:first\nocf-exit-reason:no route to host \nbye\n"
     )
@@ -154,13 +147,11 @@ def test_the_last_exit_reason_counts() -> None:
     assert list(log_lines(stderr)) == ["INFO: looking", "bye"]
 
 
-def test_an_endless_reason_is_cut() -> None:
-    """It goes into the log and into every status."""
+def test_long_exit_reason_is_truncated() -> None:
     assert len(exit_reason("ocf-exit-reason:" + "x" * 100_000)) == 1000
 
 
-def test_death_by_signal_is_no_answer() -> None:
-    """The agent did not say anything: an error, whatever the number is."""
+def test_death_by_signal_is_an_error() -> None:
     verdict = interpret(-9, "ocf-exit-reason:half a")
 
     assert (verdict.outcome, verdict.code) == (Outcome.ERROR, ExitCode.GENERIC_ERROR)
@@ -168,8 +159,7 @@ def test_death_by_signal_is_no_answer() -> None:
     assert interpret(-40, "").reason == "interrupted by signal 40"
 
 
-def test_timeout_names_its_limit() -> None:
-    """The words Pacemaker's users search for."""
+def test_timeout_uses_pacemaker_wording() -> None:
     verdict = timed_out(20.0)
 
     assert (verdict.outcome, verdict.code) == (Outcome.TIMEOUT, ExitCode.GENERIC_ERROR)
@@ -186,8 +176,7 @@ def test_timeout_names_its_limit() -> None:
         (errno.ENOMEM, ExitCode.GENERIC_ERROR),
     ],
 )
-def test_what_cannot_be_executed_has_a_code(number: int, code: ExitCode) -> None:
-    """Not installed bans the node; a lack of memory may pass."""
+def test_exec_errno_maps_to_ocf_code(number: int, code: ExitCode) -> None:
     verdict = not_started(number, "/x/VIP")
 
     assert (verdict.outcome, verdict.code) == (Outcome.ERROR, code)

@@ -1,4 +1,4 @@
-"""How units are called."""
+"""Validation and completion of systemd unit names."""
 
 import pytest
 
@@ -16,18 +16,15 @@ from clusterd.agents.unit_name import full_name, template
         ("tunnel@", "tunnel@clusterd.service"),
     ],
 )
-def test_a_word_is_the_name_of_a_service(name: str, unit: str) -> None:
-    """Unless it ends as another kind of unit does."""
+def test_name_without_suffix_is_a_service(name: str, unit: str) -> None:
     assert full_name(name) == unit
 
 
 @pytest.mark.parametrize("name", ["", "a b", "../x", "a/b", ".hidden", "-x", "x" * 300])
-def test_what_no_unit_can_be_called(name: str) -> None:
-    """It must never become part of a path."""
+def test_invalid_unit_name_is_rejected(name: str) -> None:
     assert full_name(name) is None
 
 
-def test_an_instance_has_a_template() -> None:
-    """The file that exists is the template's."""
+def test_instance_maps_to_its_template() -> None:
     assert template("tunnel@eth0.service") == "tunnel@.service"
     assert template("nginx.service") is None

@@ -1,4 +1,4 @@
-"""Parameters against metadata."""
+"""Validation of parameters against agent metadata."""
 
 import pytest
 
@@ -21,33 +21,28 @@ def texts(**params: str) -> list[str]:
     return [each.text for each in validate_parameters(VIP, params)]
 
 
-def test_all_mistakes_are_told_at_once_with_the_nearest_name() -> None:
-    """Mending one after the other is a waste of a person's time."""
+def test_all_problems_are_reported_with_suggestions() -> None:
     assert texts(ipp="1", announce="perhaps") == [
-        'parameter "ipp" unknown (did you mean "ip"?)',
+        'unknown parameter "ipp" (did you mean "ip"?)',
         '"ip" is required',
-        'parameter "announce" is true or false, not "perhaps"',
+        'parameter "announce" must be true or false, not "perhaps"',
     ]
 
 
-def test_good_parameters_have_no_mistakes() -> None:
-    """Also those that the cluster understands, not the agent."""
+def test_valid_and_cluster_parameters_are_accepted() -> None:
     assert texts(ip="10.0.0.9", arp_count="-3", announce="No", trace_ra="1") == []
 
 
-def test_an_empty_value_is_none_for_what_is_required() -> None:
-    """A template that was not filled in."""
-    assert texts(ip="") == ['"ip" is required, and it is empty']
+def test_empty_required_parameter_is_rejected() -> None:
+    assert texts(ip="") == ['"ip" is required and must not be empty']
 
 
 @pytest.mark.parametrize("value", ["12x", "", "1.5"])
-def test_a_number_is_a_number(value: str) -> None:
-    """Agents would take a part of it, or nothing."""
+def test_non_integer_is_rejected(value: str) -> None:
     assert len(texts(ip="1", arp_count=value)) == 1
 
 
-def test_a_secret_is_not_repeated() -> None:
-    """The message may end up in a log."""
+def test_secret_value_is_not_shown() -> None:
     assert texts(ip="1", pin="hunter2") == [
-        'parameter "pin" is an integer, not that value'
+        'parameter "pin" must be an integer, not the given value'
     ]

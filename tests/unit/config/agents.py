@@ -1,4 +1,4 @@
-"""Metadata of two agents, as the real ones describe themselves."""
+"""Sample metadata of two agents."""
 
 from clusterd.model.agent import AgentMetadata, AgentName, OperationAdvice, Parameter
 

@@ -1,4 +1,4 @@
-"""Finding circles."""
+"""Cycle detection."""
 
 from clusterd.config.cycles import Edge, find_cycles
 
@@ -9,17 +9,15 @@ def edges(text: str) -> list[Edge[str]]:
 
 
 def shown(loops: list[list[Edge[str]]]) -> list[str]:
-    """Return each circle as its steps."""
+    """Return each cycle as a string of its vertices."""
     return ["".join(edge.source for edge in loop) for loop in loops]
 
 
-def test_no_circle_in_a_diamond() -> None:
-    """Two ways to one place are no circle."""
+def test_diamond_has_no_cycle() -> None:
     assert find_cycles(edges("ab ac bd cd")) == []
 
 
-def test_a_circle_is_a_path_back_to_its_start() -> None:
-    """What leads into it and out of it is left out."""
+def test_cycle_excludes_entry_and_exit_edges() -> None:
     (loop,) = find_cycles(edges("xa ab bc ca cy"))
 
     assert {edge.source for edge in loop} == {"a", "b", "c"}
@@ -28,13 +26,11 @@ def test_a_circle_is_a_path_back_to_its_start() -> None:
     )
 
 
-def test_separate_circles_are_all_found() -> None:
-    """Every fault at once."""
+def test_disjoint_cycles_are_all_found() -> None:
     assert sorted(map(len, find_cycles(edges("ab ba cd dc")))) == [2, 2]
 
 
-def test_a_step_before_itself_is_a_circle() -> None:
-    """The shortest one there is."""
+def test_self_edge_is_a_cycle() -> None:
     assert shown(find_cycles(edges("aa"))) == ["a"]
 
 

@@ -1,4 +1,4 @@
-"""How a fault looks, for people and for programs."""
+"""Rendering of diagnostics as text and JSON."""
 
 from clusterd.config.diagnostic import Code, Diagnostic, Severity, Span, render_all
 
@@ -7,7 +7,7 @@ def made(excerpt: str, span: Span, hint: str | None = None) -> Diagnostic:
     """Return a diagnostic about a piece of one line."""
     return Diagnostic(
         code=Code.UNKNOWN_RESOURCE,
-        message="no resource is named `vpi`",
+        message="unknown resource `vpi`",
         file="cluster.yaml",
         span=span,
         excerpt=excerpt,
@@ -15,12 +15,11 @@ def made(excerpt: str, span: Span, hint: str | None = None) -> Diagnostic:
     )
 
 
-def test_caret_stands_below_the_value() -> None:
-    """The form of the habits: code, place, line, caret, hint."""
+def test_caret_is_below_the_value() -> None:
     error = made("  with: vpi", Span(14, 9, 3), "did you mean `vip`?")
 
     assert error.render() == (
-        "error[C103]: no resource is named `vpi`\n"
+        "error[C103]: unknown resource `vpi`\n"
         "  --> cluster.yaml:14:9\n"
         "   |\n"
         "14 |   with: vpi\n"
@@ -36,8 +35,7 @@ def test_wide_characters_keep_the_caret_in_place() -> None:
     assert error.render().splitlines()[-1] == "  |       ^^^"
 
 
-def test_long_lines_are_cut_around_the_caret() -> None:
-    """Ten thousand characters would push everything else off the screen."""
+def test_long_lines_are_truncated_around_the_caret() -> None:
     error = made("x" * 5000 + "vpi" + "y" * 5000, Span(1, 5001, 3))
 
     shown, caret = error.render().splitlines()[-2:]
@@ -54,14 +52,13 @@ def test_control_characters_do_not_reach_the_terminal() -> None:
     assert "\t" not in error.render()
 
 
-def test_programs_get_stable_keys() -> None:
-    """`-o json` is a contract."""
+def test_as_data_has_stable_keys() -> None:
     data = made("  with: vpi", Span(14, 9, 3)).as_data()
 
     assert data == {
         "code": "C103",
         "severity": "error",
-        "message": "no resource is named `vpi`",
+        "message": "unknown resource `vpi`",
         "file": "cluster.yaml",
         "line": 14,
         "column": 9,
@@ -78,8 +75,7 @@ def test_codes_are_unique() -> None:
     assert len(set(numbers)) == len(numbers)
 
 
-def test_several_are_separated_by_a_blank_line() -> None:
-    """Each fault is a paragraph."""
+def test_diagnostics_are_separated_by_blank_line() -> None:
     error = made("with: vpi", Span(1, 7, 3))
 
     assert render_all((error, error)).count("\n\n") == 1

@@ -42,14 +42,13 @@ def render_diff(changes: tuple[Change, ...]) -> str:
 
 
 def read(text: str) -> Configuration:
-    """Load a text without faults."""
+    """Load a valid configuration."""
     loaded = load(text, file="c.yaml", metadata=None)
     assert loaded.configuration is not None
     return loaded.configuration
 
 
-def test_changes_are_listed_in_the_order_of_the_file() -> None:
-    """Signs, words and values are those a user writes."""
+def test_changes_are_listed_in_file_order() -> None:
     changes = diff(read(BEFORE), read(AFTER))
 
     assert render_diff(changes) == (
@@ -71,8 +70,7 @@ def test_changes_are_listed_in_the_order_of_the_file() -> None:
     )
 
 
-def test_the_way_back_is_the_opposite() -> None:
-    """A rollback shows the same lines with the other sign."""
+def test_reverse_diff_swaps_before_and_after() -> None:
     there = diff(read(BEFORE), read(AFTER))
     back = diff(read(AFTER), read(BEFORE))
 
@@ -84,8 +82,7 @@ def test_the_way_back_is_the_opposite() -> None:
     ].count(ChangeKind.REMOVED)
 
 
-def test_a_new_order_of_resources_is_a_change() -> None:
-    """It decides who gets a place first."""
+def test_reordering_resources_is_a_change() -> None:
     left = 'resources: {a: {agent: "x:A"}, b: {agent: "x:A"}}'
     right = 'resources: {b: {agent: "x:A"}, a: {agent: "x:A"}}'
 
@@ -94,8 +91,7 @@ def test_a_new_order_of_resources_is_a_change() -> None:
     )
 
 
-def test_comments_and_style_are_no_change() -> None:
-    """Two texts that mean the same differ in nothing."""
+def test_comments_and_formatting_are_not_changes() -> None:
     left = read('resources: {a: {agent: "x:A"}}')
     right = read("# hello\nresources:\n  a:\n    agent: ocf:x:A\n")
 

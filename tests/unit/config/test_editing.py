@@ -1,4 +1,4 @@
-"""Texts before and after: what people see in their diff."""
+"""In-place edits and three-way merges of configuration text."""
 
 import difflib
 
@@ -39,8 +39,7 @@ def _difference(old: str, new: str) -> list[str]:
     return [each for each in lines if not each.startswith(("---", "+++", "@@"))]
 
 
-def test_a_value_is_set_where_it_stands() -> None:
-    """The comment behind it stays."""
+def test_put_keeps_trailing_comment() -> None:
     changed = put(TEXT, ("resources", "vip", "params", "ip"), "10.0.0.2")
 
     assert _difference(TEXT, changed) == [
@@ -49,15 +48,13 @@ def test_a_value_is_set_where_it_stands() -> None:
     ]
 
 
-def test_what_is_missing_on_the_way_is_made() -> None:
-    """A meta attribute brings its table with it."""
+def test_put_creates_missing_parents() -> None:
     changed = put(TEXT, ("resources", "vip", "meta", "managed"), "false")
 
     assert _difference(TEXT, changed) == ["+    meta:", "+      managed: false"]
 
 
-def test_a_new_resource_stands_behind_the_others() -> None:
-    """Apart from them by a blank line if its neighbours are."""
+def test_put_appends_with_matching_blank_lines() -> None:
     new = Block((("agent", "clusterd:Dummy"),))
 
     changed = put(TEXT, ("resources", "new"), new)
@@ -66,39 +63,34 @@ def test_a_new_resource_stands_behind_the_others() -> None:
     assert "spare: *web\n\n  new:" in changed
 
 
-def test_a_resource_goes_with_its_comment() -> None:
-    """The comment of the next one stays, and no gap remains."""
+def test_drop_removes_leading_comment() -> None:
     changed = drop(TEXT, ("resources", "vip"))
 
     assert "The address" not in changed
     assert "resources:\n  # The proxy.\n  web:" in changed
 
 
-def test_lists_keep_their_style() -> None:
-    """Dashes stay in the column the author chose."""
+def test_add_keeps_list_indentation() -> None:
     changed = add(TEXT, ("constraints", "order"), Flow((("first", "a"), ("then", "b"))))
 
     assert changed.endswith("    then: spare\n  - {first: a, then: b}\n")
     assert drop(changed, ("constraints", "order", 2)) == TEXT
 
 
-def test_the_last_entry_takes_its_table_with_it() -> None:
-    """No empty `order:` is left behind."""
+def test_drop_removes_emptied_parents() -> None:
     without = drop(drop(TEXT, ("constraints", "order", 1)), ("constraints", "order", 0))
 
     assert "constraints" not in without
 
 
-def test_what_stands_behind_an_alias_is_for_people() -> None:
-    """To change one of two things that are written once is not for a machine."""
+def test_editing_through_an_alias_raises() -> None:
     with pytest.raises(EditError, match=r"resources\.spare"):
         put(TEXT, ("resources", "spare", "meta", "managed"), "false")
     with pytest.raises(EditError):
         drop(TEXT, ("resources", "web"))
 
 
-def test_both_changes_are_kept_when_they_touch_different_things() -> None:
-    """And both authors' comments."""
+def test_merge_combines_independent_changes_with_comments() -> None:
     mine = TEXT.replace("10.0.0.1", "10.0.0.9").replace("# Our", "# Still our")
     theirs = put(TEXT, ("resources", "db"), Block((("agent", "clusterd:Dummy"),)))
     theirs = theirs.replace("  db:", "  # The database.\n  db:")
@@ -116,8 +108,7 @@ def test_both_changes_are_kept_when_they_touch_different_things() -> None:
     ]
 
 
-def test_one_thing_changed_in_two_ways_is_a_clash() -> None:
-    """Nobody's change is taken for better; the same change is none."""
+def test_merge_reports_conflicting_changes() -> None:
     mine = put(TEXT, ("resources", "vip", "params", "ip"), "10.0.0.2")
     theirs = put(TEXT, ("resources", "vip", "params", "prefix"), "32")
 

@@ -1,4 +1,4 @@
-"""One configuration for several environments."""
+"""Expansion of includes and variables."""
 
 import pytest
 
@@ -42,8 +42,7 @@ constraints:
 FILES = {"common.yaml": COMMON, "loop.yaml": "include: loop.yaml\n"}
 
 
-def test_an_environment_says_only_what_differs() -> None:
-    """Fields come together, lists of constraints grow, comments stay."""
+def test_including_file_overrides_fields_and_extends_lists() -> None:
     text = expand_includes(PROD, FILES.__getitem__, {})
 
     assert (
@@ -70,15 +69,13 @@ cluster:
     assert load(text, file="c.yaml", metadata=None).agents
 
 
-def test_the_command_line_has_the_last_word() -> None:
-    """`--var` beats the file, which beats what it includes."""
+def test_command_line_variables_take_precedence() -> None:
     text = expand_includes(PROD, FILES.__getitem__, {"vip": "::1", "nic": "br0"})
 
     assert 'params: {ip: "::1", nic: br0, prefix: 24}' in text
 
 
-def test_a_text_without_variables_is_left_alone() -> None:
-    """Parameters may hold `${HOME}` for a shell."""
+def test_text_without_variables_is_unchanged() -> None:
     text = "resources: {a: {params: {x: '${HOME}'}}}\n"
 
     assert expand_includes(text, FILES.__getitem__, {}) == text
@@ -87,11 +84,10 @@ def test_a_text_without_variables_is_left_alone() -> None:
 @pytest.mark.parametrize(
     ("text", "why"),
     [
-        ("include: loop.yaml\n", "circle"),
+        ("include: loop.yaml\n", "circular include"),
         ("variables: {vip: a}\nx: ${vpi}\n", "did you mean vip"),
     ],
 )
-def test_what_cannot_be_composed_is_told(text: str, why: str) -> None:
-    """Not a stack of recursion, not an empty value."""
+def test_circular_include_and_undefined_variable_raise(text: str, why: str) -> None:
     with pytest.raises(EditError, match=why):
         expand_includes(text, FILES.__getitem__, {})

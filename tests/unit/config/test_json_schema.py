@@ -1,4 +1,4 @@
-"""The published schema: up to date, valid, and as closed as the loader."""
+"""The published JSON Schema is current, valid and as strict as the loader."""
 
 import copy
 from pathlib import Path
@@ -18,7 +18,7 @@ EXAMPLES = sorted((ROOT / "examples").glob("*.yaml"))
 
 
 def is_valid(text: str) -> bool:
-    """Tell what an editor says about a text."""
+    """Return whether the text matches the JSON Schema."""
     return Draft202012Validator(json_schema()).is_valid(yaml.safe_load(text))
 
 
@@ -40,14 +40,12 @@ def test_published_reference_is_current() -> None:
     )
 
 
-def test_schema_is_a_schema() -> None:
-    """Draft 2020-12 itself has nothing to complain about."""
+def test_schema_is_valid_draft_2020_12() -> None:
     Draft202012Validator.check_schema(copy.deepcopy(json_schema()))
 
 
 @pytest.mark.parametrize("example", EXAMPLES, ids=lambda path: path.name)
-def test_examples_satisfy_it(example: Path) -> None:
-    """The first thing a user opens in an editor has no red line."""
+def test_examples_match_schema(example: Path) -> None:
     assert is_valid(example.read_text())
 
 
@@ -71,6 +69,5 @@ def test_examples_satisfy_it(example: Path) -> None:
         "constraints: {order: {first: a, then: b}}",
     ],
 )
-def test_it_refuses_what_the_loader_refuses(text: str) -> None:
-    """Types, words, ranges and unknown keys are marked while typing."""
+def test_schema_rejects_invalid_configuration(text: str) -> None:
     assert not is_valid(text)

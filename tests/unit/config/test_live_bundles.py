@@ -1,4 +1,4 @@
-"""Bundles that a live cluster can run."""
+"""Expansion of bundles into clones for a live cluster."""
 
 import pytest
 
@@ -52,8 +52,7 @@ def _only(text: str) -> Resource:
     return resource
 
 
-def test_a_container_alone_becomes_copies_of_our_agent() -> None:
-    """As TripleO describes HAProxy: its constraints go on to name the bundle."""
+def test_bundle_without_resource_becomes_container_clone() -> None:
     clone = _only(TRIPLEO)
 
     assert isinstance(clone, Clone)
@@ -69,8 +68,7 @@ def test_a_container_alone_becomes_copies_of_our_agent() -> None:
     }
 
 
-def test_a_resource_inside_has_its_container_as_a_part() -> None:
-    """As TripleO describes Galera; its agent need not be installed here."""
+def test_inner_resource_runs_through_container_agent() -> None:
     clone = _only(GALERA)
 
     assert isinstance(clone, Clone)
@@ -94,8 +92,7 @@ def test_a_resource_inside_has_its_container_as_a_part() -> None:
     }
 
 
-def test_the_container_adds_to_the_limits_of_what_is_inside() -> None:
-    """To start and stop it takes time; and somebody has to look after it."""
+def test_container_extends_timeouts_and_adds_monitor() -> None:
     clone = _only(GALERA)
     unwatched = _only(GALERA.replace("      monitor: {", "      # {"))
 
@@ -131,8 +128,7 @@ bundles:
 """
 
 
-def test_copies_with_something_of_their_own_have_names() -> None:
-    """As Pacemaker's documentation shows it: addresses, ports and folders."""
+def test_distinct_replicas_get_names() -> None:
     clone = _only(HTTPD)
 
     assert isinstance(clone, Clone)
@@ -153,8 +149,7 @@ def test_copies_with_something_of_their_own_have_names() -> None:
     }
 
 
-def test_people_see_what_another_address_changes() -> None:
-    """Copy by copy; and when copies get names, that these are others."""
+def test_diff_lists_changes_per_replica() -> None:
     before, after, alike = (
         Configuration(resources=(_only(text),))
         for text in (
@@ -171,8 +166,7 @@ def test_people_see_what_another_address_changes() -> None:
     assert (named["httpd"], named["web-2"]) == (ChangeKind.REMOVED, ChangeKind.ADDED)
 
 
-def test_a_copy_with_an_address_exists_once() -> None:
-    """It runs by the lease of its node, as an address alone does."""
+def test_replica_with_address_is_leased() -> None:
     loaded = load(HTTPD, file="site.yaml", metadata={})
     assert loaded.configuration is not None
 
@@ -201,10 +195,7 @@ def test_a_copy_with_an_address_exists_once() -> None:
         ),
     ],
 )
-def test_what_cannot_run_stays_a_bundle_and_says_why(
-    old: str, new: str, why: str
-) -> None:
-    """It is not run half: status says that nothing of it runs."""
+def test_unsupported_bundle_is_kept_with_a_reason(old: str, new: str, why: str) -> None:
     loaded = load(GALERA.replace(old, new), file="site.yaml", metadata={})
     assert loaded.configuration is not None, loaded.diagnostics
 
@@ -221,8 +212,7 @@ APACHE = AgentMetadata(
 )
 
 
-def test_parameters_are_compared_with_the_agent_of_that_name_here() -> None:
-    """The one in the image may be another version, so nothing is refused."""
+def test_inner_parameter_errors_are_only_warnings() -> None:
     text = HTTPD.replace("apache\n", "apache\n    params: {confgfile: /a, port: x}\n")
 
     loaded = load(text, file="site.yaml", metadata={str(APACHE.name): APACHE})
@@ -235,15 +225,14 @@ def test_parameters_are_compared_with_the_agent_of_that_name_here() -> None:
     ]
 
 
-def test_an_address_that_another_resource_has_is_told() -> None:
-    """Of an address alone, or of another bundle."""
+def test_duplicate_replica_address_warns() -> None:
     vip = "  vip: {agent: clusterd:VIP, params: {ip: 192.0.3.2}}\n"
     text = HTTPD.replace("resources:\n", f"resources:\n{vip}")
 
     loaded = load(text, file="site.yaml", metadata={"ocf:clusterd:VIP": VIP})
 
-    (told,) = loaded.diagnostics
-    assert "`vip` has the address 192.0.3.2, too" in told.message
+    (warning,) = loaded.diagnostics
+    assert "`vip` also uses the address 192.0.3.2" in warning.message
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""YAML to Configuration: our defaults, the agents' advice, the order of things."""
+"""Loading YAML: defaults, agent metadata, ordering and constraints."""
 
 from clusterd.config.loader import Loaded, load
 from clusterd.model.configuration import Configuration, NoQuorumPolicy
@@ -15,7 +15,7 @@ def read(text: str) -> Configuration:
 
 
 def accepted(loaded: Loaded) -> Configuration:
-    """Return the configuration of a text without faults."""
+    """Return the configuration, asserting that it has no errors."""
     assert loaded.configuration is not None, [e.render() for e in loaded.diagnostics]
     return loaded.configuration
 
@@ -38,12 +38,11 @@ def operations(text: str) -> tuple[OperationSpec, ...]:
     return primitive.operations
 
 
-def test_our_defaults_are_safer_than_pacemakers() -> None:
-    """Resources stay put, failures decay, clones interleave (decision D9)."""
-    wanted = read('resources: {a: {agent: "x:A"}}\nclones: {c: {resource: a}}')
+def test_clusterd_defaults_are_applied() -> None:
+    configuration = read('resources: {a: {agent: "x:A"}}\nclones: {c: {resource: a}}')
 
-    defaults = wanted.resource_defaults
-    clone = wanted.resources[0]
+    defaults = configuration.resource_defaults
+    clone = configuration.resources[0]
     assert (defaults.stickiness, defaults.migration_threshold) == (1, 3)
     assert defaults.failure_timeout == 600.0
     assert isinstance(clone, Clone)
@@ -52,19 +51,17 @@ def test_our_defaults_are_safer_than_pacemakers() -> None:
     assert clone.meta.stickiness is None
 
 
-def test_every_default_can_be_undone() -> None:
-    """An imported cluster keeps its behaviour: `default` is the built-in value."""
-    wanted = read(
+def test_defaults_can_be_reset() -> None:
+    configuration = read(
         "defaults: {stickiness: default, migration-threshold: 0, failure-timeout: 0}"
     )
 
-    defaults = wanted.resource_defaults
+    defaults = configuration.resource_defaults
     assert defaults.stickiness is None
     assert (defaults.migration_threshold, defaults.failure_timeout) == (0, 0.0)
 
 
-def test_parameters_are_what_the_user_wrote_and_nothing_more() -> None:
-    """Agents have their own defaults; 010 and `no` are texts."""
+def test_parameters_are_kept_as_written() -> None:
     text = 'resources: {a: {agent: "clusterd:VIP", params: {ip: 010, nic: no}}}'
 
     loaded = load(text, file="c.yaml", metadata=METADATA)
@@ -73,8 +70,7 @@ def test_parameters_are_what_the_user_wrote_and_nothing_more() -> None:
     assert primitive.params == {"ip": "010", "nic": "no"}
 
 
-def test_the_agents_advice_fills_what_the_user_left_out() -> None:
-    """A default of 20 s for everything is what users of Pacemaker suffer from."""
+def test_agent_metadata_fills_omitted_values() -> None:
     found = operations("{monitor: {timeout: 5s}, stop: {on-fail: block}}")
 
     times = [(each.name, each.interval, each.timeout) for each in found]
@@ -85,8 +81,7 @@ def test_the_agents_advice_fills_what_the_user_left_out() -> None:
     ]
 
 
-def test_a_deeper_monitor_gets_the_advice_for_its_depth() -> None:
-    """Agents advise longer intervals for checks that cost more."""
+def test_monitor_defaults_match_its_depth() -> None:
     found = operations("{monitor: [{}, {depth: 10}]}")
 
     monitors = [each for each in found if each.name == "monitor"]
@@ -97,15 +92,13 @@ def test_a_deeper_monitor_gets_the_advice_for_its_depth() -> None:
     assert monitors[1].params == {"OCF_CHECK_LEVEL": "10"}
 
 
-def test_deeper_monitors_wait_until_somebody_asks() -> None:
-    """An ordinary check comes by itself, a costly one does not."""
+def test_deep_monitors_are_not_added_automatically() -> None:
     monitors = [each for each in operations("{}") if each.name == "monitor"]
 
     assert [each.params for each in monitors] == [{}]
 
 
-def test_without_metadata_a_monitor_still_recurs() -> None:
-    """`monitor: {}` asks for monitoring, so it must not mean "never"."""
+def test_monitor_without_metadata_gets_default_interval() -> None:
     text = 'resources: {a: {agent: "x:A", operations: {monitor: {}}}}'
 
     (primitive,) = read(text).primitives()
@@ -113,36 +106,33 @@ def test_without_metadata_a_monitor_still_recurs() -> None:
     assert [each.interval for each in primitive.operations] == [10.0]
 
 
-def test_the_order_of_resources_is_that_of_their_section() -> None:
-    """Who is placed first depends on it, so one section must decide it."""
-    wanted = read("""
+def test_resources_section_determines_order() -> None:
+    configuration = read("""
 groups: {g: {members: [d, b]}}
 clones: {k: {resource: c}}
 resources: {a: {agent: "x:A"}, b: {agent: "x:A"}, c: {agent: "x:A"}, d: {agent: "x:A"}}
 """)
 
-    assert [each.name for each in wanted.resources] == ["a", "g", "k"]
-    group = wanted.resource(ResourceName("g"))
+    assert [each.name for each in configuration.resources] == ["a", "g", "k"]
+    group = configuration.resource(ResourceName("g"))
     assert isinstance(group, Group)
     assert [each.name for each in group.members] == ["d", "b"]
 
 
-def test_a_group_can_be_cloned() -> None:
-    """The group then is no resource of its own any more."""
-    wanted = read("""
+def test_group_can_be_cloned() -> None:
+    configuration = read("""
 resources: {a: {agent: "x:A"}}
 groups: {g: {members: [a]}}
 clones: {c: {resource: g, max: 2, interleave: no}}
 """)
 
-    (clone,) = wanted.resources
+    (clone,) = configuration.resources
     assert isinstance(clone, Clone)
     assert isinstance(clone.child, Group)
     assert (clone.maximum, clone.interleave) == (2, False)
 
 
-def test_locations_have_words() -> None:
-    """Prefers and avoids carry the sign, so nobody has to remember it."""
+def test_prefers_and_avoids_set_score_sign() -> None:
     found = constraints("""
   location:
     - {resource: a, prefers: node1}
@@ -178,8 +168,7 @@ def test_requires_bans_every_other_node() -> None:
     )
 
 
-def test_colocations_are_mandatory_unless_scored() -> None:
-    """`with` and `apart-from` say the direction in words."""
+def test_colocation_is_mandatory_by_default() -> None:
     found = constraints("""
   colocation:
     - {resource: a, with: b}
@@ -190,8 +179,7 @@ def test_colocations_are_mandatory_unless_scored() -> None:
     assert scores == [INFINITY, -50]
 
 
-def test_an_order_repeats_its_action() -> None:
-    """`first-action: promote` alone means promote one, then the other."""
+def test_then_action_defaults_to_first_action() -> None:
     (found,) = constraints(
         "  order: [{first: a, then: b, first-action: promote, kind: optional}]"
     )
@@ -202,8 +190,7 @@ def test_an_order_repeats_its_action() -> None:
     assert found.name == "order-promote-a-promote-b"
 
 
-def test_agents_are_listed_even_of_a_faulty_file() -> None:
-    """Their metadata is fetched next, so that all faults can be shown at once."""
+def test_agents_are_listed_despite_errors() -> None:
     loaded = load(
         'resources: {a: {agent: "x:B", pram: 1}, b: {agent: "x:A"}}',
         file="c.yaml",
@@ -214,8 +201,7 @@ def test_agents_are_listed_even_of_a_faulty_file() -> None:
     assert [str(each) for each in loaded.agents] == ["ocf:x:A", "ocf:x:B"]
 
 
-def test_without_metadata_agents_are_not_judged() -> None:
-    """A laptop without the agents can still check the rest."""
+def test_agents_are_not_checked_without_metadata() -> None:
     assert read('resources: {a: {agent: "systemd:foo"}}').resources
 
 
@@ -232,8 +218,7 @@ def test_installed_agents_are_suggested() -> None:
     assert hint == "did you mean `ocf:clusterd:Dummy` or `ocf:heartbeat:Dummy`?"
 
 
-def test_secrets_are_not_repeated_in_messages() -> None:
-    """Messages travel to logs and chats; the line itself the author has anyway."""
+def test_secret_values_are_not_shown_in_messages() -> None:
     loaded = load(
         'resources: {a: {agent: "clusterd:VIP", params: {ip: x, secret: hush}}}',
         file="c.yaml",
@@ -241,7 +226,7 @@ def test_secrets_are_not_repeated_in_messages() -> None:
     )
 
     assert [each.message for each in loaded.diagnostics] == [
-        "`secret`: this value is not a whole number"
+        "`secret`: this value is not an integer"
     ]
 
 
@@ -254,9 +239,8 @@ def test_bytes_are_read_as_utf_8() -> None:
     assert bad.configuration is None
 
 
-def test_all_sections_together() -> None:
-    """Each key ends up in the field of its name."""
-    wanted = read("""
+def test_keys_map_to_model_fields() -> None:
+    configuration = read("""
 cluster: {name: prod, properties: {no-quorum-policy: freeze, batch-limit: 7}}
 nodes: {node1: {attributes: {rack: a}, standby: true}}
 resources:
@@ -267,10 +251,10 @@ resources:
     meta: {on-doubt: keep, managed: false, failure-timeout: 1h}
 """)
 
-    (primitive,) = wanted.resources
-    (node,) = wanted.nodes
-    assert wanted.properties.no_quorum_policy is NoQuorumPolicy.FREEZE
-    assert wanted.properties.batch_limit == 7
+    (primitive,) = configuration.resources
+    (node,) = configuration.nodes
+    assert configuration.properties.no_quorum_policy is NoQuorumPolicy.FREEZE
+    assert configuration.properties.batch_limit == 7
     assert (node.attributes, node.standby) == ({"rack": "a"}, True)
     assert isinstance(primitive, Primitive)
     assert str(primitive.agent) == "ocf:heartbeat:IPaddr2"

@@ -1,4 +1,4 @@
-"""Collecting faults: order, cap, suggestions."""
+"""Collecting diagnostics: order, limit and suggestions."""
 
 import pytest
 
@@ -6,8 +6,7 @@ from clusterd.config.diagnostic import Code, Span
 from clusterd.config.report import SHOWN_MAX, Report, suggestion
 
 
-def test_faults_stand_in_the_order_of_the_file() -> None:
-    """Checks run in their own order; people read from top to bottom."""
+def test_diagnostics_are_sorted_by_position() -> None:
     report = Report("f", ("a", "b"))
     report.error(Code.BAD_VALUE, "second", Span(2, 1))
     report.warn(Code.NO_EFFECT, "first", Span(1, 1))
@@ -15,8 +14,7 @@ def test_faults_stand_in_the_order_of_the_file() -> None:
     assert [each.message for each in report.diagnostics()] == ["first", "second"]
 
 
-def test_what_is_not_shown_is_counted() -> None:
-    """A file of rubbish must neither scroll for minutes nor seem half right."""
+def test_omitted_diagnostics_are_counted() -> None:
     report = Report("f", ("a",))
     for number in range(SHOWN_MAX + 7):
         report.error(Code.BAD_VALUE, str(number), Span(1, 1))
@@ -25,11 +23,10 @@ def test_what_is_not_shown_is_counted() -> None:
 
     assert len(found) == SHOWN_MAX + 1
     assert found[-1].code is Code.TOO_MANY
-    assert found[-1].message == "7 more faults are not shown"
+    assert found[-1].message == "7 more diagnostics are not shown"
 
 
-def test_one_value_reached_twice_is_one_fault() -> None:
-    """Aliases lead to one place from many."""
+def test_identical_diagnostic_is_recorded_once() -> None:
     report = Report("f", ("a",))
     report.error(Code.BAD_VALUE, "wrong", Span(1, 1))
     report.error(Code.BAD_VALUE, "wrong", Span(1, 1))
@@ -37,16 +34,14 @@ def test_one_value_reached_twice_is_one_fault() -> None:
     assert len(report.diagnostics()) == 1
 
 
-def test_only_errors_refuse() -> None:
-    """A warning tells; it does not stop anybody."""
+def test_warning_is_not_an_error() -> None:
     report = Report("f", ("a",))
     report.warn(Code.NO_EFFECT, "odd", Span(1, 1))
 
     assert not report.has_errors
 
 
-def test_unwritten_places_fall_back_to_their_parents() -> None:
-    """A missing parameter is shown at its resource."""
+def test_missing_path_uses_parent_span() -> None:
     report = Report("f", ("a",))
     report.record_span(("resources", "vip"), Span(3, 3))
 
@@ -59,14 +54,12 @@ def test_unwritten_places_fall_back_to_their_parents() -> None:
     [
         pytest.param("on_doubt", "did you mean `on-doubt`?", id="underscore"),
         pytest.param("ON-DOUBT", "did you mean `on-doubt`?", id="upper case"),
-        pytest.param("zzz", "known here: `on-doubt`, `release`", id="nothing near"),
+        pytest.param("zzz", "valid names: `on-doubt`, `release`", id="nothing near"),
     ],
 )
-def test_suggestion(name: str, hint: str) -> None:
-    """The likely word, or what could be written instead."""
+def test_suggestion_is_closest_name_or_full_list(name: str, hint: str) -> None:
     assert suggestion(name, ["release", "on-doubt"]) == hint
 
 
-def test_no_suggestion_beats_a_long_list() -> None:
-    """Fifty names help nobody."""
+def test_long_name_list_gives_no_hint() -> None:
     assert suggestion("zzz", [f"resource{n}" for n in range(50)]) is None

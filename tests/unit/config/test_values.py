@@ -1,4 +1,4 @@
-"""What one scalar means."""
+"""Parsing and formatting of scalar values."""
 
 import pytest
 
@@ -27,14 +27,12 @@ from clusterd.model.score import INFINITY
         ("0", 0.0),
     ],
 )
-def test_durations_in_words_of_people(text: str, seconds: float) -> None:
-    """The units of the command line; a number has one, except zero."""
+def test_duration_is_parsed(text: str, seconds: float) -> None:
     assert read_duration(text) == seconds
 
 
 @pytest.mark.parametrize("text", ["10", "ten", "-5s", "5 s", "1y", "", "s", "9999d"])
-def test_other_texts_are_no_durations(text: str) -> None:
-    """A bare number is seconds for some and milliseconds for others."""
+def test_invalid_duration_is_rejected(text: str) -> None:
     with pytest.raises(InvalidValueError):
         read_duration(text)
 
@@ -43,8 +41,7 @@ def test_other_texts_are_no_durations(text: str) -> None:
     ("seconds", "text"),
     [(0.2, "200ms"), (90.0, "90s"), (300.0, "5m"), (7200.0, "2h"), (0.0, "0s")],
 )
-def test_durations_are_written_short(seconds: float, text: str) -> None:
-    """Canonical text uses the largest unit that leaves no remainder."""
+def test_duration_uses_largest_exact_unit(seconds: float, text: str) -> None:
     assert duration_text(seconds) == text
 
 
@@ -62,27 +59,23 @@ def test_durations_are_written_short(seconds: float, text: str) -> None:
         ("1000000", INFINITY),
     ],
 )
-def test_scores_are_numbers_or_words(text: str, score: int) -> None:
-    """Words of the command line, infinities of Pacemaker and of YAML."""
+def test_score_is_parsed_and_round_trips(text: str, score: int) -> None:
     assert read_score(text) == score
     assert read_score(score_text(score)) == score
 
 
 @pytest.mark.parametrize("text", ["1000001", "much", "1.5", ""])
-def test_other_texts_are_no_scores(text: str) -> None:
-    """Beyond infinity there is nothing to mean."""
+def test_invalid_score_is_rejected(text: str) -> None:
     with pytest.raises(InvalidValueError):
         read_score(text)
 
 
-def test_flags_know_the_words_of_yaml() -> None:
-    """YAML files are full of all of them."""
+def test_yaml_boolean_spellings_are_accepted() -> None:
     assert all(read_flag(text) for text in ("true", "Yes", "on"))
     assert not any(read_flag(text) for text in ("false", "no", "OFF"))
 
 
 @pytest.mark.parametrize("name", ["a:1", "-a", ".a", "a b", "a/b", "", "x" * 200, "é"])
-def test_names_have_few_characters(name: str) -> None:
-    """Names become instance names, files, metrics labels and shell words."""
+def test_invalid_name_is_rejected(name: str) -> None:
     with pytest.raises(InvalidValueError):
         read_name(name)

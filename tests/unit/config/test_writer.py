@@ -1,4 +1,4 @@
-"""The canonical text."""
+"""Writing canonical YAML."""
 
 from clusterd.config.emitter import quoted
 from clusterd.config.loader import load
@@ -64,8 +64,7 @@ def test_canonical_text_is_a_fixed_point() -> None:
     assert write(loaded.configuration) == TEXT
 
 
-def test_texts_that_look_like_something_else_are_quoted() -> None:
-    """Other YAML tools must read the same text as we do."""
+def test_ambiguous_strings_are_quoted() -> None:
     plain = ["eth0", "203.0.113.10", "clusterd:VIP", "/etc/x.cfg", "a b", "--x"[2:]]
     special = ["", "no", "NULL", "a: b", "a #b", "- a", "é\n", " a", "a ", "x:", "<<"]
 

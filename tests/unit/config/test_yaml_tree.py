@@ -1,4 +1,4 @@
-"""Shape of a text: encodings, limits, aliases and places."""
+"""YAML parsing: encodings, limits, aliases and source spans."""
 
 import pytest
 
@@ -16,14 +16,13 @@ from clusterd.config.yaml_tree import (
 
 
 def codes(text: str) -> list[Code]:
-    """Return what is said about a text that cannot be read."""
+    """Return the diagnostic codes for a text that cannot be parsed."""
     report = Report("f", split_lines(text))
     assert read(text, report) is None
     return [each.code for each in report.diagnostics()]
 
 
-def test_scalars_keep_their_characters() -> None:
-    """`no`, `0x10` and `1_000` are what the user typed, not what YAML makes of it."""
+def test_scalars_are_kept_as_written() -> None:
     text = "a: no\nb: 0x10\nc: '1_000'\n"
 
     node = read(text, Report("f", split_lines(text)))
@@ -34,8 +33,7 @@ def test_scalars_keep_their_characters() -> None:
     assert values[2].span == Span(3, 4, 7)
 
 
-def test_empty_values_are_null_and_empty_quotes_are_not() -> None:
-    """`nic:` is unfinished, `nic: ""` is an empty text."""
+def test_empty_value_is_null_but_empty_string_is_not() -> None:
     text = "- \n- ''\n- ~\n- 'null'\n"
 
     node = read(text, Report("f", split_lines(text)))
@@ -68,13 +66,11 @@ def test_empty_values_are_null_and_empty_quotes_are_not() -> None:
         pytest.param("x" * (SIZE_MAX + 1), Code.TOO_LARGE, id="too long"),
     ],
 )
-def test_unreadable_texts_are_explained(text: str, code: Code) -> None:
-    """Each way to break YAML has its own words."""
+def test_invalid_yaml_has_specific_code(text: str, code: Code) -> None:
     assert codes(text) == [code]
 
 
-def test_a_bad_character_after_a_rare_line_break_has_its_place() -> None:
-    """YAML counts U+2028 as the end of a line; so must we (found by a law)."""
+def test_u2028_counts_as_line_break() -> None:
     text = "\u2028\x00"
     report = Report("f", split_lines(text))
 
@@ -93,8 +89,7 @@ def test_aliases_are_followed() -> None:
     assert node.entries[0][1] is node.entries[1][1]
 
 
-def test_bad_bytes_are_shown_where_they_stand() -> None:
-    """An editor can jump to line 2, column 7."""
+def test_invalid_utf_8_has_position() -> None:
     _, report = decode(b"a: 1\nname: \xe9t\xe9\n", "f")
 
     assert report is not None
@@ -102,16 +97,14 @@ def test_bad_bytes_are_shown_where_they_stand() -> None:
     assert (error.code, error.span) == (Code.ENCODING, Span(2, 7))
 
 
-def test_utf_16_is_recognised() -> None:
-    """What some editors call Unicode."""
+def test_utf_16_is_mentioned_in_hint() -> None:
     _, report = decode("a: 1".encode("utf-16"), "f")
 
     assert report is not None
     assert "UTF-16" in (report.diagnostics()[0].hint or "")
 
 
-def test_a_byte_order_mark_is_no_text() -> None:
-    """Some editors put it there; the first key is still the first key."""
+def test_byte_order_mark_is_stripped() -> None:
     text, report = decode(b"\xef\xbb\xbfa: 1", "f")
 
     assert (text, report) == ("a: 1", None)

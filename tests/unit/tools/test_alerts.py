@@ -1,4 +1,4 @@
-"""What is told to whom: each event once, in the words alert agents know."""
+"""Alert delivery: event following and the alert agent environment."""
 
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -21,14 +21,13 @@ EVENT = {
 
 
 def _configure(server: ApiServerThread) -> None:
-    """Make a version more, which is an event."""
+    """Commit a new configuration version, which produces an event."""
     door = server.backend
     change = Configure(text="t", configuration=door.replicated.configuration)
     server.on_loop(lambda: door.commit(change))
 
 
-def test_an_event_is_told_once_although_nobody_can_remember_it(tmp_path: Path) -> None:
-    """Without a majority the log takes no word of how far this has come."""
+def test_event_is_not_repeated_when_position_cannot_be_saved(tmp_path: Path) -> None:
     door = FakeBackend.with_nodes("n1", "n2", "n3")
     path = str(tmp_path / "api.sock")
     with ApiServerThread(door, path).serving() as server, ThreadPoolExecutor() as pool:
@@ -38,21 +37,20 @@ def test_an_event_is_told_once_although_nobody_can_remember_it(tmp_path: Path) -
             "the follower's position",
             lambda: server.on_loop(lambda: door.replicated.status.attributes),
         )
-        assert not first.done(), "only what comes after its start is told"
+        assert not first.done(), "earlier events must not be delivered"
         _configure(server)
-        told = first.result(20)["text"]
+        text = first.result(20)["text"]
         server.on_loop(lambda: setattr(door, "has_quorum", False))
         second = pool.submit(next, events)
         _configure(server)
 
-        assert (told, second.result(20)["text"]) == (
+        assert (text, second.result(20)["text"]) == (
             "configuration v2",
             "configuration v3",
         )
 
 
-def test_alert_agents_of_pacemaker_find_what_they_know() -> None:
-    """Kinds and words as there; what has no such kind has none."""
+def test_environment_matches_pacemaker_alert_agents() -> None:
     failed = alert_environment({**EVENT, "kind": "failed"})
     lost = alert_environment({**EVENT, "kind": "node-lost", "resource": ""})
     other = alert_environment({**EVENT, "kind": "configured", "resource": ""})

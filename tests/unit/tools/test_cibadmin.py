@@ -1,4 +1,4 @@
-"""The paths that agents look up in a CIB."""
+"""The XPath subset of `cibadmin --query`."""
 
 import pytest
 
@@ -22,38 +22,32 @@ def values(path: str) -> list[str]:
     return [each.attributes.get("value", "") for each in select(a_cib(), path)]
 
 
-def test_a_step_finds_elements_at_any_depth() -> None:
-    """`//nvpair`."""
+def test_step_matches_at_any_depth() -> None:
     assert values("//nvpair") == ["rabbit@n1", "rabbit@n2"]
 
 
-def test_a_test_narrows_a_step() -> None:
-    """The path of rabbitmq-cluster."""
+def test_predicate_filters_a_step() -> None:
     path = "//node_state[@crmd='online']//nvpair[@name='rmq']"
 
     assert values(path) == ["rabbit@n1"]
 
 
-def test_several_tests_must_all_hold() -> None:
-    """Whichever quotes they are in."""
+def test_all_predicates_must_match() -> None:
     assert values("""//nvpair[@name="rmq"][@value='rabbit@n2']""") == ["rabbit@n2"]
 
 
-def test_a_slash_within_quotes_is_no_step() -> None:
-    """Values are anything."""
+def test_quoted_slash_does_not_split_path() -> None:
     assert values("//nvpair[@value='a/b']") == []
 
 
-def test_a_path_nobody_understands_is_refused() -> None:
-    """No answer is better than a wrong one."""
+def test_unsupported_xpath_is_rejected() -> None:
     with pytest.raises(ToolError) as failed:
         values("//nvpair[position()=1]")
 
     assert failed.value.status == UNIMPLEMENTED
 
 
-def test_a_value_cannot_break_the_text() -> None:
-    """One element stays one line."""
+def test_attribute_value_is_escaped() -> None:
     element = Element("nvpair", value='<a "b">&\nc')
 
     assert list(element.lines()) == [

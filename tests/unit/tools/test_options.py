@@ -1,4 +1,4 @@
-"""Command lines as the field's agents write them."""
+"""The getopt-style option parser."""
 
 import pytest
 
@@ -30,18 +30,14 @@ OPTIONS = Options(
         (["word"], {}),
     ],
 )
-def test_options_are_read_as_getopt_does(
-    words: list[str], read: dict[str, str]
-) -> None:
-    """Bundled, joined, apart, long and short."""
+def test_options_are_parsed_like_getopt(words: list[str], read: dict[str, str]) -> None:
     assert OPTIONS.read(words) == read
 
 
 @pytest.mark.parametrize(
     "words", [["-x"], ["--what"], ["-N"], ["--node"], ["--query=1"]]
 )
-def test_what_is_not_understood_is_said(words: list[str]) -> None:
-    """With the exit code for usage: an agent's author reads it in the log."""
+def test_invalid_option_is_a_usage_error(words: list[str]) -> None:
     with pytest.raises(ToolError) as failed:
         OPTIONS.read(words)
 

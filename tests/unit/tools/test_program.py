@@ -1,4 +1,4 @@
-"""The tools against a real door: what agents print, and how they exit."""
+"""Output and exit codes of the tools, against a real API socket."""
 
 import asyncio
 import os
@@ -19,7 +19,7 @@ AGENT = {"OCF_RESOURCE_INSTANCE": "db:1", "OCF_RESKEY_CRM_meta_on_node": "n2"}
 
 
 def call(folder: Path, *lines: str, door: FakeBackend | None = None) -> Ended:
-    """Call tools one after another, as an agent on n2; return how the last ended."""
+    """Run tools in sequence as an agent on n2; return the last one's result."""
     path = str(folder / "api.sock")
     service = LocalServer(
         door or FakeBackend.with_nodes("n1", "n2", "n3"), uids=[os.geteuid()]
@@ -148,18 +148,16 @@ def call(folder: Path, *lines: str, door: FakeBackend | None = None) -> Ended:
         (["crm_simulate -x cib.xml"], 64, ""),
     ],
 )
-def test_tools_answer_as_in_the_field(
+def test_output_and_exit_code_match_pacemaker(
     lines: list[str], status: int, out: str, tmp_path: Path
 ) -> None:
-    """Formats and exit codes as agents know them."""
     ended = call(tmp_path, *lines)
 
     assert ended[:2] == (status, out), ended
     assert bool(ended[2]) == (status != 0)
 
 
-def test_standby_is_a_hold_whoever_asks_for_it(tmp_path: Path) -> None:
-    """Else people would see an empty node and no reason."""
+def test_standby_attribute_creates_a_hold(tmp_path: Path) -> None:
     door = FakeBackend.with_nodes("n1", "n2", "n3")
 
     call(tmp_path, "crm_attribute -N n1 -l reboot -n standby -v true", door=door)
@@ -196,15 +194,13 @@ GRANT = "crm_ticket -t web -g --force -S owner -v 7 -S term -v 3"
         ([GRANT, "crm_ticket -t web -C", "crm_ticket -w"], 0, ""),
     ],
 )
-def test_a_ticket_keeps_what_its_owner_notes(
+def test_ticket_state_and_attributes_are_stored(
     lines: list[str], status: int, out: str, tmp_path: Path
 ) -> None:
-    """Who hands tickets from site to site finds its notes there after a restart."""
     assert call(tmp_path, *lines)[:2] == (status, out)
 
 
-def test_operations_in_force_are_listed_by_line(tmp_path: Path) -> None:
-    """Agents look there for what still runs on their node."""
+def test_list_operations_prints_one_line_each(tmp_path: Path) -> None:
     status, out, _ = call(tmp_path, "crm_resource --list-operations -N n2")
 
     assert status == 0
@@ -214,16 +210,14 @@ def test_operations_in_force_are_listed_by_line(tmp_path: Path) -> None:
     ]
 
 
-def test_a_value_that_is_not_set_is_no_failure(tmp_path: Path) -> None:
-    """As in the field; agents compare the empty answer."""
+def test_unset_value_exits_with_0(tmp_path: Path) -> None:
     status, out, words = call(tmp_path, "crm_resource -r haproxy -z -g cpu")
 
     assert (status, out) == (0, "")
     assert "not found" in words
 
 
-def test_a_simulation_says_what_is_still_to_be_done(tmp_path: Path) -> None:
-    """Agents of clouds wait for an empty summary before they let go of a machine."""
+def test_crm_simulate_lists_pending_actions(tmp_path: Path) -> None:
     door = FakeBackend.with_nodes("n1", "n2", "n3")
     _, settled, _ = call(tmp_path, "crm_simulate -Ls", door=door)
     door.is_working = False
@@ -234,16 +228,14 @@ def test_a_simulation_says_what_is_still_to_be_done(tmp_path: Path) -> None:
     assert "  * move vip n1 → " in moving.partition("Transition Summary:\n")[2]
 
 
-def test_an_option_of_the_cluster_is_not_for_agents_to_change(tmp_path: Path) -> None:
-    """It stands in the configuration, with its author."""
+def test_agents_cannot_change_cluster_properties(tmp_path: Path) -> None:
     status, _, words = call(tmp_path, "crm_attribute -n stonith-enabled -v false")
 
     assert status == 1
     assert "option of the cluster" in words
 
 
-def test_without_quorum_nothing_is_set(tmp_path: Path) -> None:
-    """And the agent is told so at once."""
+def test_setting_attribute_without_quorum_fails(tmp_path: Path) -> None:
     door = FakeBackend.with_nodes("n1", "n2", "n3")
     door.has_quorum = False
 
@@ -251,23 +243,20 @@ def test_without_quorum_nothing_is_set(tmp_path: Path) -> None:
     assert call(tmp_path, "crm_node -q", door=door)[1] == "0\n"
 
 
-def test_without_a_daemon_the_tool_says_that_there_is_none(tmp_path: Path) -> None:
-    """Disconnected, as in the field."""
+def test_missing_daemon_exits_with_102(tmp_path: Path) -> None:
     status, out, words = run("crm_node", ["-l"], {}, str(tmp_path / "none"))
 
     assert (status, out) == (102, "")
     assert words.startswith("Could not connect")
 
 
-def test_the_version_is_one_that_agents_accept(tmp_path: Path) -> None:
-    """Shell libraries compare the first line; there need not be a daemon."""
+def test_version_needs_no_daemon(tmp_path: Path) -> None:
     _, out, _ = run("pacemakerd", ["-$"], {}, str(tmp_path / "none"))
 
     assert out.splitlines()[0] == "Pacemaker 2.1.5"
 
 
-def test_every_tool_is_in_the_folder_of_agents(tmp_path: Path) -> None:
-    """Written twice: a daemon that starts again finds it there."""
+def test_every_tool_is_installed(tmp_path: Path) -> None:
     folder = tmp_path / "tools"
     for _ in range(2):
         write_tool_directory(folder, tmp_path / "api.sock")

@@ -1,4 +1,4 @@
-"""Calling `clusterctl` from a module: JSON in, and its own words where it refuses."""
+"""Run `clusterctl` from an Ansible module and return its JSON output or error."""
 
 import json
 import re
@@ -9,11 +9,11 @@ DONE, DIFFERS = 0, 10
 ARGUMENTS = {
     "clusterctl": {"type": "path", "default": "clusterctl"},
 }
-"""What each module takes beside its own."""
+"""Arguments common to all modules."""
 
 
 def call(module: AnsibleModule, *words: str, stdin: str | None = None) -> dict:
-    """Run `clusterctl WORDS -o json`; return its answer, or fail as it did."""
+    """Run `clusterctl WORDS -o json`; return its output, or fail the task."""
     program = module.get_bin_path(
         module.params["clusterctl"], required=True, opt_dirs=["/opt/clusterd/bin"]
     )
@@ -23,7 +23,7 @@ def call(module: AnsibleModule, *words: str, stdin: str | None = None) -> dict:
     try:
         return json.loads(out)
     except ValueError:
-        module.fail_json(msg=f"clusterctl did not answer in JSON: {out[:200]}", rc=code)
+        module.fail_json(msg=f"clusterctl did not print JSON: {out[:200]}", rc=code)
 
 
 def failure_message(out: str, err: str) -> str:
@@ -41,5 +41,5 @@ def failure_message(out: str, err: str) -> str:
 
 
 def waiting(seconds: int) -> list[str]:
-    """Return the option that waits for a settled cluster, or does not."""
+    """Return the `--wait` or `--no-wait` option."""
     return [f"--wait={seconds}s"] if seconds else ["--no-wait"]

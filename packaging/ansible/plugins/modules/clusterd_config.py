@@ -1,12 +1,12 @@
 #!/usr/bin/python
-"""Ansible module: put a configuration in force."""
+"""Ansible module: apply a cluster configuration."""
 
 DOCUMENTATION = """
 module: clusterd_config
-short_description: Put a clusterd configuration in force
+short_description: Apply a clusterd configuration
 description:
-  - Replaces the configuration of the cluster if it differs in meaning.
-  - In check mode it tells what would change, and what the cluster would do about it.
+  - Replaces the configuration of the cluster if it differs, ignoring formatting.
+  - In check mode it reports the changes and the actions the cluster would take.
 options:
   content:
     description: The configuration as YAML text. Either this or O(src). Never logged.
@@ -15,18 +15,18 @@ options:
     description: A file on the managed host.
     type: path
   message:
-    description: Why; it stands in C(clusterctl config log).
+    description: The reason for the change, shown in C(clusterctl config log).
     type: str
     default: ""
   if_version:
-    description: Only if this version is still in force; else the task fails.
+    description: Fail unless this is the current configuration version.
     type: int
   wait:
     description: Seconds to wait for a settled cluster; 0 does not wait.
     type: int
     default: 0
   clusterctl:
-    description: The program, if it is not in the PATH.
+    description: The path to C(clusterctl), if it is not in the PATH.
     type: path
     default: clusterctl
 author: The clusterd authors
@@ -41,7 +41,7 @@ EXAMPLES = """
 
 RETURN = """
 version:
-  description: The version in force afterwards.
+  description: The configuration version after the task.
   type: int
   returned: success
 changes:
@@ -49,7 +49,7 @@ changes:
   type: list
   returned: success
 plan:
-  description: What the cluster does about it, in words; none if it did not say.
+  description: The resulting cluster actions as text; null if not available.
   type: list
   returned: success
 """
@@ -99,18 +99,18 @@ def main() -> None:
         required_one_of=[("content", "src")],
         supports_check_mode=True,
     )
-    wanted = module.params
-    text = wanted["content"]
+    params = module.params
+    text = params["content"]
     if text is None:
         try:
-            text = Path(wanted["src"]).read_text(encoding="utf-8")
+            text = Path(params["src"]).read_text(encoding="utf-8")
         except OSError as error:
             module.fail_json(msg=str(error))
-    words = ["config", "apply", "-", "--yes", "-m", wanted["message"]]
-    if wanted["if_version"] is not None:
-        words += ["--if-version", str(wanted["if_version"])]
-    manner = ["--dry-run"] if module.check_mode else waiting(wanted["wait"])
-    answer = call(module, *words, *manner, stdin=text)
+    words = ["config", "apply", "-", "--yes", "-m", params["message"]]
+    if params["if_version"] is not None:
+        words += ["--if-version", str(params["if_version"])]
+    mode = ["--dry-run"] if module.check_mode else waiting(params["wait"])
+    answer = call(module, *words, *mode, stdin=text)
     module.exit_json(
         changed=bool(answer["changes"]),
         version=answer["version"],

@@ -1,18 +1,18 @@
 #!/usr/bin/python
-"""Ansible module: what `clusterctl status` knows."""
+"""Ansible module: return the cluster status."""
 
 DOCUMENTATION = """
 module: clusterd_info
 short_description: Return the status of a clusterd cluster
 description:
-  - The document of C(clusterctl status -o json), also without quorum.
+  - Returns the output of C(clusterctl status -o json). Works without quorum.
 options:
   wait:
     description: Seconds to wait first until the cluster has settled; 0 does not wait.
     type: int
     default: 0
   clusterctl:
-    description: The program, if it is not in the PATH.
+    description: The path to C(clusterctl), if it is not in the PATH.
     type: path
     default: clusterctl
 author: The clusterd authors
@@ -42,7 +42,7 @@ from ansible_collections.clusterd.ha.plugins.module_utils.clusterctl import (
 
 
 def main() -> None:
-    """Look; nothing changes."""
+    """Return the status without changing anything."""
     module = AnsibleModule(
         argument_spec={"wait": {"type": "int", "default": 0}, **ARGUMENTS},
         supports_check_mode=True,

@@ -3,27 +3,27 @@
 
 DOCUMENTATION = """
 module: clusterd_node
-short_description: Take a cluster node online, to standby or to maintenance
+short_description: Set a cluster node to online, standby or maintenance
 description:
-  - C(standby) empties the node, what runs there moves.
-  - C(maintenance) leaves all as it is and takes the hands off.
-  - In check mode it tells what the cluster would do.
+  - C(standby) moves all resources off the node.
+  - C(maintenance) leaves its resources running but unmanaged.
+  - In check mode it reports what the cluster would do.
 options:
   name:
     description: The node, as C(clusterctl node list) names it.
     type: str
     required: true
   state:
-    description: What it shall be.
+    description: The desired state of the node.
     type: str
     choices: [online, standby, maintenance]
     default: online
   message:
-    description: Why; it stands in C(clusterctl status) until the node is online again.
+    description: The reason, shown in C(clusterctl status) until the node is online.
     type: str
     default: ""
   override:
-    description: What may be lost, such as C(last-home) of a resource.
+    description: Safety checks to skip, such as C(last-home) (last eligible node).
     type: list
     elements: str
     default: []
@@ -32,7 +32,7 @@ options:
     type: int
     default: 0
   clusterctl:
-    description: The program, if it is not in the PATH.
+    description: The path to C(clusterctl), if it is not in the PATH.
     type: path
     default: clusterctl
 author: The clusterd authors
@@ -48,7 +48,7 @@ EXAMPLES = """
 
 RETURN = """
 plan:
-  description: What the cluster does about it, in words.
+  description: The resulting cluster actions as text.
   type: list
   returned: success
 """
@@ -63,7 +63,7 @@ from ansible_collections.clusterd.ha.plugins.module_utils.clusterctl import (
 
 
 def main() -> None:
-    """Ask for the state; the daemon knows whether that is news."""
+    """Request the state; the daemon reports whether anything changed."""
     module = AnsibleModule(
         argument_spec={
             "name": {"type": "str", "required": True},
@@ -79,16 +79,16 @@ def main() -> None:
         },
         supports_check_mode=True,
     )
-    wanted = module.params
-    name, message = wanted["name"], ["-m", wanted["message"]]
-    overridden = [f"--override={each}" for each in wanted["override"]]
+    params = module.params
+    name, message = params["name"], ["-m", params["message"]]
+    overridden = [f"--override={each}" for each in params["override"]]
     words = {
         "online": ["online", name],
         "standby": ["standby", name, *message, *overridden],
         "maintenance": ["maintenance", "on", "--node", name, *message],
-    }[wanted["state"]]
-    manner = ["--dry-run"] if module.check_mode else waiting(wanted["wait"])
-    answer = call(module, *words, "--yes", *manner)
+    }[params["state"]]
+    mode = ["--dry-run"] if module.check_mode else waiting(params["wait"])
+    answer = call(module, *words, "--yes", *mode)
     module.exit_json(changed=answer["would_change"], plan=answer["plan"] or [])
 
 

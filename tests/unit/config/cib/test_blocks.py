@@ -1,4 +1,4 @@
-"""Blocks of pairs."""
+"""Reading blocks of `<nvpair>`."""
 
 from clusterd.config.diagnostic import Code
 from clusterd.model.cib import Block
@@ -6,12 +6,12 @@ from tests.unit.config.cib.texts import DUMMY, cib, primitive, warned
 
 
 def meta(*blocks: str) -> tuple[Block, ...]:
-    """Read the meta-attributes of a primitive, which has a list of its own to share."""
+    """Read the meta attribute blocks of a primitive."""
     return primitive(f'<primitive id="a" {DUMMY}>{"".join(blocks)}</primitive>').meta
 
 
-def test_blocks_keep_the_order_of_the_document() -> None:
-    """INP-17 decides who wins; it needs the order and the scores as written."""
+def test_blocks_keep_document_order() -> None:
+    """Covers INP-17."""
     first, second = meta(
         '<meta_attributes id="m1" score="x"/>', '<meta_attributes id="m2"/>'
     )
@@ -20,8 +20,8 @@ def test_blocks_keep_the_order_of_the_document() -> None:
     assert (second.id, second.score) == ("m2", None)
 
 
-def test_the_first_pair_of_a_name_counts() -> None:
-    """INP-3: later ones in the same block say nothing."""
+def test_first_pair_with_a_name_wins() -> None:
+    """Covers INP-3."""
     (block,) = meta("""<meta_attributes id="m">
         <nvpair id="1" name="priority" value="1"/>
         <nvpair id="2" name="is-managed" value=""/>
@@ -30,16 +30,14 @@ def test_the_first_pair_of_a_name_counts() -> None:
     assert block.pairs == (("priority", "1"), ("is-managed", ""))
 
 
-def test_a_pair_without_a_value_says_nothing() -> None:
-    """It does not even hide a later pair of the same name."""
+def test_pair_without_value_is_ignored() -> None:
     (block,) = meta("""<meta_attributes id="m"><nvpair id="1" name="priority"/>
         <nvpair id="2" name="priority" value="2"/></meta_attributes>""")
 
     assert block.pairs == (("priority", "2"),)
 
 
-def test_a_pair_without_a_name_is_told() -> None:
-    """Nobody writes it on purpose."""
+def test_pair_without_name_warns() -> None:
     text = (
         '<cluster_property_set id="o"><nvpair id="1" value="2"/></cluster_property_set>'
     )
@@ -48,8 +46,8 @@ def test_a_pair_without_a_name_is_told() -> None:
     assert warned(options=text) == [Code.CIB_LACKS]
 
 
-def test_a_pair_by_reference_may_have_a_name_of_its_own() -> None:
-    """INP-4: the value is the other one's."""
+def test_referenced_pair_can_override_name() -> None:
+    """Covers INP-4."""
     (block, _) = meta(
         """<meta_attributes id="m"><nvpair id-ref="p" name="priority"/>
         <nvpair id-ref="p"/></meta_attributes>""",
@@ -60,8 +58,8 @@ def test_a_pair_by_reference_may_have_a_name_of_its_own() -> None:
     assert block.pairs == (("priority", "3"), ("migration-threshold", "3"))
 
 
-def test_a_block_by_reference_is_the_other_block() -> None:
-    """INP-4: with its score and its rules."""
+def test_referenced_block_includes_score_and_rules() -> None:
+    """Covers INP-4."""
     text = f"""<primitive id="a" {DUMMY}><meta_attributes id-ref="m"/></primitive>
     <primitive id="b" {DUMMY}><meta_attributes id="m" score="7">
       <rule id="r"><date_expression operation="gt" start="2030-01-01"/></rule>
@@ -73,8 +71,8 @@ def test_a_block_by_reference_is_the_other_block() -> None:
     assert first.meta[0].rules[0].id == "r"
 
 
-def test_forgotten_meta_attributes_vanish() -> None:
-    """INP-3: restart-type means nothing any more, wherever it is written."""
+def test_obsolete_meta_attributes_are_dropped() -> None:
+    """Covers INP-3."""
     pair = '<nvpair id="p" name="restart-type" value="restart"/>'
 
     (block,) = meta(f'<meta_attributes id="m">{pair}</meta_attributes>')

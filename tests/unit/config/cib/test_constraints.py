@@ -1,4 +1,4 @@
-"""Constraints: one rule each, sets resolved, lifetimes folded into rules."""
+"""Reading CIB constraints, resource sets and lifetimes."""
 
 from clusterd.config.diagnostic import Code
 from clusterd.model.cib import DateExpression, Expression, Rule
@@ -9,8 +9,8 @@ UNTIL = """<lifetime><rule id="lr" score="INFINITY">
 DATE = DateExpression(operation="lt", end="2030-01-01")
 
 
-def test_a_constraint_keeps_its_attributes() -> None:
-    """They stay texts: what an invalid score means is INP-12."""
+def test_attributes_are_kept_as_strings() -> None:
+    """Covers INP-12."""
     (read,) = constraints('<rsc_colocation id="c" rsc="a" with-rsc="b" score="x"/>')
 
     assert (read.kind, read.id) == ("rsc_colocation", "c")
@@ -26,8 +26,8 @@ def test_constraints_without_id_or_of_unknown_kind_are_ignored() -> None:
     assert set(warned(constraints=text)) == {Code.CIB_LACKS, Code.CIB_ELEMENT}
 
 
-def test_sets_have_members_and_attributes_in_order() -> None:
-    """INP-4: a set may be the set of another constraint."""
+def test_sets_keep_order_and_resolve_references() -> None:
+    """Covers INP-4."""
     text = """
     <rsc_order id="o"><resource_set id-ref="s"/><resource_set id="t"/></rsc_order>
     <rsc_colocation id="c"><resource_set id="s" sequential="false">
@@ -42,8 +42,8 @@ def test_sets_have_members_and_attributes_in_order() -> None:
     assert order.sets[0].get("sequential") == "false"
 
 
-def test_each_top_level_rule_becomes_a_constraint_of_its_own() -> None:
-    """INP-3; nested rules stay inside."""
+def test_each_top_level_rule_becomes_a_constraint() -> None:
+    """Covers INP-3."""
     read = constraints("""<rsc_location id="l" rsc="a" resource-discovery="never">
         <rule id="r1" score="1"><rule id="deep"/></rule><rule id="r2" score="2"/>
         </rsc_location>""")
@@ -55,15 +55,14 @@ def test_each_top_level_rule_becomes_a_constraint_of_its_own() -> None:
     assert all(each.get("resource-discovery") == "never" for each in read)
 
 
-def test_one_rule_leaves_the_constraint_its_name() -> None:
-    """People look for the name they gave."""
+def test_single_rule_keeps_constraint_id() -> None:
     (read,) = constraints('<rsc_location id="l" rsc="a"><rule id="r"/></rsc_location>')
 
     assert read.id == "l"
 
 
-def test_a_lifetime_is_anded_to_the_rule() -> None:
-    """INP-3: score and role stay those of the location's rule."""
+def test_lifetime_is_combined_with_rule() -> None:
+    """Covers INP-3."""
     (read,) = constraints(f"""<rsc_location id="l" rsc="a">
         <rule id="r" score="5" role="Promoted" boolean-op="or">
         <expression attribute="x" operation="defined"/></rule>{UNTIL}</rsc_location>""")
@@ -79,8 +78,8 @@ def test_a_lifetime_is_anded_to_the_rule() -> None:
     assert during.boolean_op == "or"
 
 
-def test_a_lifetime_turns_node_and_score_into_a_rule() -> None:
-    """INP-3; INP-108: a location with node and score would not look at its rule."""
+def test_lifetime_turns_node_and_score_into_rule() -> None:
+    """Covers INP-3, INP-108."""
     (read,) = constraints(
         f'<rsc_location id="l" rsc="a" node="n1" score="7">{UNTIL}</rsc_location>'
     )
@@ -96,8 +95,7 @@ def test_a_lifetime_turns_node_and_score_into_a_rule() -> None:
     assert limit.conditions == (DATE,)
 
 
-def test_an_empty_lifetime_limits_nothing() -> None:
-    """No rule, no limit."""
+def test_empty_lifetime_is_ignored() -> None:
     (read,) = constraints(
         '<rsc_location id="l" rsc="a" node="n1" score="7"><lifetime/></rsc_location>'
     )
@@ -106,8 +104,8 @@ def test_an_empty_lifetime_limits_nothing() -> None:
     assert read.rule is None
 
 
-def test_a_lifetime_of_a_colocation_or_an_order_is_dropped() -> None:
-    """INP-3."""
+def test_lifetime_of_colocation_or_order_is_dropped() -> None:
+    """Covers INP-3."""
     read = constraints(
         f'<rsc_order id="o" first="a" then="b">{UNTIL}</rsc_order>'
         f'<rsc_colocation id="c" rsc="a" with-rsc="b">{UNTIL}</rsc_colocation>'

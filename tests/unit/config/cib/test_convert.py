@@ -1,4 +1,4 @@
-"""A CIB as a configuration: what each of its parts becomes."""
+"""Importing a CIB as a clusterd configuration."""
 
 from dataclasses import replace
 
@@ -48,7 +48,7 @@ AB = A + B
 
 
 def imported(**sections: str) -> Configuration:
-    """Import a CIB of these sections; our reader takes it as it is."""
+    """Import a CIB of these sections and check that the result round-trips."""
     found = import_cib(text_of(**sections))
     again = load(write(found.configuration), file="imported", metadata=None)
 
@@ -106,10 +106,10 @@ IMPORTED = Properties(advice=False)
         ("unheard-of", "9", replace(IMPORTED, extra={"unheard-of": "9"})),
     ],
 )
-def test_an_option_is_typed_or_kept_as_written(
+def test_property_is_typed_or_kept_in_extra(
     name: str, value: str, expected: Properties
 ) -> None:
-    """INP-19: also under its old name; nothing is lost."""
+    """Covers INP-19."""
     assert option(name, value) == expected
 
 
@@ -124,23 +124,21 @@ def test_an_option_is_typed_or_kept_as_written(
         ("container", "vm", Meta(extra={"container": "vm"})),
     ],
 )
-def test_a_meta_attribute_is_typed_or_kept_as_written(
+def test_meta_attribute_is_typed_or_kept_in_extra(
     name: str, value: str, expected: Meta
 ) -> None:
-    """What is not well-formed means something to the scheduler."""
     assert meta(name, value) == expected
 
 
-def test_nothing_of_ours_is_filled_in() -> None:
-    """Defaults and advice would make another plan of it."""
+def test_clusterd_defaults_are_not_applied() -> None:
     found = imported(resources=AB)
 
     assert found.resource_defaults == Meta()
     assert not found.properties.advice
 
 
-def test_of_blocks_the_highest_score_counts() -> None:
-    """INP-17."""
+def test_highest_scored_block_wins() -> None:
+    """Covers INP-17."""
     found = primitive(
         '<instance_attributes id="low"><nvpair id="1" name="x" value="low"/>'
         '<nvpair id="2" name="y" value="low"/></instance_attributes>'
@@ -152,8 +150,8 @@ def test_of_blocks_the_highest_score_counts() -> None:
     assert found.rules == ()
 
 
-def test_a_block_with_a_rule_becomes_an_entry_of_rules() -> None:
-    """INP-101, INP-102: what has no rule comes last."""
+def test_block_with_rule_becomes_rules_entry() -> None:
+    """Covers INP-101, INP-102."""
     found = primitive(
         '<instance_attributes id="plain"><nvpair id="1" name="x" value="1"/>'
         "</instance_attributes>"
@@ -175,8 +173,8 @@ def test_a_block_with_a_rule_becomes_an_entry_of_rules() -> None:
     )
 
 
-def test_an_operation_keeps_what_it_says_and_nothing_else() -> None:
-    """INP-90: without a time limit the defaults of operations count."""
+def test_operation_is_imported_without_defaults() -> None:
+    """Covers INP-90."""
     found = primitive(
         '<operations><op id="m" name="monitor" interval="PT10S" on-fail="migrate"'
         ' role="Master" interval-origin="2026-01-01"/></operations>'
@@ -189,21 +187,20 @@ def test_an_operation_keeps_what_it_says_and_nothing_else() -> None:
     assert monitor.meta == {"interval-origin": "2026-01-01"}
 
 
-def test_a_second_operation_of_the_same_kind_is_left_behind() -> None:
-    """Nobody could tell the two apart."""
+def test_duplicate_operation_is_left_behind() -> None:
     op = '<op id="{}" name="monitor" interval="10s"/>'
     text = (
         f'<primitive id="a" {DUMMY}>\n<operations>{op.format(1)}\n{op.format(2)}'
         "</operations></primitive>"
     )
 
-    ((_, said),) = left(resources=text)
+    ((_, text),) = left(resources=text)
 
-    assert "another one of this interval" in said
+    assert "same name, interval and role" in text
 
 
-def test_a_node_keeps_its_id_and_kind() -> None:
-    """The status section knows it by them (INP-21)."""
+def test_node_keeps_id_and_kind() -> None:
+    """Covers INP-21."""
     (found,) = imported(
         nodes='<node id="7" uname="n1" type="remote" score="5"><instance_attributes'
         ' id="i"><nvpair id="1" name="standby" value="on"/><nvpair id="2"'
@@ -216,8 +213,8 @@ def test_a_node_keeps_its_id_and_kind() -> None:
     assert found.attributes == {"#health": "red"}
 
 
-def test_a_master_becomes_a_promotable_clone() -> None:
-    """INP-3, INP-52."""
+def test_master_becomes_promotable_clone() -> None:
+    """Covers INP-3, INP-52."""
     (found,) = imported(
         resources=f'<master id="c"><meta_attributes id="m"><nvpair id="1"'
         f' name="master-max" value="2"/></meta_attributes>{A}</master>'
@@ -229,8 +226,8 @@ def test_a_master_becomes_a_promotable_clone() -> None:
     assert not found.interleave
 
 
-def test_a_group_in_a_clone_hears_what_the_clone_says_of_order() -> None:
-    """INP-40: meta attributes are inherited, also a no."""
+def test_ordered_false_is_kept_for_a_cloned_group() -> None:
+    """Covers INP-40."""
     (found,) = imported(
         resources=f'<clone id="c"><meta_attributes id="m"><nvpair id="1"'
         f' name="ordered" value="false"/></meta_attributes><group id="g">{AB}</group>'
@@ -240,8 +237,8 @@ def test_a_group_in_a_clone_hears_what_the_clone_says_of_order() -> None:
     assert found.meta.extra == {"ordered": "false"}
 
 
-def test_a_no_stays_where_the_defaults_say_yes() -> None:
-    """INP-40: silence would mean yes."""
+def test_explicit_false_is_kept_if_default_is_true() -> None:
+    """Covers INP-40."""
     default = '<meta_attributes id="d"><nvpair id="1" name="interleave" value="1"/>'
     found = imported(
         more=f"<rsc_defaults>{default}</meta_attributes></rsc_defaults>",
@@ -254,8 +251,8 @@ def test_a_no_stays_where_the_defaults_say_yes() -> None:
     assert found.resource_defaults.extra == {"interleave": "1"}
 
 
-def test_a_bundle_keeps_its_container_and_its_place() -> None:
-    """INP-70: without a primitive inside only its number tells where it stands."""
+def test_bundle_keeps_container_and_position() -> None:
+    """Covers INP-70."""
     _, found = imported(
         resources=f'{A}<bundle id="b"><podman image="img" replicas="3" options="-v"/>'
         '<network control-port="1"/></bundle>'
@@ -267,8 +264,8 @@ def test_a_bundle_keeps_its_container_and_its_place() -> None:
     assert found.network == {"control-port": "1"}
 
 
-def test_a_template_is_written_out_and_lives_on_as_a_tag() -> None:
-    """INP-107: constraints may name it."""
+def test_referenced_template_becomes_tag() -> None:
+    """Covers INP-107."""
     found = imported(
         resources=f'<template id="t" {DUMMY}/><primitive id="a" template="t"/>{B}',
         constraints='<rsc_colocation id="c" rsc="t" with-rsc="b" score="1"/>',
@@ -279,8 +276,8 @@ def test_a_template_is_written_out_and_lives_on_as_a_tag() -> None:
     assert found.constraints[0].resource == "t"
 
 
-def test_what_is_inside_a_clone_means_the_clone() -> None:
-    """INP-107."""
+def test_reference_into_clone_becomes_the_clone() -> None:
+    """Covers INP-107."""
     (found,) = imported(
         nodes='<node id="n1" uname="n1"/>',
         resources=f'<clone id="c"><group id="g">{AB}</group></clone>',
@@ -291,8 +288,8 @@ def test_what_is_inside_a_clone_means_the_clone() -> None:
     assert found.resource == "c"
 
 
-def test_a_location_with_a_rule_keeps_score_attribute_role_and_discovery() -> None:
-    """INP-109."""
+def test_rule_location_keeps_score_attribute_role_and_discovery() -> None:
+    """Covers INP-109."""
     (found,) = imported(
         resources=A,
         constraints='<rsc_location id="l" rsc="a" resource-discovery="never"><rule'
@@ -306,8 +303,8 @@ def test_a_location_with_a_rule_keeps_score_attribute_role_and_discovery() -> No
     assert found.when == Expression(attribute="weight", operation="defined")
 
 
-def test_sets_keep_their_order_and_what_they_say() -> None:
-    """INP-111, ORD-6: the name only where an action is named after it."""
+def test_resource_sets_keep_order_and_options() -> None:
+    """Covers INP-111, ORD-6."""
     refs = '<resource_ref id="a"/><resource_ref id="b"/>'
     together, one_after_the_other = imported(
         resources=AB,
@@ -326,8 +323,8 @@ def test_sets_keep_their_order_and_what_they_say() -> None:
     assert one_after_the_other.sets[0].name == "s2"
 
 
-def test_a_ticket_stays_one() -> None:
-    """INP-115."""
+def test_ticket_constraint_is_imported() -> None:
+    """Covers INP-115."""
     (found,) = imported(
         resources=A, constraints='<rsc_ticket id="t" ticket="T" rsc="a"/>'
     ).constraints
@@ -336,8 +333,7 @@ def test_a_ticket_stays_one() -> None:
     assert (found.ticket, found.resource, found.sets) == ("T", "a", ())
 
 
-def test_loops_that_pacemaker_takes_make_the_file_tolerant() -> None:
-    """Our reader refuses them unless it is told not to."""
+def test_order_cycle_sets_tolerant() -> None:
     order = '<rsc_order id="{0}{1}" first="{0}" then="{1}"/>'
     found = imported(
         resources=AB, constraints=order.format("a", "b") + order.format("b", "a")
@@ -347,18 +343,17 @@ def test_loops_that_pacemaker_takes_make_the_file_tolerant() -> None:
     assert all(isinstance(each, Order) for each in found.constraints)
 
 
-def test_a_constraint_of_nothing_is_left_behind_with_its_line() -> None:
-    """INP-107: it had no meaning before either."""
-    ((line, said),) = left(
+def test_constraint_on_unknown_resource_is_left_behind() -> None:
+    """Covers INP-107."""
+    ((line, text),) = left(
         resources=A, constraints='<rsc_order id="o" first="a" then="gone"/>'
     )
 
     assert line > 0
-    assert "no resource `gone`" in said
+    assert "unknown resource `gone`" in text
 
 
-def test_a_fence_device_and_its_levels_are_kept() -> None:
-    """The class has another name here; who fences reads the levels."""
+def test_fence_device_and_levels_are_imported() -> None:
     found = imported(
         nodes='<node id="n1" uname="n1"/>',
         resources='<primitive id="f" class="stonith" type="fence_x"/>',
@@ -372,8 +367,8 @@ def test_a_fence_device_and_its_levels_are_kept() -> None:
     assert level == FencingLevel(level=2, devices=level.devices, node=level.node)
 
 
-def test_groups_that_neither_order_nor_collocate_say_so() -> None:
-    """PLC-70."""
+def test_unordered_uncollocated_group_is_imported() -> None:
+    """Covers PLC-70."""
     off = '<nvpair id="{0}" name="{0}" value="false"/>'
     (found,) = imported(
         resources=f'<group id="g"><meta_attributes id="m">{off.format("ordered")}'

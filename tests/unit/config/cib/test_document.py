@@ -1,4 +1,4 @@
-"""XML text to elements: what is refused, and what an `id-ref` stands for."""
+"""Safe XML parsing and `id-ref` resolution."""
 
 import pytest
 
@@ -25,13 +25,11 @@ from tests.unit.config.cib.texts import DUMMY, cib, primitive, refused, warned
         "<cib><configuration/></cib>".encode("utf-16"),
     ],
 )
-def test_what_is_no_xml_in_utf_8_is_refused(text: bytes) -> None:
-    """Nothing is guessed: half a document could start half of the resources."""
+def test_malformed_or_non_utf_8_xml_is_rejected(text: bytes) -> None:
     assert refused(text) == [Code.CIB_SYNTAX]
 
 
-def test_a_syntax_error_tells_its_place() -> None:
-    """Line and column are where the parser could not go on."""
+def test_syntax_error_has_line_and_excerpt() -> None:
     text = b"<cib>\n<configuration>\n</nodes>\n</configuration></cib>"
 
     with pytest.raises(CibError) as caught:
@@ -50,28 +48,24 @@ def test_a_syntax_error_tells_its_place() -> None:
         b'<!DOCTYPE cib [<!ATTLIST cib have-quorum CDATA "true">]>',
     ],
 )
-def test_a_document_type_is_refused(declared: bytes) -> None:
-    """Entities multiply, load files and give attributes nobody sees."""
+def test_doctype_is_rejected(declared: bytes) -> None:
     text = b"<?xml version='1.0'?>\n" + declared + b"<cib><configuration/></cib>"
 
     assert refused(text) == [Code.CIB_UNSAFE]
 
 
-def test_a_text_beyond_the_limits_is_refused_unparsed() -> None:
-    """The limits hold before memory is spent."""
+def test_oversized_input_is_rejected_before_parsing() -> None:
     assert refused(b" " * (SIZE_MAX + 1)) == [Code.CIB_UNSAFE]
     assert refused(b"<" * (TAGS_MAX + 1)) == [Code.CIB_UNSAFE]
 
 
-def test_elements_beyond_any_depth_are_refused() -> None:
-    """Recursion over the tree must end."""
+def test_deep_nesting_is_rejected() -> None:
     text = b"<cib>" + b"<a>" * 5000 + b"</a>" * 5000 + b"</cib>"
 
     assert refused(text) == [Code.CIB_SYNTAX]
 
 
-def test_comments_and_instructions_say_nothing() -> None:
-    """They may stand anywhere, even between pairs."""
+def test_comments_and_processing_instructions_are_ignored() -> None:
     text = f"<!-- a --><primitive id='a' {DUMMY}><?b c?><!-- d --></primitive>"
 
     assert primitive(text).id == "a"
@@ -84,8 +78,8 @@ def test_attributes_of_foreign_namespaces_are_dropped() -> None:
     assert read.attributes == {"dc-uuid": "2"}
 
 
-def test_a_reference_stands_for_the_element_of_its_tag_and_id() -> None:
-    """INP-4: anywhere in the document, before or after."""
+def test_id_ref_resolves_by_tag_and_id() -> None:
+    """Covers INP-4."""
     text = f"""
     <primitive id="a" {DUMMY}><operations id-ref="shared"/></primitive>
     <primitive id="b" {DUMMY}>
@@ -99,28 +93,26 @@ def test_a_reference_stands_for_the_element_of_its_tag_and_id() -> None:
     assert first.operations[0].get("interval") == "5s"
 
 
-def test_a_dangling_reference_is_ignored_with_a_warning() -> None:
-    """INP-4: the rest of the document still counts."""
+def test_dangling_id_ref_is_ignored_with_warning() -> None:
+    """Covers INP-4."""
     text = f'<primitive id="a" {DUMMY}><operations id-ref="none"/></primitive>'
 
     assert primitive(text).operations == ()
     assert warned(resources=text) == [Code.CIB_REFERENCE]
 
 
-def test_references_that_multiply_are_refused() -> None:
-    """A few thousand characters could stand for more than any memory holds."""
+def test_excessive_id_ref_expansion_is_rejected() -> None:
     pairs = "".join(f'<nvpair name="{n}" value=""/>' for n in range(999))
     uses = '<cluster_property_set id-ref="o"/>' * (COPIED_MAX // 1000 + 1)
     text = f'<cluster_property_set id="o">{pairs}</cluster_property_set>{uses}'
 
-    with pytest.raises(CibError, match="stand for more than") as caught:
+    with pytest.raises(CibError, match="expand to more than") as caught:
         cib(options=text)
 
     assert [each.code for each in caught.value.diagnostics] == [Code.CIB_UNSAFE]
 
 
-def test_a_number_without_end_is_refused() -> None:
-    """Nothing in a CIB is that large, and reading it would take for ever."""
+def test_very_long_number_is_rejected() -> None:
     text = b"<cib><configuration/>\n<x y='" + b"9" * 1_000 + b"'/></cib>"
 
     assert refused(text) == [Code.CIB_UNSAFE]

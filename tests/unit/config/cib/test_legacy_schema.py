@@ -1,4 +1,4 @@
-"""Schemas 1 and 2, as `cibadmin --upgrade` of Pacemaker 2 rewrites them."""
+"""Schemas 1 and 2 are rewritten as Pacemaker 2's `cibadmin --upgrade` does."""
 
 import pytest
 
@@ -28,8 +28,7 @@ def with_op(inside: str, attributes: str, before: str = "") -> CibPrimitive:
     return read
 
 
-def test_underscores_became_hyphens() -> None:
-    """And one option found a better name."""
+def test_old_option_names_are_renamed() -> None:
     read = old(options=option("no_quorum_policy", "ignore"))
     renamed = old(options=option("transition_idle_timeout", "60s"))
 
@@ -38,15 +37,14 @@ def test_underscores_became_hyphens() -> None:
 
 
 @pytest.mark.parametrize("schema", ["pacemaker-3.0", "pacemaker-4.0", "none"])
-def test_later_schemas_are_left_alone(schema: str) -> None:
-    """There an unknown option is an unknown option."""
+def test_later_schemas_are_unchanged(schema: str) -> None:
     read = old(schema, options=option("no_quorum_policy", "ignore"))
 
     assert read.options[0].pairs == (("no_quorum_policy", "ignore"),)
 
 
-def test_default_options_became_defaults_that_others_outrank() -> None:
-    """INP-17: the lowest score, and the first of those."""
+def test_default_options_become_lowest_precedence_defaults() -> None:
+    """Covers INP-17."""
     defaults = """<rsc_defaults><meta_attributes id="d" score="-INFINITY"/>
         </rsc_defaults>"""
 
@@ -58,16 +56,14 @@ def test_default_options_became_defaults_that_others_outrank() -> None:
     ]
 
 
-def test_the_default_timeout_became_one_of_operations() -> None:
-    """It was an option of the cluster."""
+def test_default_action_timeout_becomes_operation_default() -> None:
     read = old(options=option("default-action-timeout", "33s"))
 
     assert read.op_defaults[0].pairs == (("timeout", "33s"),)
 
 
 @pytest.mark.parametrize("task", ["start", "promote"])
-def test_what_start_requires_the_resource_requires(task: str) -> None:
-    """What the resource says itself outranks it."""
+def test_requires_of_start_moves_to_resource(task: str) -> None:
     read = with_op(
         "", f'name="{task}" requires="nothing"', before='<meta_attributes id="own"/>'
     )
@@ -78,16 +74,14 @@ def test_what_start_requires_the_resource_requires(task: str) -> None:
     assert read.meta[1].id == "own"
 
 
-def test_what_other_operations_require_is_forgotten() -> None:
-    """Only a start needs something."""
+def test_requires_of_other_operations_is_dropped() -> None:
     read = with_op("", 'name="monitor" requires="nothing"')
 
     assert read.operations[0].attributes == {"name": "monitor"}
     assert read.meta == ()
 
 
-def test_settings_among_the_parameters_of_an_operation_are_meta_attributes() -> None:
-    """The agent's own parameters stay."""
+def test_operation_settings_move_from_parameters_to_meta() -> None:
     read = with_op(
         """<instance_attributes id="i"><nvpair id="1" name="timeout" value="9s"/>
         <nvpair id="2" name="OCF_CHECK_LEVEL" value="10"/>
@@ -100,8 +94,7 @@ def test_settings_among_the_parameters_of_an_operation_are_meta_attributes() -> 
     assert pairs(op.params) == [(("OCF_CHECK_LEVEL", "10"),)]
 
 
-def test_every_primitive_is_rewritten_wherever_it_is() -> None:
-    """In groups, in clones of either, in bundles."""
+def test_nested_primitives_are_upgraded() -> None:
     op = '<operations><op id="{0}-s" name="start" requires="quorum"/></operations>'
     written = {
         name: f'<primitive id="{name}" {DUMMY}>{op.format(name)}</primitive>'
@@ -120,5 +113,4 @@ def test_every_primitive_is_rewritten_wherever_it_is() -> None:
 
 
 def pairs(blocks: tuple[Block, ...]) -> list[tuple[tuple[str, str], ...]]:
-    """Return what the blocks say."""
     return [each.pairs for each in blocks]

@@ -1,4 +1,4 @@
-"""Primitives and templates."""
+"""Reading CIB primitives and templates."""
 
 import pytest
 
@@ -30,8 +30,8 @@ def merged(inside: str, attributes: str = "") -> CibPrimitive:
     return read
 
 
-def test_an_agent_has_its_three_names() -> None:
-    """INP-40: they are XML attributes too; the id is none."""
+def test_primitive_has_class_provider_and_type() -> None:
+    """Covers INP-40."""
     read = primitive(f'<primitive id="a" {DUMMY}/>')
 
     assert (read.standard, read.provider, read.type) == ("ocf", "pacemaker", "Dummy")
@@ -42,8 +42,7 @@ def test_an_agent_has_its_three_names() -> None:
     }
 
 
-def test_only_ocf_has_providers() -> None:
-    """A missing provider is the empty text."""
+def test_missing_provider_is_empty() -> None:
     assert primitive('<primitive id="a" class="lsb" type="x"/>').provider == ""
 
 
@@ -56,24 +55,24 @@ def test_only_ocf_has_providers() -> None:
         ('<primitive id="a" template="none"/>', Code.CIB_REFERENCE),
     ],
 )
-def test_what_names_no_agent_is_ignored_with_a_warning(text: str, code: Code) -> None:
-    """INP-39: a resource that cannot be one does not take others with it."""
+def test_invalid_primitive_is_ignored_with_warning(text: str, code: Code) -> None:
+    """Covers INP-39."""
     good = f'<primitive id="b" {DUMMY}/>'
 
     assert [each.id for each in cib(resources=text + good).resources] == ["b"]
     assert warned(resources=text + good) == [code]
 
 
-def test_a_template_is_no_resource() -> None:
-    """INP-39: it is only remembered."""
+def test_template_is_not_a_resource() -> None:
+    """Covers INP-39."""
     read = cib(resources=TEMPLATE)
 
     assert read.resources == ()
     assert read.templates == ("t",)
 
 
-def test_the_agent_comes_from_the_template() -> None:
-    """INP-51: whatever the resource says itself."""
+def test_template_determines_the_agent() -> None:
+    """Covers INP-51."""
     read = merged("", 'class="lsb" type="x" description="mine"')
 
     assert (read.standard, read.provider, read.type) == (
@@ -85,8 +84,8 @@ def test_the_agent_comes_from_the_template() -> None:
     assert "description" not in read.attributes
 
 
-def test_own_blocks_stand_behind_those_of_the_template() -> None:
-    """INP-51, INP-17: later in the document wins, so the resource's own win."""
+def test_own_blocks_follow_template_blocks() -> None:
+    """Covers INP-51, INP-17."""
     read = merged("""<meta_attributes id="am"/><instance_attributes id="ai"/>
         <utilization id="au"/>""")
 
@@ -96,21 +95,21 @@ def test_own_blocks_stand_behind_those_of_the_template() -> None:
 
 
 @pytest.mark.parametrize("role", ["", 'role="Started"', 'role="Slave"'])
-def test_own_operations_replace_those_of_the_same_name_and_role(role: str) -> None:
-    """INP-51: no role, Started and Unpromoted count as one; intervals do not matter."""
+def test_own_operations_replace_same_name_and_role(role: str) -> None:
+    """Covers INP-51."""
     read = merged(f"""<operations>
         <op id="a1" name="monitor" interval="33s" {role}/></operations>""")
 
     assert [each.id for each in read.operations] == ["a1", "t2", "t3"]
 
 
-def test_without_own_operations_those_of_the_template_count() -> None:
-    """INP-51."""
+def test_template_operations_are_inherited() -> None:
+    """Covers INP-51."""
     assert [each.id for each in merged("").operations] == ["t1", "t2", "t3"]
 
 
-def test_an_operation_keeps_its_attributes_and_blocks() -> None:
-    """INP-90: XML attributes outrank the blocks. INP-3: forgotten ones vanish."""
+def test_operation_keeps_attributes_and_blocks() -> None:
+    """Covers INP-90, INP-3."""
     (op,) = primitive(f"""<primitive id="a" {DUMMY}><operations>
         <op id="m" name="monitor" interval="10s" can_fail="1" role_after_failure="x">
           <meta_attributes id="mm"/><instance_attributes id="mi"/>
@@ -122,8 +121,8 @@ def test_an_operation_keeps_its_attributes_and_blocks() -> None:
     assert [each.id for each in op.params] == ["mi"]
 
 
-def test_an_operation_by_reference_is_the_other_one() -> None:
-    """INP-4."""
+def test_operation_id_ref_is_resolved() -> None:
+    """Covers INP-4."""
     text = f"""<primitive id="a" {DUMMY}><operations>
         <op id-ref="m"/></operations></primitive>
       <primitive id="b" {DUMMY}><operations>

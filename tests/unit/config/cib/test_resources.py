@@ -1,4 +1,4 @@
-"""Groups, clones and bundles."""
+"""Reading CIB groups, clones and bundles."""
 
 import pytest
 
@@ -29,8 +29,8 @@ B = f'<primitive id="b" {DUMMY}/>'
 OLD = '<primitive id="old" class="upstart" type="x"/>'
 
 
-def test_resources_keep_the_order_of_the_document() -> None:
-    """INP-39: it decides who is placed first."""
+def test_resources_keep_document_order() -> None:
+    """Covers INP-39."""
     text = f"""<bundle id="4"/><clone id="3">{A}</clone><group id="2">{B}</group>
         <primitive id="1" {DUMMY}/>"""
 
@@ -44,8 +44,8 @@ def test_resources_keep_the_order_of_the_document() -> None:
     ]
 
 
-def test_a_group_has_its_members_in_order() -> None:
-    """INP-52."""
+def test_group_keeps_member_order() -> None:
+    """Covers INP-52."""
     read = group(f'<group id="g" description="d">{B}{A}<meta_attributes/></group>')
 
     assert [each.id for each in read.members] == ["b", "a"]
@@ -53,21 +53,21 @@ def test_a_group_has_its_members_in_order() -> None:
     assert len(read.meta) == 1
 
 
-def test_an_empty_group_is_left_for_the_scheduler_to_refuse() -> None:
-    """INP-52: that is an error there."""
+def test_empty_group_is_kept() -> None:
+    """Covers INP-52."""
     assert group('<group id="g"/>').members == ()
 
 
-def test_a_clone_has_its_first_primitive_or_group() -> None:
-    """INP-52: schemas allow one only."""
+def test_clone_uses_first_child() -> None:
+    """Covers INP-52."""
     read = clone(f'<clone id="c"><group id="g">{A}</group>{B}</clone>')
 
     assert isinstance(read.child, CibGroup)
     assert read.child.members[0].id == "a"
 
 
-def test_a_master_is_a_clone_that_is_promotable_whatever_it_says() -> None:
-    """INP-3; INP-40: XML attributes outrank meta-attributes."""
+def test_master_is_always_promotable() -> None:
+    """Covers INP-3, INP-40."""
     read = clone(f"""<master id="m"><meta_attributes id="mm">
         <nvpair id="p" name="promotable" value="false"/></meta_attributes>{A}
         </master>""")
@@ -76,8 +76,8 @@ def test_a_master_is_a_clone_that_is_promotable_whatever_it_says() -> None:
     assert read.child is not None
 
 
-def test_a_bundle_has_engine_network_storage_and_child() -> None:
-    """INP-70, INP-74."""
+def test_bundle_has_engine_network_storage_and_child() -> None:
+    """Covers INP-70, INP-74."""
     read = bundle(f"""<bundle id="b"><podman image="i" replicas="2"/>
         <network control-port="3121" ip-range-start="10.0.0.1">
           <port-mapping id="p1" port="80" internal-port="8080"/>
@@ -102,23 +102,21 @@ def test_a_bundle_has_engine_network_storage_and_child() -> None:
     assert read.child.id == "a"
 
 
-def test_a_bundle_without_network_has_none() -> None:
-    """INP-71 asks for ip-range-start or control-port; there is nowhere to ask."""
+def test_bundle_network_is_optional() -> None:
+    """Covers INP-71."""
     read = bundle('<bundle id="b"><docker image="i" masters="1"/></bundle>')
 
     assert read.network is None
     assert read.container["promoted-max"] == "1"
 
 
-def test_two_resources_of_one_id_are_refused() -> None:
-    """Nobody can tell which of them a constraint means."""
+def test_duplicate_resource_ids_are_rejected() -> None:
     text = text_of(resources=f'{A}\n<group id="g">\n{A}</group>{B}\n<template id="b"/>')
 
     assert refused(text) == [Code.CIB_TWIN, Code.CIB_TWIN]
 
 
-def test_the_message_on_twins_names_both_lines() -> None:
-    """Where the second one stands, and in the hint the first."""
+def test_duplicate_id_error_names_both_lines() -> None:
     with pytest.raises(CibError) as caught:
         cib(resources=f"\n{A}\n{A}\n")
 
@@ -140,23 +138,23 @@ def test_the_message_on_twins_names_both_lines() -> None:
         '<bundle id="old"><rkt image="i"/></bundle>',
     ],
 )
-def test_what_nothing_can_run_vanishes_with_what_held_only_it(text: str) -> None:
-    """INP-3."""
+def test_obsolete_resource_and_emptied_parents_are_dropped(text: str) -> None:
+    """Covers INP-3."""
     read = cib(resources=text + A)
 
     assert [each.id for each in read.resources] == ["a"]
     assert set(warned(resources=text + A)) == {Code.CIB_OBSOLETE}
 
 
-def test_a_group_outlives_a_member() -> None:
-    """INP-3: only the old member vanishes."""
+def test_group_survives_dropped_member() -> None:
+    """Covers INP-3."""
     assert [each.id for each in group(f'<group id="g">{OLD}{A}</group>').members] == [
         "a"
     ]
 
 
-def test_who_refers_to_what_vanished_forgets_it() -> None:
-    """INP-3: a set goes on without it; a constraint on it has no end left."""
+def test_references_to_dropped_resources_are_removed() -> None:
+    """Covers INP-3."""
     read = cib(
         resources=OLD + A,
         constraints="""
@@ -175,8 +173,8 @@ def test_who_refers_to_what_vanished_forgets_it() -> None:
     assert read.tags[0].members == ("a",)
 
 
-def test_a_reference_to_what_never_was_is_kept() -> None:
-    """INP-107: what an unknown name means is for the scheduler to say."""
+def test_reference_to_unknown_resource_is_kept() -> None:
+    """Covers INP-107."""
     (read,) = constraints('<rsc_order id="o" first="a" then="b"/>')
 
     assert read.get("then") == "b"

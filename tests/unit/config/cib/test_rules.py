@@ -1,4 +1,4 @@
-"""Rules and their conditions."""
+"""Reading CIB rules and their conditions."""
 
 from clusterd.config.diagnostic import Code
 from clusterd.model.cib import (
@@ -25,8 +25,7 @@ def location_with(inside: str, attributes: str = 'score="5"') -> str:
         <rule id="r" {attributes}>{inside}</rule></rsc_location>"""
 
 
-def test_a_rule_keeps_what_is_written() -> None:
-    """What is missing is None: the default is not the reader's to know."""
+def test_rule_attributes_are_kept_without_defaults() -> None:
     read = rule("", 'score-attribute="s" role="Promoted" boolean-op="nor"')
 
     assert read == Rule(
@@ -54,8 +53,8 @@ def test_conditions_keep_their_order_and_kind() -> None:
     )
 
 
-def test_dates_keep_duration_and_spec_without_their_ids() -> None:
-    """INP-102, INP-103: an attribute of a date_spec is a condition, the id is none."""
+def test_date_expression_keeps_duration_and_spec_without_ids() -> None:
+    """Covers INP-102, INP-103."""
     read = rule("""<date_expression operation="in_range" start="2020-01-01">
           <duration id="d" months="1"/></date_expression>
         <date_expression operation="date_spec"><date_spec id="s" hours="9-16"/>
@@ -69,16 +68,15 @@ def test_dates_keep_duration_and_spec_without_their_ids() -> None:
     )
 
 
-def test_what_is_no_condition_is_kept_as_malformed() -> None:
-    """INP-100: it fails, so it must not simply be left out of an `and`."""
+def test_unknown_condition_becomes_malformed() -> None:
+    """Covers INP-100."""
     (condition,) = rule("<weather/>").conditions
 
     assert isinstance(condition, Malformed)
     assert warned(constraints=location_with("<weather/>")) == [Code.CIB_ELEMENT]
 
 
-def test_a_rule_in_a_circle_ends() -> None:
-    """A rule that contains itself by reference fails somewhere deep inside."""
+def test_circular_rule_reference_terminates() -> None:
     text = '<rule id-ref="r"/>'
 
     current = rule(text)

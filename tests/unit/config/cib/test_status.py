@@ -1,4 +1,4 @@
-"""The status section, tickets and tags."""
+"""Reading the CIB status section, tickets and tags."""
 
 from clusterd.config.diagnostic import Code
 from tests.unit.config.cib.texts import cib, warned
@@ -19,8 +19,8 @@ STATE = """
 </node_state>"""
 
 
-def test_a_node_state_keeps_its_attributes_and_blocks() -> None:
-    """INP-31: in_ccm, crmd, join, expected stay as written."""
+def test_node_state_keeps_attributes_and_blocks() -> None:
+    """Covers INP-31."""
     (state,) = cib(status=STATE).node_states
 
     assert state.attributes == {"id": "1", "uname": "n1", "crmd": "online"}
@@ -28,8 +28,8 @@ def test_a_node_state_keeps_its_attributes_and_blocks() -> None:
     assert [each.id for each in state.transient_utilization] == ["u"]
 
 
-def test_history_keeps_the_order_of_the_document() -> None:
-    """HIS-30 turns it round."""
+def test_history_keeps_document_order() -> None:
+    """Covers HIS-30."""
     first, second = cib(status=STATE).node_states[0].resources
 
     assert first.get("container") == "c"
@@ -38,8 +38,8 @@ def test_history_keeps_the_order_of_the_document() -> None:
     assert (second.id, second.operations) == ("b", ())
 
 
-def test_history_that_is_nobodys_is_ignored() -> None:
-    """HIS-10: the path counts, and an entry has an id."""
+def test_history_without_node_or_id_is_ignored() -> None:
+    """Covers HIS-10."""
     text = """<lrm><lrm_resources><lrm_resource id="a"/></lrm_resources></lrm>
       <node_state><lrm><lrm_resources><lrm_resource/></lrm_resources></lrm></node_state>
     """
@@ -60,8 +60,8 @@ def test_tickets_keep_their_state_as_written() -> None:
     assert warned(status=text) == [Code.CIB_LACKS]
 
 
-def test_a_tag_names_its_members_in_order() -> None:
-    """INP-107."""
+def test_tag_keeps_member_order() -> None:
+    """Covers INP-107."""
     text = """<tags><tag id="t"><obj_ref id="b"/><obj_ref/><obj_ref id="a"/></tag>
         <tag/></tags>"""
 
@@ -82,8 +82,7 @@ UNUSUAL = """
 </node_state>"""
 
 
-def test_unusual_histories_keep_their_place() -> None:
-    """Most are read while the text is parsed; these with the rest of the document."""
+def test_irregular_histories_keep_their_order() -> None:
     found = cib(status=UNUSUAL).node_states[0].resources
 
     assert [(each.id, len(each.operations)) for each in found] == [
@@ -93,13 +92,11 @@ def test_unusual_histories_keep_their_place() -> None:
     ]
 
 
-def test_unusual_histories_are_still_warned_of() -> None:
-    """Nothing is lost in silence."""
+def test_irregular_histories_warn() -> None:
     assert set(warned(status=UNUSUAL)) == {Code.CIB_LACKS, Code.CIB_ELEMENT}
 
 
-def test_a_history_where_none_belongs_is_ignored() -> None:
-    """Only those below a node state count."""
+def test_misplaced_history_is_ignored() -> None:
     text = "<lrm_resources><lrm_resource id='a'/></lrm_resources>"
 
     assert warned(status=text) == [Code.CIB_ELEMENT]

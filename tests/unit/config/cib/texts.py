@@ -1,4 +1,4 @@
-"""Small CIBs as text, and the parts of what is read from them."""
+"""Helpers that build small CIBs and read parts of them."""
 
 from clusterd.config.cib.errors import CibError
 from clusterd.config.cib.reader import read, read_cib
@@ -51,7 +51,7 @@ def warned(**sections: str) -> list[Code]:
 
 
 def refused(text: bytes) -> list[Code]:
-    """Return the codes of what refuses a text."""
+    """Return the error codes for a text; empty if it is accepted."""
     try:
         read_cib(text)
     except CibError as error:

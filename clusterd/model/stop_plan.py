@@ -24,7 +24,7 @@ _DEFAULT_TIMEOUT = StopStep().stop_timeout
 _STOPPING = ("stop", "demote")
 
 _recent: list[tuple[Configuration, StopPlan]] = []
-"""The last few results: the plan is needed for every operation that is ordered."""
+"""The last few results: the plan is needed for every operation that is dispatched."""
 
 
 def stop_plan(configuration: Configuration) -> StopPlan:

@@ -114,7 +114,7 @@ def fail_unleased_address(
 def suspend_for_maintenance(state: Replicated) -> Replicated:
     """Take the resources that are now in maintenance out of the lease.
 
-    Nobody starts them elsewhere, so ending them would turn a short network fault into
+    They cannot start elsewhere, so stopping them would turn a short network fault into
     an outage that lasts until the maintenance is over.
     """
     online = {m.name for m in state.members if m.state is MemberState.ONLINE}

@@ -1,4 +1,4 @@
-"""Why a resource is where it is: everything a plan says of it, as data."""
+"""Select the placements, summary lines and actions of one resource in a transition."""
 
 from dataclasses import dataclass
 
@@ -11,10 +11,7 @@ from clusterd.model.transition import Action, Summary, Transition
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Explanation:
-    """What a transition says of one resource and of the instances in it.
-
-    `actions` are those of its instances, and those they wait for (by number).
-    """
+    """One resource's part of a transition; `actions` includes their predecessors."""
 
     resource: ResourceName
     placements: tuple[Placement, ...]
@@ -25,10 +22,7 @@ class Explanation:
 def explain(
     transition: Transition, configuration: Configuration, name: ResourceName
 ) -> Explanation:
-    """Return what `transition` says of `name`: a primitive, group or clone.
-
-    A name nobody knows gets an empty explanation.
-    """
+    """Return the part of `transition` about `name`; empty if it is unknown."""
     names = _names_within(configuration, name)
 
     def concerns(instance: InstanceName | None) -> bool:

@@ -13,8 +13,8 @@ def differences(old: ClusterState, new: ClusterState) -> list[str]:
     return [
         *_configuration(old, new),
         *_members(old, new),
-        *_changed(_active_nodes(old), _active_nodes(new), "runs on"),
-        *_changed(_failures(old), _failures(new), "failed"),
+        *_changed(_active_nodes(old), _active_nodes(new), "runs on", "nowhere"),
+        *_changed(_failures(old), _failures(new), "fail count", "0"),
         *_holds(old, new),
     ]
 
@@ -45,17 +45,19 @@ def _active_nodes(state: ClusterState) -> dict[str, str]:
 
 def _failures(state: ClusterState) -> dict[str, str]:
     counts = {
-        f"{history_name(each.instance)} on {each.node}": f"{each.count} times"
+        f"{history_name(each.instance)} on {each.node}": str(each.count)
         for each in state.status.fail_counts
     }
     return dict(sorted(counts.items()))
 
 
-def _changed(old: dict[str, str], new: dict[str, str], verb: str) -> Iterator[str]:
+def _changed(
+    old: dict[str, str], new: dict[str, str], label: str, absent: str
+) -> Iterator[str]:
     for name in dict.fromkeys([*old, *new]):
-        was, now = old.get(name, "nowhere"), new.get(name, "nowhere")
+        was, now = old.get(name, absent), new.get(name, absent)
         if was != now:
-            yield f"{name} {verb}: {was} → {now}"
+            yield f"{name} {label}: {was} → {now}"
 
 
 def _holds(old: ClusterState, new: ClusterState) -> Iterator[str]:

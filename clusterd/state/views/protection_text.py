@@ -8,7 +8,7 @@ _NAMES_MAX = 8
 
 
 def wait_text(document: ProtectionDocument) -> str:
-    """Return how long a failover waits after the last heartbeat, in words."""
+    """Describe how long a failover waits after the last heartbeat."""
     if document["basis"] == "maintenance":
         return "no failover"
     if document["wait"] is None:

@@ -181,7 +181,11 @@ def test_election_with_a_majority_is_not_a_quorum_loss() -> None:
     state = Replicated(cluster="c", members=(ONLINE,))
     voters = frozenset({N1, N2, NodeName("n3")})
     live = LocalView(
-        node=N1, has_quorum=False, freshness=0.4, voters=voters, heartbeat_ages={N2: 0.1},
+        node=N1,
+        has_quorum=False,
+        freshness=0.4,
+        voters=voters,
+        heartbeat_ages={N2: 0.1},
         lease_valid=True,
     )  # fmt: skip
 

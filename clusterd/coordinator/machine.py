@@ -177,9 +177,9 @@ class CoordinatorMachine:
                 else self._end_moves_and_holds(context)
             )
         self._progress = progress
-        mention = self._log_transition(transition)
+        note = self._log_transition(transition)
         return [
-            mention,
+            note,
             *self._verify(context),
             *self._dispatch_ready(progress, context),
         ]
@@ -210,8 +210,8 @@ class CoordinatorMachine:
         effects: list[Effect] = []
         for command in due_commands(context):
             key = _proposal_key(command)
-            asked_at = self._proposed.get(key)
-            if asked_at is None or context.now - asked_at >= PROPOSAL_RETRY:
+            proposed_at = self._proposed.get(key)
+            if proposed_at is None or context.now - proposed_at >= PROPOSAL_RETRY:
                 self._proposed[key] = context.now
                 effects.append(Propose(command=command))
         if self._recheck_wall is not None and context.wall >= self._recheck_wall:

@@ -82,7 +82,7 @@ class AgentExited:
     evidence_detail: str = ""
 
     @property
-    def is_begun(self) -> bool:
+    def was_started(self) -> bool:
         """Tell whether the agent may have done anything."""
         return not self.too_late or self.signal is not None
 

@@ -80,7 +80,7 @@ class ExecutorMachine:
         self._effects: list[Effect] = []
 
     @property
-    def under_way(self) -> int:
+    def active_count(self) -> int:
         """The number of agents that are running or waiting for a slot."""
         return len(self._running) + len(self._limit)
 
@@ -251,7 +251,7 @@ class ExecutorMachine:
         self._touch(queue)
         job = queue.running.job
         queue.running = None
-        if not exited.is_begun and (again := job.delayed()):
+        if not exited.was_started and (again := job.delayed()):
             self._effects.append(CollectedAgent(run=exited.run))
             self._start_job(queue, again, now)
             return

@@ -20,8 +20,8 @@ def result_of(
 ) -> OperationResult:
     """Return the result of an operation whose agent has ended."""
     if exited.too_late:
-        outcome = Outcome.LOST if exited.is_begun else Outcome.CANCELLED
-        what = "killed at startup" if exited.is_begun else "not started"
+        outcome = Outcome.LOST if exited.was_started else Outcome.CANCELLED
+        what = "killed at startup" if exited.was_started else "not started"
         why = f"{what}: the node's lease had ended"
         return result_without_exit(operation, node, outcome, why, exited.wall)
     exited = _mask_output(operation, exited)

@@ -69,7 +69,7 @@ class Properties:
     batch_limit: int = 0
     """Actions in flight in the whole cluster; 0 is no limit."""
     node_action_limit: int = 0
-    """Actions in flight per node; 0 is twice its cores."""
+    """Actions in flight per node; 0 means the default of 200."""
     recheck_interval: float = 900.0
     fencing: bool | None = None
     """Whether a lost node must be fenced; None (unset) means yes."""

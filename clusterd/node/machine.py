@@ -520,7 +520,7 @@ class NodeMachine:
                         result = replace(result, evidence=None, evidence_detail="")
                     result = fail_unleased_address(self.state, result)
                     self._proposer.submit_result(
-                        result, self._now, self._executor.under_way
+                        result, self._now, self._executor.active_count
                     )
                 case deeds.LogNote(note=note):
                     effects.append(LogNote(note=note))

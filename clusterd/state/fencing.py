@@ -34,7 +34,7 @@ def start_fencing(state: Replicated, command: StartFencing) -> tuple[Replicated,
             )
             accepted = Accepted(index=state.index, detail=known.number)
             return _with_fencing(state, joined), accepted
-    begun = Fencing(
+    fencing = Fencing(
         number=state.index,
         target=command.target,
         action=command.action,
@@ -52,9 +52,9 @@ def start_fencing(state: Replicated, command: StartFencing) -> tuple[Replicated,
         author=command.author if command.by_operator else "",
         cause=command.reason,
     )
-    changed = replace(state, fencings=(*state.fencings, begun))
+    changed = replace(state, fencings=(*state.fencings, fencing))
     return append_history(changed, event), Accepted(
-        index=state.index, detail=begun.number
+        index=state.index, detail=fencing.number
     )
 
 

@@ -42,7 +42,7 @@ def bootstrap(state: Replicated, command: Found) -> tuple[Replicated, Reply]:
         address=command.address,
         since_wall=command.wall,
     )
-    begun = replace(
+    created = replace(
         state,
         cluster=command.cluster,
         members=(member,),
@@ -55,16 +55,16 @@ def bootstrap(state: Replicated, command: Found) -> tuple[Replicated, Reply]:
         command.wall,
         node=command.node,
     )
-    return append_history(begun, event), Accepted(
+    return append_history(created, event), Accepted(
         index=state.index, detail=command.raft_id
     )
 
 
 def issue_token(state: Replicated, command: IssueToken) -> tuple[Replicated, Reply]:
     """Store a join token's digest, and drop expired tokens."""
-    live = [t for t in state.tokens if t.expires_wall > command.wall]
+    unexpired = [t for t in state.tokens if t.expires_wall > command.wall]
     token = JoinToken(digest=command.digest, expires_wall=command.expires_wall)
-    changed = replace(state, tokens=(*live, token)[-TOKENS_KEPT:])
+    changed = replace(state, tokens=(*unexpired, token)[-TOKENS_KEPT:])
     return changed, Accepted(index=state.index)
 
 

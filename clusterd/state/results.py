@@ -116,8 +116,8 @@ def _is_event(history: NodeHistory, result: OperationResult) -> bool:
     of the start.
     """
     start = history.last_start
-    begun, _, suffix = result.operation_id.partition("@")
-    return start is not None and suffix == NOTICED and begun == start.operation_id
+    start_id, _, suffix = result.operation_id.partition("@")
+    return start is not None and suffix == NOTICED and start_id == start.operation_id
 
 
 def _apply_result(
@@ -196,8 +196,8 @@ def _apply_one_off(history: NodeHistory, result: OperationResult) -> NodeHistory
 
 def _verifies(history: NodeHistory, result: OperationResult) -> bool:
     """Tell whether this answers a probe that only renews the release evidence."""
-    orders = (p for p in history.pending if p.operation_id == result.operation_id)
-    return any(each.verifies for each in orders)
+    operations = (p for p in history.pending if p.operation_id == result.operation_id)
+    return any(each.verifies for each in operations)
 
 
 def _record_start(

@@ -244,7 +244,7 @@ def test_a_mounted_disk_waits_for_a_proof(cluster: Cluster) -> None:
     node.black_hole()
     cluster.wait(
         "data waits",
-        lambda: "data stopped: waits for proof" in cluster.ctl(other, "status").stdout,
+        lambda: "data stopped: it may still be" in cluster.ctl(other, "status").stdout,
         PATIENCE,
     )
     assert holder(cluster, "data", node) is None

@@ -156,7 +156,7 @@ class Checks:
         """Return the check that keeps the colocation partner off this node, if any."""
         if partner is None or partner in self.visited:
             return None
-        asked = self.visited | {self.leaf, partner}
+        visited = self.visited | {self.leaf, partner}
         for leaf in partner.leaves():
             if leaf in self.visited or leaf is self.leaf:
                 continue
@@ -165,7 +165,7 @@ class Checks:
                 describer=self.describer,
                 leaf=leaf,
                 node=self.node,
-                visited=asked,
+                visited=visited,
             )
             found = checks.blocking()
             if found is not None:

@@ -78,9 +78,9 @@ class WhatIfAnalysis:
 
     def _events(self, leaves: list[Resource]) -> Iterator[NodeEvent]:
         w = self.decision.world
-        homes = {node for leaf in leaves for node in _cluster_nodes(leaf)}
+        nodes = {node for leaf in leaves for node in _cluster_nodes(leaf)}
         for node in w.nodes:
-            if node in homes and node.online and not node.unclean:
+            if node in nodes and node.online and not node.unclean:
                 yield NodeEvent(change=NodeChange.FAIL, node=node.name)
         for node in w.nodes:
             if not node.online and node.kind is NodeKind.CLUSTER:

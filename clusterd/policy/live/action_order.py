@@ -234,7 +234,7 @@ class _RunnableFilter:
 
     def _passes(self, action: Action) -> bool:
         reason = self._blocker(action)
-        in_flight = self._under_way(action)
+        in_flight = self._awaited_operations(action)
         self.carried[action] = in_flight
         if reason is not None:
             self.action_order.left_out[action] = reason
@@ -265,7 +265,7 @@ class _RunnableFilter:
                 found[first] = None
         return tuple(found)
 
-    def _under_way(self, action: Action) -> list[PendingOperation]:
+    def _awaited_operations(self, action: Action) -> list[PendingOperation]:
         found = dict.fromkeys(self.pending.before(action))
         hidden = self.pending.held.get(action, [])
         self.behind[action] = self._waiting_before(action)

@@ -53,8 +53,8 @@ class ActionReasons:
         if resource is not None and node is not None and not resource.is_collective:
             history = self.context.history(resource, node)
             start = history.last_start if history is not None else None
-            asked, is_reload, _ = start.digest.partition("/") if start else ("",) * 3
-            if asked == RESTART_ASKED:
+            marker, is_reload, _ = start.digest.partition("/") if start else ("",) * 3
+            if marker == RESTART_ASKED:
                 return f"a {'reload' if is_reload else 'restart'} was requested"
         return "its definition changed"
 

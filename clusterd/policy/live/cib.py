@@ -196,8 +196,8 @@ def _restart_if_lease_changed(history: NodeHistory, *, is_leased: bool) -> NodeH
 
     Its node would otherwise keep applying the old setting.
     """
-    begun = history.started
-    if begun is None or begun.exclusive is is_leased:
+    started = history.started
+    if started is None or started.exclusive is is_leased:
         return history
     return replace(
         history, last=_outdated(history.last), last_start=_outdated(history.last_start)

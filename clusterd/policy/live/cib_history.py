@@ -68,18 +68,18 @@ def recorded_agent(history: NodeHistory) -> AgentName:
 
     Raises ValueError if unknown.
     """
-    order = recorded_operation(history)
-    if order is None:
+    dispatched = recorded_operation(history)
+    if dispatched is None:
         raise ValueError(f"the agent of {history.instance} is unknown")
-    return AgentName.parse(order.agent)
+    return AgentName.parse(dispatched.agent)
 
 
 def recorded_operation(history: NodeHistory) -> Operation | None:
     """Return an operation that has the agent and parameters in use, or None."""
     known = [history.recurring[key] for key in sorted(history.recurring)]
     started = () if history.started is None else (history.started,)
-    orders = (*started, *known, *history.pending)
-    return next((each for each in orders if each.agent), None)
+    operations = (*started, *known, *history.pending)
+    return next((each for each in operations if each.agent), None)
 
 
 def results_in_order(history: NodeHistory) -> Iterator[tuple[str, OperationResult]]:
@@ -118,9 +118,9 @@ class _HistoryWriter:
     def entries(self, history: NodeHistory) -> Iterator[HistoryOp]:
         if self.primitive is None and history.needs_probe:
             # A removed resource cannot be probed, so assume it runs and stop it.
-            order = recorded_operation(history)
-            assert order is not None, "checked by `history_resource`"
-            yield self._assumed_start(history, order)
+            dispatched = recorded_operation(history)
+            assert dispatched is not None, "checked by `history_resource`"
+            yield self._assumed_start(history, dispatched)
             return
         if _is_last_result_lost(history):
             yield from self._pending(history)
@@ -160,8 +160,10 @@ class _HistoryWriter:
         if result.outcome is not Outcome.PENDING:
             return result
         key = monitor_key(result.operation, result.interval)
-        order = history.recurring.get(key)
-        expected = ExitCode.SUCCESS if order is None else ExitCode(order.expected)
+        dispatched = history.recurring.get(key)
+        expected = (
+            ExitCode.SUCCESS if dispatched is None else ExitCode(dispatched.expected)
+        )
         if self._monitors_stopped_role(result):
             expected = ExitCode.NOT_RUNNING
         return OperationResult(
@@ -190,15 +192,19 @@ class _HistoryWriter:
         ]
         if changes and not _may_have_started(history, changes):
             yield self._assumed_start(history, changes[0])
-        for number, order in enumerate(changes):
-            result = _synthetic_result(history, order, ExitCode(order.expected))
+        for number, dispatched in enumerate(changes):
+            result = _synthetic_result(
+                history, dispatched, ExitCode(dispatched.expected)
+            )
             details = {"rc-code": "193", "op-status": _STATUS[Outcome.PENDING]}
-            details["op-digest"] = self._current_digest(order.operation)
+            details["op-digest"] = self._current_digest(dispatched.operation)
             yield self._entry(f"pending_{number}", result, details)
 
-    def _assumed_start(self, history: NodeHistory, order: Operation) -> HistoryOp:
+    def _assumed_start(self, history: NodeHistory, dispatched: Operation) -> HistoryOp:
         """Return a synthetic start entry for a resource that may be active."""
-        result = _synthetic_result(history, order, ExitCode.SUCCESS, operation="start")
+        result = _synthetic_result(
+            history, dispatched, ExitCode.SUCCESS, operation="start"
+        )
         details = {
             "rc-code": "0",
             "op-status": "0",
@@ -259,18 +265,18 @@ def _settled(history: NodeHistory) -> NodeHistory:
 
 def _synthetic_result(
     history: NodeHistory,
-    order: Operation,
+    dispatched: Operation,
     expected: ExitCode,
     *,
     operation: str = "",
 ) -> OperationResult:
     return OperationResult(
-        operation_id=order.operation_id,
+        operation_id=dispatched.operation_id,
         node=history.node,
         instance=history.instance,
-        operation=operation or order.operation,
+        operation=operation or dispatched.operation,
         expected=expected,
-        peer="" if operation else order.peer,
+        peer="" if operation else dispatched.peer,
     )
 
 

@@ -35,10 +35,10 @@ def build_operation(context: DecisionContext, action: Action) -> Operation | Non
     resource, node = action.resource, action.node
     if resource is None or node is None:
         return None
-    order = _OperationBuilder(
+    source = _OperationBuilder(
         context=context, action=action, resource=resource, node=node
     )
-    return order.cancelled() if action.task == "cancel" else order.operation()
+    return source.cancelled() if action.task == "cancel" else source.operation()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -131,21 +131,21 @@ class _OperationBuilder:
         """Return the agent; for a removed resource, the one that started it."""
         if self.primitive is not None:
             return str(self.primitive.agent)
-        order = recorded_operation(self.history) if self.history is not None else None
-        return order.agent if order is not None else ""
+        source = recorded_operation(self.history) if self.history is not None else None
+        return source.agent if source is not None else ""
 
     def _private(self) -> tuple[str, ...]:
         if self.primitive is not None:
             return self.primitive.private
-        order = recorded_operation(self.history) if self.history is not None else None
-        return order.private if order is not None else ()
+        source = recorded_operation(self.history) if self.history is not None else None
+        return source.private if source is not None else ()
 
     def _params(self, spec: OperationSpec | None) -> Mapping[str, str]:
         if self.primitive is not None:
             own = spec.params if spec is not None else {}
             return {**self.primitive.params, **own}
-        order = recorded_operation(self.history) if self.history is not None else None
-        return dict(order.params) if order is not None else {}
+        source = recorded_operation(self.history) if self.history is not None else None
+        return dict(source.params) if source is not None else {}
 
     def _meta(self, spec: OperationSpec | None, timeout: float) -> Iterator[Pair]:
         """Yield the CRM_meta_* values, without the prefix (OUT-14)."""

@@ -45,9 +45,9 @@ class PendingOperation:
     @property
     def text(self) -> str:
         """Return `start of db on n1`."""
-        order = self.operation
-        task = "probe" if order.operation == "monitor" else order.operation
-        return f"{task} of {order.instance} on {order.node}"
+        dispatched = self.operation
+        task = "probe" if dispatched.operation == "monitor" else dispatched.operation
+        return f"{task} of {dispatched.instance} on {dispatched.node}"
 
 
 @dataclass(slots=True, kw_only=True, eq=False)

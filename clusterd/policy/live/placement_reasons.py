@@ -51,10 +51,10 @@ class PlacementReasons:
         name, state = NodeName(node.name), self.context.member_state(node)
         if state is not MemberState.ONLINE:
             return Reason(text=state.value, rule="PLC-10")
-        asked = standby(self.context.state, name)
-        if node.standby and asked is None:
+        hold = standby(self.context.state, name)
+        if node.standby and hold is None:
             return Reason(text=standby_text(self.context, node), rule="HIS-68")
-        return asked or maintenance(self.context.state, name)
+        return hold or maintenance(self.context.state, name)
 
     def why_not_on(self, resource: Resource, node: Node) -> Reason | None:
         """Return why a primitive cannot run on a node, or None if it can."""

@@ -62,11 +62,11 @@ def _reason(result: OperationResult | None) -> str:
     if result.reason:
         return result.reason
     code = result.code
-    said = f"exit {code.value} ({code.name.lower().replace('_', ' ')})"
+    exit_text = f"exit {code.value} ({code.name.lower().replace('_', ' ')})"
     # Without an OCF exit reason, the last line of output is the best guess.
     last = result.output.strip().rpartition("\n")[2]
-    words = "".join(filter(str.isprintable, last)).strip()[-OUTPUT_TAIL_MAX:]
-    return f"{said}: {words}" if words else said
+    tail = "".join(filter(str.isprintable, last)).strip()[-OUTPUT_TAIL_MAX:]
+    return f"{exit_text}: {tail}" if tail else exit_text
 
 
 def describe_failure(failure: Failure) -> str:

@@ -94,11 +94,11 @@ def _cause_key(entry: HistoryDocument) -> tuple[str, str]:
 def _document(incident: _Incident) -> IncidentDocument:
     entries = incident.entries
     cause = next(filter(_is_cause, entries), entries[0])
-    begun = min(each["at_wall"] for each in entries)
+    start = min(each["at_wall"] for each in entries)
     return {
         "id": entries[0]["index"],
-        "at_wall": begun,
-        "seconds": round(incident.ends - begun, 3),
+        "at_wall": start,
+        "seconds": round(incident.ends - start, 3),
         "what": cause["text"],
         "why": "" if cause["cause"] in cause["text"] else cause["cause"],
         "author": cause["author"],

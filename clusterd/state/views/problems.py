@@ -38,23 +38,23 @@ Failed = Mapping[ResourceName, Sequence[Failure]]
 
 def problems(
     state: Replicated,
-    live: LocalView,
+    local: LocalView,
     resources: list[ResourceDocument],
     known: Sequence[Failure],
 ) -> list[ProblemDocument]:
     """Return all problems, errors first. `known` is the result of `failures`."""
-    if live.removal:  # Everything else that this node knows is out of date.
-        text = removed_text(live.node)
-        return [_problem("error", "membership", text, live.removal, REMOVED_HINT)]
+    if local.removal:  # Everything else that this node knows is out of date.
+        text = removed_text(local.node)
+        return [_problem("error", "membership", text, local.removal, REMOVED_HINT)]
     failed: dict[ResourceName, list[Failure]] = {}
     for failure in known:
         failed.setdefault(history_name(failure.count.instance), []).append(failure)
     found = [
-        *_quorum_problems(state, live),
-        *_unreleased(live),
+        *_quorum_problems(state, local),
+        *_unreleased(local),
         *(each for member in state.members for each in _member(member)),
         *(each for member in state.members for each in _fencing(member, state)),
-        *(each for member in state.members for each in _links(member, live)),
+        *(each for member in state.members for each in _links(member, local)),
         *_resources(state, resources, failed),
     ]
     found += _recovered_failures(known, "\n".join(each["cause"] for each in found))
@@ -79,70 +79,70 @@ def _problem(
     }
 
 
-def _unreleased(live: LocalView) -> Iterator[ProblemDocument]:
-    for name in live.unreleased:
-        text = f"{name} may still be running on {live.node}"
+def _unreleased(local: LocalView) -> Iterator[ProblemDocument]:
+    for name in local.unreleased:
+        text = f"{name} may still be running on {local.node}"
         cause = "it could not be stopped after the lease ended"
-        hint = f"on {live.node}: journalctl -u clusterd"
+        hint = f"on {local.node}: journalctl -u clusterd"
         yield _problem("error", name, text, cause, hint)
 
 
-def _quorum_problems(state: Replicated, live: LocalView) -> Iterator[ProblemDocument]:
+def _quorum_problems(state: Replicated, local: LocalView) -> Iterator[ProblemDocument]:
     policy = state.configuration.properties.no_quorum_policy
-    if live.has_quorum:
-        if live.freshness is None or live.freshness > STALE_AFTER:
+    if local.has_quorum:
+        if local.freshness is None or local.freshness > STALE_AFTER:
             text = "this status may be stale: no recent contact with the leader"
             yield _problem("warning", "freshness", text)
         return
-    yield _no_coordinator(live) if live.has_majority else _no_quorum(live)
-    if live.lease_valid:
+    yield _no_coordinator(local) if local.has_majority else _no_quorum(local)
+    if local.lease_valid:
         return
     if policy in _KEEP_RUNNING:
         text = (
-            f"{live.node} keeps its resources running (no-quorum-policy:"
+            f"{local.node} keeps its resources running (no-quorum-policy:"
             f" {policy.value}) but starts no others"
         )
-        yield _problem("warning", f"node {live.node}", text)
+        yield _problem("warning", f"node {local.node}", text)
     else:
-        yield _problem("error", f"node {live.node}", _lease_ended(state, live))
+        yield _problem("error", f"node {local.node}", _lease_ended(state, local))
 
 
-def _lease_ended(state: Replicated, live: LocalView) -> str:
-    if live.is_releasing:
+def _lease_ended(state: Replicated, local: LocalView) -> str:
+    if local.is_releasing:
         done = "it is stopping its exclusive resources"
-    elif live.unreleased:
+    elif local.unreleased:
         done = "it could not stop all of its exclusive resources"
     else:
         done = "it has stopped its exclusive resources"
-    kept = ", ".join(sorted(unleased_resources(state, live.node)))
-    if kept and not leased_resources(state, live.node):
-        return f"the lease of {live.node} has ended; still running without it: {kept}"
+    kept = ", ".join(sorted(unleased_resources(state, local.node)))
+    if kept and not leased_resources(state, local.node):
+        return f"the lease of {local.node} has ended; still running without it: {kept}"
     rest = f"; still running without it: {kept}" if kept else ""
-    return f"the lease of {live.node} has ended: {done}{rest}"
+    return f"the lease of {local.node} has ended: {done}{rest}"
 
 
-def _no_coordinator(live: LocalView) -> ProblemDocument:
-    seen = live.reachable_voters()
-    text = f"no coordinator: {len(seen)} of {len(live.voters)} voters are electing one"
+def _no_coordinator(local: LocalView) -> ProblemDocument:
+    seen = local.reachable_voters()
+    text = f"no coordinator: {len(seen)} of {len(local.voters)} voters are electing one"
     return _problem("warning", "coordinator", text)
 
 
-def _no_quorum(live: LocalView) -> ProblemDocument:
-    seen = live.reachable_voters()
-    unseen = sorted(set(live.voters) - set(seen))
+def _no_quorum(local: LocalView) -> ProblemDocument:
+    seen = local.reachable_voters()
+    unseen = sorted(set(local.voters) - set(seen))
     return _problem(
         "error",
         "quorum",
-        f"no quorum: this node sees {len(seen)} of {len(live.voters)} votes"
+        f"no quorum: this node sees {len(seen)} of {len(local.voters)} votes"
         f" ({', '.join(seen)})",
         f"not reachable: {', '.join(unseen)}" if unseen else "",
-        _no_quorum_hint(live, unseen),
+        _no_quorum_hint(local, unseen),
     )
 
 
-def _no_quorum_hint(live: LocalView, unseen: list[NodeName]) -> str:
+def _no_quorum_hint(local: LocalView, unseen: list[NodeName]) -> str:
     """Return the hint for lost quorum; one of two nodes can continue manually."""
-    if len(live.voters) == 2 and len(unseen) == 1:
+    if len(local.voters) == 2 and len(unseen) == 1:
         command = f"clusterctl node confirm-off {unseen[0]}"
         return f"if you are certain that it is off: {command}"
     return "clusterctl node list"
@@ -201,21 +201,21 @@ def _fencing(member: Member, state: Replicated) -> Iterator[ProblemDocument]:
         )
 
 
-def _links(member: Member, live: LocalView) -> Iterator[ProblemDocument]:
+def _links(member: Member, local: LocalView) -> Iterator[ProblemDocument]:
     """Report link problems to an online node."""
     name = member.name
-    if member.state is not MemberState.ONLINE or name == live.node:
+    if member.state is not MemberState.ONLINE or name == local.node:
         return
-    if not live.has_quorum:
+    if not local.has_quorum:
         return  # This node is the one that is cut off.
     hint = "clusterctl node link list"
-    if not live.reaches(name):
-        text = f"{live.node} receives no heartbeats from {name}, but other nodes do"
+    if not local.reaches(name):
+        text = f"{local.node} receives no heartbeats from {name}, but other nodes do"
         yield _problem(
             "warning", f"node {name}", text, "check the network between them", hint
         )
         return
-    for link in live.links:
+    for link in local.links:
         if link.peer != name or (link.state == "up" and link.loss < LOSSY):
             continue
         how = f"has {link.loss:.0%} loss" if link.state == "up" else f"is {link.state}"

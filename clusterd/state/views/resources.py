@@ -303,8 +303,8 @@ def expected_instances(clone: Clone, state: Replicated) -> int:
 
     Standby and banned nodes do not count, because that is intentional.
     """
-    homes = sum(_may_host(clone, member, state) for member in state.members)
-    room = homes * clone.maximum_per_node
+    hosts = sum(_may_host(clone, member, state) for member in state.members)
+    room = hosts * clone.maximum_per_node
     return room if clone.maximum is None else min(room, clone.maximum)
 
 
@@ -315,28 +315,32 @@ def _may_host(resource: Resource, member: Member, state: Replicated) -> bool:
 
 
 def _primitive_state(seen: Sequence[Presence]) -> ResourceStateName:
-    for found, word in _STATE_NAMES:
+    for found, name in _STATE_NAMES:
         if found in seen:
-            return word
+            return name
     return "stopped"
 
 
-def _group_state(words: Sequence[ResourceStateName]) -> ResourceStateName:
+def _group_state(states: Sequence[ResourceStateName]) -> ResourceStateName:
     """Return the state of a group, given the states of its members."""
-    if len(set(words)) == 1:
-        return words[0]
-    return next((loud for loud in _DOMINANT_STATES if loud in words), "partial")
+    if len(set(states)) == 1:
+        return states[0]
+    return next(
+        (dominant for dominant in _DOMINANT_STATES if dominant in states), "partial"
+    )
 
 
 def _clone_state(
-    words: Sequence[ResourceStateName], expected: int
+    states: Sequence[ResourceStateName], expected: int
 ) -> ResourceStateName:
-    running = words.count("started")
+    running = states.count("started")
     if running and running >= expected:
         return "started"
     if running:
         return "partial"
-    return next((loud for loud in _DOMINANT_STATES if loud in words), "stopped")
+    return next(
+        (dominant for dominant in _DOMINANT_STATES if dominant in states), "stopped"
+    )
 
 
 def _latest(documents: Sequence[ResourceDocument]) -> float | None:

@@ -43,64 +43,64 @@ _NODE_STATES: dict[MemberState, NodeStateName] = {
 
 
 def status_document(
-    replicated: Replicated, live: LocalView, now_wall: float
+    replicated: Replicated, local: LocalView, now_wall: float
 ) -> StatusDocument:
     """Return the status document of `api/README.md`."""
-    present = _without_ended(replicated, live)
+    present = _without_ended(replicated, local)
     resources = [
         resource_document(each, present) for each in replicated.configuration.resources
     ]
     failed = failures(replicated)
-    found = problems(replicated, live, resources, failed)
+    found = problems(replicated, local, resources, failed)
     return {
         "cluster": replicated.cluster,
-        "node": live.node,
+        "node": local.node,
         "now_wall": now_wall,
-        "freshness": {"age": live.freshness, "source": "replica"},
-        "health": _health(live, resources, found),
-        "quorum": _quorum(live),
-        "coordinator": _coordinator(replicated, live),
-        "timing": live.timing,
+        "freshness": {"age": local.freshness, "source": "replica"},
+        "health": _health(local, resources, found),
+        "quorum": _quorum(local),
+        "coordinator": _coordinator(replicated, local),
+        "timing": local.timing,
         "term": replicated.term,
         "index": replicated.index,
-        "activity": "recovering" if is_recovering(replicated, live) else "stable",
-        "stable_since_wall": _stable_since(replicated, live),
+        "activity": "recovering" if is_recovering(replicated, local) else "stable",
+        "stable_since_wall": _stable_since(replicated, local),
         "config": _config(replicated),
-        "nodes": [_node(m, replicated, live, resources) for m in replicated.members],
+        "nodes": [_node(m, replicated, local, resources) for m in replicated.members],
         "holds": [hold_document(each) for each in replicated.status.holds],
         "resources": resources,
         "problems": found,
         "failures": [failure_document(each) for each in failed],
         "operations": operation_documents(replicated),
-        "protection": protection_documents(present, live.timing),
+        "protection": protection_documents(present, local.timing),
     }
 
 
-def _without_ended(replicated: Replicated, live: LocalView) -> Replicated:
+def _without_ended(replicated: Replicated, local: LocalView) -> Replicated:
     """Hide the local resources that the guard stopped when the lease ended.
 
     Without quorum, the log cannot record those stops.
     """
-    if live.has_quorum or live.lease_valid:
+    if local.has_quorum or local.lease_valid:
         return replicated
     status = replicated.status
-    unreleased = {history_name(InstanceName(each)) for each in live.unreleased}
+    unreleased = {history_name(InstanceName(each)) for each in local.unreleased}
     forced = (Release.KERNEL, Release.PROCESS)
     ended = {
-        history_key(live.node, name)
-        for name, release in leased_resources(replicated, live.node).items()
-        if name not in unreleased and (release in forced or not live.is_releasing)
+        history_key(local.node, name)
+        for name, release in leased_resources(replicated, local.node).items()
+        if name not in unreleased and (release in forced or not local.is_releasing)
     }
     left = {key: each for key, each in status.history.items() if key not in ended}
     return replace(replicated, status=replace(status, history=left))
 
 
 def _health(
-    live: LocalView, resources: list[ResourceDocument], found: list[ProblemDocument]
+    local: LocalView, resources: list[ResourceDocument], found: list[ProblemDocument]
 ) -> Health:
-    if not live.has_majority:
+    if not local.has_majority:
         return "FAILED"
-    if live.freshness is None or live.freshness > STALE_AFTER:
+    if local.freshness is None or local.freshness > STALE_AFTER:
         return "UNKNOWN"
     if any(_is_down(each) for each in resources):
         return "FAILED"
@@ -113,33 +113,33 @@ def _is_down(resource: ResourceDocument) -> bool:
     return idle and resource["expected"] > 0 and resource["running"] == 0
 
 
-def is_recovering(replicated: Replicated, live: LocalView) -> bool:
+def is_recovering(replicated: Replicated, local: LocalView) -> bool:
     """Tell whether a transition, move, operation or node loss is in progress."""
     return (
-        bool(live.transition)
+        bool(local.transition)
         or bool(replicated.status.moves)
         or any(each.pending for each in replicated.status.history.values())
         or any(each.state is MemberState.LOST for each in replicated.members)
     )
 
 
-def _stable_since(replicated: Replicated, live: LocalView) -> float | None:
-    if is_recovering(replicated, live):
+def _stable_since(replicated: Replicated, local: LocalView) -> float | None:
+    if is_recovering(replicated, local):
         return None
     return max((each.at_wall for each in replicated.history), default=None)
 
 
-def _coordinator(replicated: Replicated, live: LocalView) -> NodeName | None:
+def _coordinator(replicated: Replicated, local: LocalView) -> NodeName | None:
     """Return the coordinator; None if this node has no quorum."""
-    return replicated.coordinator if live.has_quorum else None
+    return replicated.coordinator if local.has_quorum else None
 
 
-def _quorum(live: LocalView) -> QuorumDocument:
-    reachable = live.reachable_voters()
+def _quorum(local: LocalView) -> QuorumDocument:
+    reachable = local.reachable_voters()
     return {
-        "has": live.has_majority,
+        "has": local.has_majority,
         "votes": len(reachable),
-        "expected": len(live.voters),
+        "expected": len(local.voters),
         "reachable": list(reachable),
     }
 
@@ -159,11 +159,11 @@ def _config(replicated: Replicated) -> ConfigDocument:
 def _node(
     member: Member,
     replicated: Replicated,
-    live: LocalView,
+    local: LocalView,
     resources: list[ResourceDocument],
 ) -> NodeDocument:
     name = member.name
-    is_here = name == live.node
+    is_here = name == local.node
     return {
         "name": name,
         "state": node_state_name(member, replicated),
@@ -172,12 +172,12 @@ def _node(
         "reason": member.reason,
         "since_wall": member.since_wall,
         "resources": sum(each == name for each in _instance_nodes(resources)),
-        "heard_age": 0.0 if is_here else live.heartbeat_ages.get(name),
-        "coordinator": name == _coordinator(replicated, live),
-        "voter": name in live.voters,
+        "heard_age": 0.0 if is_here else local.heartbeat_ages.get(name),
+        "coordinator": name == _coordinator(replicated, local),
+        "voter": name in local.voters,
         "version": member.version,
         "lease": (
-            {"valid": live.lease_valid, "enforcement": live.enforcement}
+            {"valid": local.lease_valid, "enforcement": local.enforcement}
             if is_here
             else None
         ),
@@ -197,11 +197,11 @@ def node_state_name(member: Member, replicated: Replicated) -> NodeStateName:
 
 def _instance_nodes(resources: Iterable[ResourceDocument]) -> list[str]:
     """Return one node name for each running primitive instance."""
-    homes: list[str] = []
+    nodes: list[str] = []
     for each in resources:
         inner = each["members"]
-        homes.extend(_instance_nodes(inner) if inner else each["nodes"])
-    return homes
+        nodes.extend(_instance_nodes(inner) if inner else each["nodes"])
+    return nodes
 
 
 def hold_document(hold: Hold) -> HoldDocument:

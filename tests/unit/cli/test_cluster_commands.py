@@ -178,7 +178,7 @@ def test_ticket_constrained_resource_runs_only_while_granted(
 
     assert (needed.code, granted.code) == (0, 0), needed.stderr + granted.stderr
     assert "OK" in gone.stdout.splitlines()[0], "another site may have it"
-    assert "stopped  this site has no ticket payroll" in gone.stdout
+    assert "stopped  ticket payroll is not granted" in gone.stdout
     assert "started" in back.stdout
     assert "stop vip" in rested.stdout
     assert listed.stdout.split()[4:6] == ["payroll", "granted"]

@@ -99,7 +99,7 @@ def test_node_down_prints_steps_and_final_placement(cib: Path) -> None:
         "  Start      db ( n2 )\n"
         "\n"
         " #  STEP                   ON  REASON\n"
-        " 1  start db               n2  it shall run\n"
+        " 1  start db               n2  it is enabled and not running\n"
         " 2  monitor db every 10 s  n2  it is to be watched in its role\n"
         "\n"
         "RESOURCE  NOW      AFTER\n"

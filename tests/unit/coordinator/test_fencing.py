@@ -10,7 +10,7 @@ from clusterd.model.transition import Action, ActionKind, Summary, Transition, V
 from clusterd.safety.timing import FAST
 from clusterd.state.command import EndFencing, Release, StartFencing
 from tests.unit.coordinator.scene import Scene
-from tests.unit.coordinator.test_machine import Office, a_start, plans, proposed
+from tests.unit.coordinator.test_machine import Harness, a_start, plans, proposed
 from tests.unit.state.log import N2, N3, VIP
 
 FENCE = Action(
@@ -27,53 +27,53 @@ def a_release(scene: Scene, node: NodeName) -> Release:
 
 
 def test_online_node_is_fenced_with_the_reason_from_the_plan() -> None:
-    office = Office()
-    office.take_office()
+    harness = Harness()
+    harness.take_over()
 
-    commands = proposed(office.planned(1, FENCE))
+    commands = proposed(harness.planned(1, FENCE))
 
     (fencing,) = (each for each in commands if isinstance(each, StartFencing))
     assert (fencing.target, fencing.reason) == (N2, "a stop failed")
 
 
 def test_plan_requests_no_fencing_for_a_lost_node() -> None:
-    office = Office()
-    office.take_office()
-    office.scene.lose(N2)
+    harness = Harness()
+    harness.take_over()
+    harness.scene.lose(N2)
 
-    commands = proposed(office.planned(1, FENCE))
+    commands = proposed(harness.planned(1, FENCE))
 
     assert not any(isinstance(each, StartFencing) for each in commands)
 
 
 def test_expected_release_continues_the_transition_without_replanning() -> None:
-    office = Office()
-    office.take_office()
-    office.scene.lose(N2)
-    for command in proposed(office.planned(1, FENCE, a_start(3, after=(2,)))):
-        office.commit(command)
+    harness = Harness()
+    harness.take_over()
+    harness.scene.lose(N2)
+    for command in proposed(harness.planned(1, FENCE, a_start(3, after=(2,)))):
+        harness.commit(command)
 
-    effects = office.commit(a_release(office.scene, N2))
+    effects = harness.commit(a_release(harness.scene, N2))
 
     assert plans(effects) == []
     assert len(proposed(effects)) == 1
 
 
 def test_unexpected_release_triggers_a_new_plan() -> None:
-    office = Office()
-    office.take_office()
-    office.planned(1)
-    office.scene.lose(N3)
+    harness = Harness()
+    harness.take_over()
+    harness.planned(1)
+    harness.scene.lose(N3)
 
-    assert plans(office.commit(a_release(office.scene, N3))) == [2]
+    assert plans(harness.commit(a_release(harness.scene, N3))) == [2]
 
 
 def test_failed_fencing_does_not_release_the_node() -> None:
-    office = Office()
-    office.take_office()
-    office.planned(1)
-    office.commit(WANTED)
-    (fencing,) = office.scene.log.state.fencings
+    harness = Harness()
+    harness.take_over()
+    harness.planned(1)
+    harness.commit(WANTED)
+    (fencing,) = harness.scene.log.state.fencings
     end = EndFencing(
         number=fencing.number,
         target=N2,
@@ -81,7 +81,7 @@ def test_failed_fencing_does_not_release_the_node() -> None:
         state=FencingState.FAILED,
     )
 
-    assert plans(office.commit(end)) == []
+    assert plans(harness.commit(end)) == []
 
 
 def test_node_with_pending_fencing_is_not_admitted() -> None:
@@ -95,10 +95,10 @@ def test_node_with_pending_fencing_is_not_admitted() -> None:
 
 
 def test_coordinator_wakes_exactly_when_a_lease_wait_ends() -> None:
-    office = Office()
-    office.scene.log.do(N2, "start", VIP)
-    office.take_office()
-    scene = office.scene
+    harness = Harness()
+    harness.scene.log.do(N2, "start", VIP)
+    harness.take_over()
+    scene = harness.scene
     scene.hear_all(1.0)
     index = scene.lose(N2)
     scene.hear(N3, refusals=(scene.refusal(N2, index, 0.0),))
@@ -106,9 +106,9 @@ def test_coordinator_wakes_exactly_when_a_lease_wait_ends() -> None:
     assert over is not None
     scene.now = over - FAST.heartbeat / 2
 
-    office.tick()
+    harness.tick()
 
-    assert office.machine.deadline() == over
+    assert harness.machine.deadline() == over
 
 
 def test_summary_lists_changes_but_not_probes() -> None:

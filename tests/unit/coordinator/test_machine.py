@@ -68,14 +68,14 @@ def notes(effects: list[Effect]) -> list[str]:
     return [each.note.name for each in effects if isinstance(each, LogNote)]
 
 
-class Office:
+class Harness:
     """A coordinator and its scene; commands are applied through the log."""
 
     def __init__(self) -> None:
         self.scene = Scene()
         self.machine = CoordinatorMachine(N1, FAST)
 
-    def take_office(self) -> list[Effect]:
+    def take_over(self) -> list[Effect]:
         """Become leader and commit the takeover."""
         (command,) = proposed(self.machine.lead(TERM, 0.0))
         return self.commit(command)
@@ -97,78 +97,78 @@ class Office:
 
 
 def test_leader_coordinates_only_after_its_takeover_is_committed() -> None:
-    office = Office()
+    harness = Harness()
 
-    effects = office.machine.lead(TERM, 5.0)
-    before = office.machine.is_in_charge
-    office.commit(proposed(effects)[0])
+    effects = harness.machine.lead(TERM, 5.0)
+    before = harness.machine.is_in_charge
+    harness.commit(proposed(effects)[0])
 
     assert proposed(effects) == [TakeOver(node=N1, term=TERM, wall=5.0)]
     assert not before
-    assert office.machine.is_in_charge
+    assert harness.machine.is_in_charge
 
 
 def test_takeover_of_another_term_is_ignored() -> None:
-    office = Office()
-    office.machine.lead(TERM, 0.0)
+    harness = Harness()
+    harness.machine.lead(TERM, 0.0)
 
-    effects = office.commit(TakeOver(node=N1, term=TERM - 1))
+    effects = harness.commit(TakeOver(node=N1, term=TERM - 1))
 
-    assert not office.machine.is_in_charge
+    assert not harness.machine.is_in_charge
     assert effects == []
 
 
 def test_takeover_requests_a_plan() -> None:
-    office = Office()
+    harness = Harness()
 
-    assert plans(office.take_office()) == [1]
+    assert plans(harness.take_over()) == [1]
 
 
 def test_follower_returns_no_effects() -> None:
-    office = Office()
+    harness = Harness()
 
-    assert office.commit(SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N1))) == []
-    assert office.tick() == []
-    assert office.machine.deadline() is None
+    assert harness.commit(SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N1))) == []
+    assert harness.tick() == []
+    assert harness.machine.deadline() is None
 
 
 def test_empty_plan_settles_the_coordinator() -> None:
-    office = Office()
-    office.take_office()
+    harness = Harness()
+    harness.take_over()
 
-    effects = office.planned(1)
+    effects = harness.planned(1)
 
     assert notes(effects) == ["settled"]
-    assert office.machine.is_settled
+    assert harness.machine.is_settled
 
 
 def test_no_plan_is_requested_while_a_dispatch_is_uncommitted() -> None:
-    office = Office()
-    office.take_office()
-    (order,) = proposed(office.planned(1, a_start()))
+    harness = Harness()
+    harness.take_over()
+    (order,) = proposed(harness.planned(1, a_start()))
 
-    meanwhile = office.commit(SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N3)))
-    then = office.commit(order)
+    meanwhile = harness.commit(SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N3)))
+    then = harness.commit(order)
 
     assert (plans(meanwhile), plans(then)) == ([], [2])
 
 
 def test_uncommitted_dispatch_times_out() -> None:
-    office = Office()
-    office.take_office()
-    office.planned(1, a_start())
-    office.commit(SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N3)))
+    harness = Harness()
+    harness.take_over()
+    harness.planned(1, a_start())
+    harness.commit(SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N3)))
 
-    office.scene.now += COMMIT_TIMEOUT
+    harness.scene.now += COMMIT_TIMEOUT
 
-    assert plans(office.tick()) == [2]
+    assert plans(harness.tick()) == [2]
 
 
 def test_ready_actions_are_dispatched_in_one_command() -> None:
-    office = Office()
-    office.take_office()
+    harness = Harness()
+    harness.take_over()
 
-    (intend,) = proposed(office.planned(1, a_start(), a_start(2, after=(1,))))
+    (intend,) = proposed(harness.planned(1, a_start(), a_start(2, after=(1,))))
 
     assert isinstance(intend, Intend)
     (operation,) = intend.operations
@@ -177,89 +177,89 @@ def test_ready_actions_are_dispatched_in_one_command() -> None:
 
 
 def test_plan_request_carries_the_transition_id() -> None:
-    office = Office()
+    harness = Harness()
 
-    (plan,) = [each for each in office.take_office() if isinstance(each, Plan)]
-    (intend,) = proposed(office.planned(plan.correlation_id, a_start()))
+    (plan,) = [each for each in harness.take_over() if isinstance(each, Plan)]
+    (intend,) = proposed(harness.planned(plan.correlation_id, a_start()))
 
     assert isinstance(intend, Intend)
     assert intend.transition == plan.transition
 
 
 def test_last_result_triggers_one_more_plan() -> None:
-    office = Office()
-    office.take_office()
-    (intend,) = proposed(office.planned(1, a_start()))
+    harness = Harness()
+    harness.take_over()
+    (intend,) = proposed(harness.planned(1, a_start()))
     assert isinstance(intend, Intend)
-    office.commit(intend)
+    harness.commit(intend)
 
-    effects = office.commit(Record(results=(a_result(intend.operations[0]),)))
+    effects = harness.commit(Record(results=(a_result(intend.operations[0]),)))
 
     assert plans(effects) == [2]
 
 
 def test_failure_triggers_a_new_plan_immediately() -> None:
-    office = Office()
-    office.take_office()
-    (intend,) = proposed(office.planned(1, a_start(), a_start(2, after=(1,))))
+    harness = Harness()
+    harness.take_over()
+    (intend,) = proposed(harness.planned(1, a_start(), a_start(2, after=(1,))))
     assert isinstance(intend, Intend)
-    office.commit(intend)
+    harness.commit(intend)
 
     failed = a_result(intend.operations[0], ExitCode.GENERIC_ERROR)
-    effects = office.commit(Record(results=(failed,)))
+    effects = harness.commit(Record(results=(failed,)))
 
     assert plans(effects) == [2]
     assert proposed(effects) == []
 
 
 def test_plan_for_an_outdated_state_is_discarded() -> None:
-    office = Office()
-    office.take_office()
-    office.commit(SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N2)))
+    harness = Harness()
+    harness.take_over()
+    harness.commit(SetHold(hold=Hold(kind=HoldKind.STANDBY, node=N2)))
 
-    effects = office.planned(1, a_start())
+    effects = harness.planned(1, a_start())
 
     assert proposed(effects) == []
     assert plans(effects) == [2]
 
 
 def test_plan_with_another_correlation_id_is_ignored() -> None:
-    office = Office()
-    office.take_office()
+    harness = Harness()
+    harness.take_over()
 
-    assert office.planned(99, a_start()) == []
+    assert harness.planned(99, a_start()) == []
 
 
 def test_rejected_operation_triggers_a_new_plan() -> None:
-    office = Office()
-    office.take_office()
-    (intend,) = proposed(office.planned(1, a_start()))
-    office.scene.log.do(N2, "start", VIP)
+    harness = Harness()
+    harness.take_over()
+    (intend,) = proposed(harness.planned(1, a_start()))
+    harness.scene.log.do(N2, "start", VIP)
 
-    assert plans(office.commit(intend)) == [2]
+    assert plans(harness.commit(intend)) == [2]
 
 
 def test_planner_failure_is_logged_and_retried() -> None:
-    office = Office()
-    office.take_office()
+    harness = Harness()
+    harness.take_over()
 
-    told = office.machine.plan_failed(1, "Traceback\nValueError: no")
+    effects = harness.machine.plan_failed(1, "Traceback\nValueError: no")
 
-    assert notes(told) == ["planner-failed"]
-    assert plans(office.tick()) == [2]
+    assert notes(effects) == ["planner-failed"]
+    assert plans(harness.tick()) == [2]
 
 
 def test_membership_command_is_retried_only_after_a_delay() -> None:
-    office = Office()
-    office.take_office()
-    office.scene.hear_all(1.0)
-    office.scene.hear(N2, forfeited=1)
-    again_at = office.scene.now + PROPOSAL_RETRY
+    harness = Harness()
+    harness.take_over()
+    harness.scene.hear_all(1.0)
+    harness.scene.hear(N2, forfeited=1)
+    again_at = harness.scene.now + PROPOSAL_RETRY
 
-    first, second = office.tick(), office.tick()
-    office.scene.hear_all(again_at, N3)
-    office.scene.hear(N2, forfeited=1)
-    third = office.tick()
+    first, second = harness.tick(), harness.tick()
+    harness.scene.hear_all(again_at, N3)
+    harness.scene.hear(N2, forfeited=1)
+    third = harness.tick()
 
     assert [type(each) for each in proposed(first)] == [Evict]
     assert proposed(second) == []
@@ -267,50 +267,50 @@ def test_membership_command_is_retried_only_after_a_delay() -> None:
 
 
 def test_empty_plan_ends_moves_and_expired_holds() -> None:
-    office = Office()
-    office.scene.log.put(StartMove(move=Move(resource=VIP, node=N2, source=None)))
+    harness = Harness()
+    harness.scene.log.put(StartMove(move=Move(resource=VIP, node=N2, source=None)))
     expired = Hold(kind=HoldKind.BAN, node=N3, resource=VIP, until_wall=999.0)
     lasting = Hold(kind=HoldKind.STANDBY, node=N3, until_wall=5000.0)
     for hold in (expired, lasting):
-        office.scene.log.put(SetHold(hold=hold))
-    office.take_office()
+        harness.scene.log.put(SetHold(hold=hold))
+    harness.take_over()
 
-    commands = proposed(office.planned(1))
+    commands = proposed(harness.planned(1))
 
     assert [type(each) for each in commands] == [EndMove, ClearHold]
     assert not isinstance(commands[1], ClearHold) or commands[1].kind is HoldKind.BAN
 
 
 def test_recheck_time_triggers_a_new_plan() -> None:
-    office = Office()
-    office.take_office()
-    office.planned(1, recheck_wall=1002.0)
-    early = office.tick()
-    office.scene.hear_all(3.0)
+    harness = Harness()
+    harness.take_over()
+    harness.planned(1, recheck_wall=1002.0)
+    early = harness.tick()
+    harness.scene.hear_all(3.0)
 
     assert plans(early) == []
-    assert plans(office.tick()) == [2]
+    assert plans(harness.tick()) == [2]
 
 
 def test_expired_fail_count_is_cleared() -> None:
-    office = Office()
-    office.take_office()
+    harness = Harness()
+    harness.take_over()
     forget = Action(
         number=1, kind=ActionKind.FORGET, node=N1, instance=InstanceName(VIP)
     )
 
-    commands = proposed(office.planned(1, forget))
+    commands = proposed(harness.planned(1, forget))
 
     assert any(isinstance(each, Forget) for each in commands)
 
 
 def test_obsolete_monitor_is_cancelled() -> None:
-    office = Office()
-    office.take_office()
+    harness = Harness()
+    harness.take_over()
     monitor = replace(START, operation="monitor", interval=10.0)
     cancel = replace(a_start(), kind=ActionKind.CANCEL, operation=monitor)
 
-    (intend,) = proposed(office.planned(1, cancel))
+    (intend,) = proposed(harness.planned(1, cancel))
 
     assert isinstance(intend, Intend)
     assert [each.operation for each in intend.cancels] == ["monitor"]
@@ -318,29 +318,29 @@ def test_obsolete_monitor_is_cancelled() -> None:
 
 
 def test_failure_of_an_outdated_plan_is_ignored() -> None:
-    office = Office()
-    office.take_office()
+    harness = Harness()
+    harness.take_over()
 
-    assert office.machine.plan_failed(99, "a bug") == []
+    assert harness.machine.plan_failed(99, "a bug") == []
 
 
 def test_deposed_coordinator_drops_its_state() -> None:
-    office = Office()
-    office.take_office()
-    office.planned(1, a_start())
+    harness = Harness()
+    harness.take_over()
+    harness.planned(1, a_start())
 
-    office.machine.follow()
+    harness.machine.follow()
 
-    assert not office.machine.is_in_charge
-    assert not office.machine.is_settled
-    assert office.tick() == []
+    assert not harness.machine.is_in_charge
+    assert not harness.machine.is_settled
+    assert harness.tick() == []
 
 
-def ordered(office: Office, effects: list[Effect]) -> list[Operation]:
+def ordered(harness: Harness, effects: list[Effect]) -> list[Operation]:
     """Commit the proposals and return the dispatched operations."""
     found: list[Operation] = []
     for command in proposed(effects):
-        office.commit(command)
+        harness.commit(command)
         found += command.operations if isinstance(command, Intend) else ()
     return found
 
@@ -352,81 +352,81 @@ def score(value: str, kind: AttributeKind = AttributeKind.TRANSIENT) -> SetAttri
 
 
 def test_changed_attribute_triggers_a_new_plan() -> None:
-    office = Office()
-    office.take_office()
-    office.planned(1)
+    harness = Harness()
+    harness.take_over()
+    harness.planned(1)
 
-    assert plans(office.commit(score("10"))) == [2]
+    assert plans(harness.commit(score("10"))) == [2]
 
 
-def promoted_db() -> Office:
+def promoted_db() -> Harness:
     """Return a coordinator that has planned with db promoted on n1."""
-    office = Office()
-    office.take_office()
+    harness = Harness()
+    harness.take_over()
     change = replace(START, instance=InstanceName("db"), exclusive=False, release="")
     for name in ("start", "promote"):
         ordered = replace(change, operation=name, operation_id=name, session=1)
-        office.commit(Intend(operations=(ordered,)))
-        office.commit(Record(results=(a_result(ordered),)))
+        harness.commit(Intend(operations=(ordered,)))
+        harness.commit(Record(results=(a_result(ordered),)))
     for ticket in range(1, 9):
-        office.planned(ticket)
-    office.tick()
-    return office
+        harness.planned(ticket)
+    harness.tick()
+    return harness
 
 
 def test_scores_from_a_promoted_instance_are_debounced() -> None:
     """The PostgreSQL agent scores the replicas first and its own instance last."""
-    office = promoted_db()
+    harness = promoted_db()
 
-    half = office.commit(score("10"))
-    office.scene.now += 0.5
-    whole = office.commit(score("11"))
-    due = office.machine.deadline()
-    office.scene.now += DEBOUNCE
+    half = harness.commit(score("10"))
+    harness.scene.now += 0.5
+    whole = harness.commit(score("11"))
+    due = harness.machine.deadline()
+    harness.scene.now += DEBOUNCE
 
     assert plans(half) == plans(whole) == []
     assert due is not None
-    assert due <= office.scene.now
-    assert len(plans(office.tick())) == 1
+    assert due <= harness.scene.now
+    assert len(plans(harness.tick())) == 1
 
 
 def test_debounced_scores_are_hidden_from_unrelated_plans() -> None:
-    office = promoted_db()
-    office.commit(score("10"))
+    harness = promoted_db()
+    harness.commit(score("10"))
 
-    (plan,) = [e for e in office.commit(CleanUp()) if isinstance(e, Plan)]
+    (plan,) = [e for e in harness.commit(CleanUp()) if isinstance(e, Plan)]
 
     assert plan.state.status.attributes == ()
 
 
 def test_unchanged_attribute_triggers_no_plan() -> None:
-    office = Office()
-    office.take_office()
-    office.planned(1)
-    office.commit(score("10"))
-    office.planned(2)
+    harness = Harness()
+    harness.take_over()
+    harness.planned(1)
+    harness.commit(score("10"))
+    harness.planned(2)
 
-    assert plans(office.commit(score("10"))) == []
+    assert plans(harness.commit(score("10"))) == []
 
 
 def test_private_attribute_triggers_no_plan() -> None:
-    office = Office()
-    office.take_office()
-    office.planned(1)
+    harness = Harness()
+    harness.take_over()
+    harness.planned(1)
 
-    assert plans(office.commit(score("10", AttributeKind.PRIVATE))) == []
+    assert plans(harness.commit(score("10", AttributeKind.PRIVATE))) == []
 
 
 def test_post_notification_survives_replanning() -> None:
-    told = replace(START, node=N2, operation="notify", meta={"notify_type": "post"})
+    effects = replace(START, node=N2, operation="notify", meta={"notify_type": "post"})
     after = Action(
-        number=2, kind=ActionKind.NOTIFY, node=N2, operation=told, after=(1,)
+        number=2, kind=ActionKind.NOTIFY, node=N2, operation=effects, after=(1,)
     )
-    office = Office()
-    office.take_office()
-    (start,) = ordered(office, office.planned(1, a_start(), after))
-    office.commit(score("10"))
+    harness = Harness()
+    harness.take_over()
+    (start,) = ordered(harness, harness.planned(1, a_start(), after))
+    harness.commit(score("10"))
 
-    owed = ordered(office, office.commit(Record(results=(a_result(start),))))
+    notifications = ordered(harness, harness.commit(Record(results=(a_result(start),))))
 
-    assert [(each.node, each.operation) for each in owed] == [(N2, "notify")]
+    assert [(each.node, each.operation) for each in notifications] == [(N2, "notify")]

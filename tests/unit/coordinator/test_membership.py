@@ -33,7 +33,7 @@ from tests.unit.state.log import (
 LONG = FAST.loss + 0.1
 
 
-def owed(scene: Scene) -> list[Command]:
+def commands_due(scene: Scene) -> list[Command]:
     """Return the membership commands that are due."""
     return list(due_commands(scene.at))
 
@@ -42,7 +42,7 @@ def test_no_command_while_all_members_send_heartbeats() -> None:
     scene = Scene()
     scene.hear_all(3.0)
 
-    assert owed(scene) == []
+    assert commands_due(scene) == []
 
 
 def test_member_silent_towards_a_majority_is_evicted() -> None:
@@ -51,7 +51,7 @@ def test_member_silent_towards_a_majority_is_evicted() -> None:
     scene.hear_all(1.0 + LONG, N3)
     scene.hear(N3, heard={N2: LONG})
 
-    (command,) = owed(scene)
+    (command,) = commands_due(scene)
 
     assert isinstance(command, Evict)
     assert (command.node, command.session) == (N2, 1)
@@ -64,7 +64,7 @@ def test_member_silent_only_towards_the_coordinator_is_not_evicted() -> None:
     scene.hear_all(1.0 + LONG, N3)
     scene.hear(N3, heard={N2: 0.1})
 
-    assert owed(scene) == []
+    assert commands_due(scene) == []
 
 
 def test_isolated_coordinator_evicts_no_member() -> None:
@@ -73,7 +73,7 @@ def test_isolated_coordinator_evicts_no_member() -> None:
     for step in range(20):
         scene.now = 1.0 + 0.1 * step
 
-        assert owed(scene) == []
+        assert commands_due(scene) == []
 
 
 def test_member_whose_lease_ended_is_evicted() -> None:
@@ -81,7 +81,7 @@ def test_member_whose_lease_ended_is_evicted() -> None:
     scene.hear_all(1.0)
     scene.hear(N2, forfeited=1)
 
-    (command,) = owed(scene)
+    (command,) = commands_due(scene)
 
     assert isinstance(command, Evict)
     assert command.node == N2
@@ -92,7 +92,7 @@ def test_coordinator_evicts_itself_when_its_lease_ended() -> None:
     scene.hear_all(1.0)
     scene.membership.forfeited = 1
 
-    (command,) = owed(scene)
+    (command,) = commands_due(scene)
 
     assert isinstance(command, Evict)
     assert command.node == N1
@@ -104,7 +104,7 @@ def test_lost_node_is_released_on_its_own_report() -> None:
     scene.lose(N2)
     scene.hear(N2, released=1)
 
-    (command,) = owed(scene)
+    (command,) = commands_due(scene)
 
     assert isinstance(command, Released)
     assert command.proof is Proof.RELEASED
@@ -120,7 +120,7 @@ def test_release_report_for_an_earlier_session_is_ignored() -> None:
     scene.lose(N2)
     scene.hear(N2, released=1)
 
-    assert owed(scene) == []
+    assert commands_due(scene) == []
 
 
 def test_lost_node_is_released_after_the_takeover_wait() -> None:
@@ -135,10 +135,10 @@ def test_lost_node_is_released_after_the_takeover_wait() -> None:
     over = 1.0 + takeover_wait(FAST, 1.25)
 
     scene.now = over - 0.01
-    before = owed(scene)
+    before = commands_due(scene)
     scene.now = over + 0.01
     scene.hear(N3, refusals=(scene.refusal(N2, index, over + 0.01 - 0.8),))
-    after = owed(scene)
+    after = commands_due(scene)
 
     assert before == []
     (command,) = after
@@ -153,7 +153,7 @@ def test_release_time_is_unknown_without_a_majority_of_refusals() -> None:
     scene.now = 100.0
 
     assert release_times(scene.at, scene.log.member(N2)) is None
-    assert owed(scene) == []
+    assert commands_due(scene) == []
 
 
 def test_class_kernel_is_cleared_before_class_process() -> None:
@@ -168,7 +168,7 @@ def test_class_kernel_is_cleared_before_class_process() -> None:
     scene.hear(N3, refusals=(scene.refusal(N2, index, 0.0),))
     scene.now = 1.0 + takeover_wait(FAST, 0.1) + 0.01
 
-    (command,) = owed(scene)
+    (command,) = commands_due(scene)
 
     assert isinstance(command, Clear)
     assert command.release is Release.KERNEL
@@ -190,7 +190,7 @@ def test_class_fence_is_never_released_by_lease_expiry() -> None:
     scene.now = 1000.0
     scene.hear(N3, refusals=(scene.refusal(N2, index, 999.0),))
 
-    assert owed(scene) == []
+    assert commands_due(scene) == []
 
 
 def test_class_fence_is_released_after_the_watchdog_reset() -> None:
@@ -221,7 +221,7 @@ def test_node_without_exclusive_resources_is_released_immediately() -> None:
     index = scene.lose(N2)
     scene.hear(N3, refusals=(scene.refusal(N2, index, 0.0),))
 
-    (command,) = owed(scene)
+    (command,) = commands_due(scene)
 
     assert isinstance(command, Released)
 
@@ -234,7 +234,7 @@ def test_new_member_is_admitted_on_its_first_heartbeat() -> None:
     scene.now = 1.0
     scene.hear(N2, version="1", has_filter=True)
 
-    (command,) = owed(scene)
+    (command,) = commands_due(scene)
 
     assert isinstance(command, Admit)
     assert (command.node, command.boot, command.has_filter) == (N2, "n2-boot", True)
@@ -268,9 +268,9 @@ def test_lost_member_is_admitted_only_after_a_stable_period() -> None:
     scene.now = 5.0
 
     scene.hear_all(5.0 + FAST.loss, released=1)
-    before = owed(scene)
+    before = commands_due(scene)
     scene.hear_all(5.0 + 2 * FAST.loss, released=1)
-    after = owed(scene)
+    after = commands_due(scene)
 
     assert before == []
     assert [type(each) for each in after] == [Admit]
@@ -283,7 +283,7 @@ def test_member_that_has_not_released_its_session_is_not_admitted() -> None:
 
     scene.hear_all(5.0 + 3 * FAST.loss)
 
-    assert owed(scene) == []
+    assert commands_due(scene) == []
 
 
 def test_guard_report_does_not_release_class_fence() -> None:
@@ -296,9 +296,9 @@ def test_guard_report_does_not_release_class_fence() -> None:
     scene.lose(N2)
 
     scene.hear(N2, released=1, boot=f"{N2}-boot.again")
-    (by_word,) = owed(scene)
+    (by_word,) = commands_due(scene)
     scene.hear(N2, released=1, boot="another")
-    (booted,) = owed(scene)
+    (booted,) = commands_due(scene)
 
     assert isinstance(by_word, Admit)
     assert by_word.resumes
@@ -315,10 +315,10 @@ def test_node_still_up_after_its_watchdog_deadline_is_released() -> None:
     index = scene.lose(N2)
     scene.hear(N3, refusals=(scene.refusal(N2, index, 0.0),))
     scene.hear(N2, released=2, boot="again")
-    at_first = owed(scene)
+    at_first = commands_due(scene)
     scene.now += takeover_wait(FAST, 11.0)
 
-    (command,) = owed(scene)
+    (command,) = commands_due(scene)
 
     assert at_first == []
     assert isinstance(command, Released)
@@ -329,7 +329,7 @@ def test_quickly_rebooted_node_is_readmitted_immediately() -> None:
     scene.hear_all(1.0)
     scene.hear(N2, boot="another")
 
-    (command,) = owed(scene)
+    (command,) = commands_due(scene)
 
     assert isinstance(command, Admit)
     assert (command.node, command.boot) == (N2, "another")
@@ -340,7 +340,7 @@ def test_coordinator_readmits_itself_after_a_runner_restart() -> None:
     scene.hear_all(1.0)
     scene.membership.boot = "another"
 
-    (command,) = owed(scene)
+    (command,) = commands_due(scene)
 
     assert isinstance(command, Admit)
     assert command.node == N1

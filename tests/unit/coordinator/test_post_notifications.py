@@ -17,7 +17,7 @@ START = Operation(
     instance=InstanceName("db:0"),
     operation="start",
 )
-TOLD = replace(
+NOTIFICATION = replace(
     START,
     node=N2,
     operation="notify",
@@ -31,7 +31,7 @@ def a_start() -> Action:
     return Action(number=1, kind=ActionKind.START, node=N1, operation=START)
 
 
-def told_after(number: int, operation: Operation = TOLD) -> Action:
+def post_notification(number: int, operation: Operation = NOTIFICATION) -> Action:
     """Return the post-notification for another instance."""
     return Action(
         number=number, kind=ActionKind.NOTIFY, node=N2, operation=operation, after=(1,)
@@ -45,61 +45,61 @@ def begun(*actions: Action) -> tuple[TransitionProgress, Operation]:
 
 
 def test_notification_is_sent_when_the_pending_start_succeeds() -> None:
-    progress, start = begun(a_start(), told_after(2))
-    owed = PostNotifications()
-    owed.adopt(progress)
+    progress, start = begun(a_start(), post_notification(2))
+    notifications = PostNotifications()
+    notifications.adopt(progress)
 
-    before = owed.pop_due()
-    owed.record_results([a_result(start)])
+    before = notifications.pop_due()
+    notifications.record_results([a_result(start)])
 
     assert before == []
-    assert owed.pop_due() == [TOLD]
-    assert owed.pop_due() == []
+    assert notifications.pop_due() == [NOTIFICATION]
+    assert notifications.pop_due() == []
 
 
 def test_notification_is_dropped_when_the_operation_fails() -> None:
-    progress, start = begun(a_start(), told_after(2))
-    owed = PostNotifications()
-    owed.adopt(progress)
+    progress, start = begun(a_start(), post_notification(2))
+    notifications = PostNotifications()
+    notifications.adopt(progress)
 
-    owed.record_results([a_result(start, ExitCode.GENERIC_ERROR)])
+    notifications.record_results([a_result(start, ExitCode.GENERIC_ERROR)])
 
-    assert owed.pop_due() == []
+    assert notifications.pop_due() == []
 
 
 def test_notification_is_dropped_if_the_operation_failed_before_the_abort() -> None:
-    progress, start = begun(a_start(), told_after(2))
+    progress, start = begun(a_start(), post_notification(2))
     progress.record_result(a_result(start, ExitCode.GENERIC_ERROR))
-    owed = PostNotifications()
+    notifications = PostNotifications()
 
-    owed.adopt(progress)
+    notifications.adopt(progress)
 
-    assert owed.pop_due() == []
+    assert notifications.pop_due() == []
 
 
 def test_undispatched_operation_has_no_notification() -> None:
-    actions = (a_start(), told_after(2))
+    actions = (a_start(), post_notification(2))
     progress = TransitionProgress("7-1", Transition(index=1, actions=actions))
-    owed = PostNotifications()
+    notifications = PostNotifications()
 
-    owed.adopt(progress)
+    notifications.adopt(progress)
 
-    assert owed.pop_due() == []
+    assert notifications.pop_due() == []
 
 
 def test_pre_notifications_end_with_their_transition() -> None:
-    announced = replace(TOLD, meta={"notify_type": "pre"})
-    progress, start = begun(a_start(), told_after(2, announced))
+    announced = replace(NOTIFICATION, meta={"notify_type": "pre"})
+    progress, start = begun(a_start(), post_notification(2, announced))
     progress.record_result(a_result(start))
-    owed = PostNotifications()
+    notifications = PostNotifications()
 
-    owed.adopt(progress)
+    notifications.adopt(progress)
 
-    assert owed.pop_due() == []
+    assert notifications.pop_due() == []
 
 
 def test_failed_notification_does_not_abort_the_transition() -> None:
-    told = Action(number=1, kind=ActionKind.NOTIFY, node=N2, operation=TOLD)
+    told = Action(number=1, kind=ActionKind.NOTIFY, node=N2, operation=NOTIFICATION)
     progress, order = begun(told)
 
     assert progress.record_result(a_result(order, ExitCode.UNIMPLEMENTED))

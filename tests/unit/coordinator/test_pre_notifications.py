@@ -37,43 +37,43 @@ def a_plan(*operations: Operation) -> Transition:
     return Transition(index=1, actions=tuple(actions))
 
 
-def told(heard: PreNotifications, code: ExitCode = ExitCode.SUCCESS) -> None:
+def deliver(notifications: PreNotifications, code: ExitCode = ExitCode.SUCCESS) -> None:
     """Dispatch the notification and record its result."""
     order = replace(ANNOUNCED, operation_id="7.1", session=3, transition="7-1")
-    heard.record_dispatch(order)
-    heard.record_results([a_result(order, code)])
+    notifications.record_dispatch(order)
+    notifications.record_results([a_result(order, code)])
 
 
 def test_delivered_notification_is_not_repeated_even_if_the_agent_failed() -> None:
-    heard = PreNotifications()
-    told(heard, ExitCode.UNIMPLEMENTED)
+    notifications = PreNotifications()
+    deliver(notifications, ExitCode.UNIMPLEMENTED)
 
-    (known,) = heard.already_delivered(a_plan(ANNOUNCED))
+    (known,) = notifications.already_delivered(a_plan(ANNOUNCED))
 
     assert known.number == 1
-    assert heard.already_delivered(a_plan(ANNOUNCED)) != []
+    assert notifications.already_delivered(a_plan(ANNOUNCED)) != []
 
 
 def test_pending_notification_does_not_count_as_delivered() -> None:
-    heard = PreNotifications()
-    heard.record_dispatch(replace(ANNOUNCED, operation_id="7.1"))
+    notifications = PreNotifications()
+    notifications.record_dispatch(replace(ANNOUNCED, operation_id="7.1"))
 
-    assert heard.already_delivered(a_plan(ANNOUNCED)) == []
+    assert notifications.already_delivered(a_plan(ANNOUNCED)) == []
 
 
 def test_notification_with_different_content_is_sent() -> None:
-    heard = PreNotifications()
-    told(heard)
+    notifications = PreNotifications()
+    deliver(notifications)
     other = replace(ANNOUNCED, meta={**ANNOUNCED.meta, "notify_promote_uname": "n3"})
 
-    assert heard.already_delivered(a_plan(other)) == []
-    assert heard.already_delivered(a_plan(ANNOUNCED)) == []
+    assert notifications.already_delivered(a_plan(other)) == []
+    assert notifications.already_delivered(a_plan(ANNOUNCED)) == []
 
 
 def test_notifications_are_sent_again_after_an_instance_changed() -> None:
-    heard = PreNotifications()
-    told(heard)
+    notifications = PreNotifications()
+    deliver(notifications)
 
-    heard.record_dispatch(PROMOTE)
+    notifications.record_dispatch(PROMOTE)
 
-    assert heard.already_delivered(a_plan(ANNOUNCED)) == []
+    assert notifications.already_delivered(a_plan(ANNOUNCED)) == []

@@ -216,7 +216,7 @@ def test_monitors_wait_for_the_next_change_or_the_batching_delay() -> None:
 def test_busy_node_gets_more_operations_when_half_are_done() -> None:
     actions = [an_action(number) for number in range(1, IN_FLIGHT_PER_NODE + 2)]
     progress = a_progress(*actions)
-    ordered = order_all(progress)
+    ordered = dispatch_all(progress)
     half = IN_FLIGHT_PER_NODE // 2
 
     for operation in ordered[: half - 1]:
@@ -226,7 +226,7 @@ def test_busy_node_gets_more_operations_when_half_are_done() -> None:
 
     assert len(ordered) == IN_FLIGHT_PER_NODE
     assert while_busy == []
-    assert patiently(progress) == [IN_FLIGHT_PER_NODE + 1]
+    assert ready_after_delay(progress) == [IN_FLIGHT_PER_NODE + 1]
 
 
 def test_batch_size_is_limited() -> None:
@@ -240,14 +240,14 @@ def test_batch_size_is_limited() -> None:
         progress.dispatch(action, f"7.{action.number}", session=3)
 
     assert len(first) == OPERATIONS_PER_ENTRY
-    assert patiently(progress) == [count]
+    assert ready_after_delay(progress) == [count]
 
 
 def test_few_ready_actions_are_batched_while_many_are_in_flight() -> None:
     probes = [an_action(number) for number in range(1, 2 * FEW_IN_FLIGHT + 1)]
     after = [an_action(100 + each.number, after=(each.number,)) for each in probes]
     progress = a_progress(*probes, *after)
-    first, second, *others = order_all(progress)
+    first, second, *others = dispatch_all(progress)
 
     progress.record_result(a_result(first))
     assert progress.ready(NOW) == []
@@ -261,14 +261,14 @@ def test_few_ready_actions_are_batched_while_many_are_in_flight() -> None:
     assert len(progress.ready(NOW)) == 2 + FEW_IN_FLIGHT
 
 
-def patiently(progress: TransitionProgress) -> list[int]:
+def ready_after_delay(progress: TransitionProgress) -> list[int]:
     """Return the ready actions after the batching delay."""
     assert progress.ready(NOW) == []
     assert progress.due_at is not None
     return [each.number for each in progress.ready(progress.due_at)]
 
 
-def order_all(progress: TransitionProgress) -> list[Operation]:
+def dispatch_all(progress: TransitionProgress) -> list[Operation]:
     """Dispatch all ready actions, in as many batches as needed."""
     ordered: list[Operation] = []
     while ready := progress.ready(NOW):

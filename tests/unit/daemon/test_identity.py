@@ -50,7 +50,7 @@ def test_others_cannot_read_it(tmp_path: Path) -> None:
     ("change", "complaint"),
     [
         pytest.param({"format": 2}, "format 2 instead of 1", id="a newer format"),
-        pytest.param({"timing": "warp"}, 'no timing profile "warp"', id="timing"),
+        pytest.param({"timing": "warp"}, 'unknown timing profile "warp"', id="timing"),
         pytest.param({"raft_id": "two"}, "two", id="a number that is none"),
         pytest.param({"seeds": {"1": "n1"}}, "seeds is not a list", id="seeds"),
         pytest.param({"seeds": [[1, "n1"]]}, "unpack", id="a seed without address"),

@@ -690,7 +690,7 @@ def test_concurrency_limit_delays_starts_but_not_stops_or_monitors() -> None:
     bench.end(bench.runs[0])
 
     assert running == CONCURRENT_AGENTS_MAX
-    assert bench.machine.under_way == CONCURRENT_AGENTS_MAX + 1
+    assert bench.machine.active_count == CONCURRENT_AGENTS_MAX + 1
     assert [each.run for each in bench.runs[running:]] == ["s", *names[-2:]]
 
 

@@ -57,7 +57,7 @@ def test_waiting_reaches_through_a_group() -> None:
 
     assert transition.actions == ()
     waits = {line.subject: line.reasons[0].text for line in transition.summary}
-    assert waits == dict.fromkeys("bc", "waits: start of a on n1 is under way")
+    assert waits == dict.fromkeys("bc", "waiting for the pending start of a on n1")
 
 
 def test_the_group_goes_on_when_the_answer_is_there() -> None:

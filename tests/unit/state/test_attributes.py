@@ -162,9 +162,9 @@ def test_transient_attribute_from_an_agent_adds_no_history(log: Log) -> None:
 def test_attribute_from_a_user_adds_history(log: Log) -> None:
     log.accepted(a_change("rack", "a4", PERMANENT, N2))
 
-    told = log.state.history[-1]
-    assert (told.kind, told.node, told.author) == ("attribute", N2, "eve")
-    assert told.text == "permanent attribute rack of n2 set to a4"
+    event = log.state.history[-1]
+    assert (event.kind, event.node, event.author) == ("attribute", N2, "eve")
+    assert event.text == "permanent attribute rack of n2 set to a4"
 
 
 @pytest.mark.parametrize(

@@ -23,9 +23,9 @@ STOPPED = CONFIGURATION.replace(
 
 @pytest.fixture
 def served(tmp_path):
-    door = FakeBackend.with_nodes("n1", "n2", "n3")
-    door.replicated = replace(door.replicated, format=FORMAT_2)
-    return Served(door, tmp_path)
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    backend.replicated = replace(backend.replicated, format=FORMAT_2)
+    return Served(backend, tmp_path)
 
 
 def _apply(state, command):
@@ -93,12 +93,12 @@ def test_no_audit_command_is_written_before_format_2(served):
 @pytest.mark.parametrize("log_format", [FORMAT_1, FORMAT_2])
 @pytest.mark.parametrize("verb", ["secret-set", "rotate-keys", "cluster-destroy"])
 def test_destructive_verbs_need_a_quorum(served, verb, log_format):
-    door = served.backend
-    door.replicated = replace(_stop_all(served), format=log_format)
-    door.lose("n2")
-    door.lose("n3")
-    door.has_quorum = False
+    backend = served.backend
+    backend.replicated = replace(_stop_all(served), format=log_format)
+    backend.lose("n2")
+    backend.lose("n3")
+    backend.has_quorum = False
 
     assert served.fault(verb, name="ipmi", value="x").code == "E-NO-QUORUM"
-    assert not door.secrets
-    assert door.replicated.cluster
+    assert not backend.secrets
+    assert backend.replicated.cluster

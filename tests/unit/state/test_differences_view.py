@@ -8,17 +8,17 @@ from clusterd.state.views.differences import differences
 from tests.fakes.backend import FakeBackend
 
 
-def _moment(door: FakeBackend) -> ClusterState:
-    return door.state().view(has_quorum=door.has_quorum, now_wall=door.wall)
+def _moment(backend: FakeBackend) -> ClusterState:
+    return backend.state().view(has_quorum=backend.has_quorum, now_wall=backend.wall)
 
 
 def test_failover_is_listed_by_node_and_resource() -> None:
-    door = FakeBackend.with_nodes("n1", "n2", "n3")
-    before = _moment(door)
-    door.lose("n1")
-    door.settle()
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    before = _moment(backend)
+    backend.lose("n1")
+    backend.settle()
 
-    found = differences(before, _moment(door))
+    found = differences(before, _moment(backend))
 
     assert "node n1: online → offline" in found
     assert "vip runs on: n1 → n2" in found
@@ -26,14 +26,14 @@ def test_failover_is_listed_by_node_and_resource() -> None:
 
 
 def test_holds_are_listed_but_time_and_monitors_are_not() -> None:
-    door = FakeBackend.with_nodes("n1", "n2")
-    before = _moment(door)
-    door.wall += 60
-    assert differences(before, _moment(door)) == []
+    backend = FakeBackend.with_nodes("n1", "n2")
+    before = _moment(backend)
+    backend.wall += 60
+    assert differences(before, _moment(backend)) == []
 
     hold = Hold(kind=HoldKind.STANDBY, node=NodeName("n2"), author="alice")
-    door.commit(SetHold(hold=hold))
+    backend.commit(SetHold(hold=hold))
 
-    after = _moment(door)
+    after = _moment(backend)
     assert differences(before, after) == ["+ standby n2 by alice"]
     assert differences(after, before) == ["- standby n2 by alice"]

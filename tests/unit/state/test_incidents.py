@@ -26,21 +26,21 @@ def _kinds(entries: list[HistoryDocument]) -> list[list[str]]:
 
 
 def test_consequences_join_the_incident_of_their_transition() -> None:
-    told = [
+    events = [
         _entry(1, "failed", "monitor of db failed", resource="db"),
         _entry(1.1, "decided", "recover db n1: it failed", transition="2-1"),
         _entry(90, "failed", "start of db failed", transition="2-1", resource="db"),
         _entry(200, "started", "db started", transition="2-1", resource="db"),
     ]
 
-    (found,) = incidents(told)
+    (found,) = incidents(events)
 
     assert (found["id"], found["what"]) == (10, "monitor of db failed")
     assert (found["seconds"], found["failures"]) == (199, 2)
 
 
 def test_different_causes_are_separate_incidents() -> None:
-    told = [
+    events = [
         _entry(1, "standby", author="alice"),
         _entry(1.1, "decided", transition="2-1"),
         _entry(1.5, "failed"),
@@ -48,11 +48,11 @@ def test_different_causes_are_separate_incidents() -> None:
         _entry(1.7, "stopped", transition="2-1"),
     ]
 
-    assert _kinds(told) == [["standby", "decided", "stopped"], ["failed", "decided"]]
+    assert _kinds(events) == [["standby", "decided", "stopped"], ["failed", "decided"]]
 
 
 def test_one_request_or_fault_with_several_targets_is_one_incident() -> None:
-    told = [
+    events = [
         _entry(1, "standby", author="alice", node="n1"),
         _entry(1.1, "standby", author="alice", node="n2"),
         _entry(9, "node-lost", node="n1"),
@@ -60,17 +60,17 @@ def test_one_request_or_fault_with_several_targets_is_one_incident() -> None:
         _entry(9.2, "node-lost", node="n2"),
     ]
 
-    assert list(map(len, _kinds(told))) == [2, 3]
+    assert list(map(len, _kinds(events))) == [2, 3]
 
 
 def test_release_of_a_lost_node_joins_the_incident_of_its_loss() -> None:
-    told = [
+    events = [
         _entry(1, "node-lost", node="n1"),
         _entry(50, "configured", author="bob"),
         _entry(3600, "node-released", node="n1", author="alice"),
         _entry(3600.1, "decided", "move vip n1 → n2: n1 is lost", transition="2-1"),
     ]
 
-    assert _kinds(told) == [["node-lost", "node-released", "decided"], ["configured"]]
-    assert incident_concerns(incidents(told)[0], frozenset({"vip"}))
-    assert not incident_concerns(incidents(told)[1], frozenset({"vip"}))
+    assert _kinds(events) == [["node-lost", "node-released", "decided"], ["configured"]]
+    assert incident_concerns(incidents(events)[0], frozenset({"vip"}))
+    assert not incident_concerns(incidents(events)[1], frozenset({"vip"}))

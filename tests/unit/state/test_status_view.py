@@ -28,7 +28,7 @@ VIP = ResourceName("vip")
 NOW = 1_700_000_100.0
 
 
-def _door() -> FakeBackend:
+def _backend() -> FakeBackend:
     return FakeBackend.with_nodes("n1", "n2", "n3")
 
 
@@ -136,9 +136,9 @@ def test_presence_follows_the_last_result_and_the_member_state(
 
 
 def test_converged_cluster_is_ok_without_problems() -> None:
-    door = _door()
+    backend = _backend()
 
-    document = status_document(door.state(), door.live(), NOW)
+    document = status_document(backend.state(), backend.live(), NOW)
 
     assert (document["health"], document["activity"]) == ("OK", "stable")
     assert document["problems"] == []
@@ -146,12 +146,12 @@ def test_converged_cluster_is_ok_without_problems() -> None:
 
 
 def test_lost_node_is_reported_during_and_after_the_failover() -> None:
-    door = _door()
-    door.lose("n1")
+    backend = _backend()
+    backend.lose("n1")
 
-    waiting = status_document(door.state(), door.live(), NOW)
-    door.settle()
-    after = status_document(door.state(), door.live(), NOW)
+    waiting = status_document(backend.state(), backend.live(), NOW)
+    backend.settle()
+    after = status_document(backend.state(), backend.live(), NOW)
 
     vip = waiting["resources"][0]
     assert (vip["state"], vip["running"]) == ("stopped", 0)
@@ -163,10 +163,10 @@ def test_lost_node_is_reported_during_and_after_the_failover() -> None:
 
 
 def test_node_without_quorum_reports_failed() -> None:
-    door = _door()
-    door.has_quorum = False
+    backend = _backend()
+    backend.has_quorum = False
 
-    document = status_document(door.state(), door.live(), NOW)
+    document = status_document(backend.state(), backend.live(), NOW)
 
     assert document["health"] == "FAILED"
     assert document["quorum"] == {
@@ -199,10 +199,10 @@ def test_election_with_a_majority_is_not_a_quorum_loss() -> None:
 
 def test_one_of_two_nodes_reports_running_resources_and_confirm_off() -> None:
     text = "cluster: {properties: {no-quorum-policy: freeze}}"
-    door = FakeBackend.with_nodes("n1", "n2", text=text)
-    door.has_quorum = False
+    backend = FakeBackend.with_nodes("n1", "n2", text=text)
+    backend.has_quorum = False
 
-    lost, kept = status_document(door.state(), door.live(), NOW)["problems"]
+    lost, kept = status_document(backend.state(), backend.live(), NOW)["problems"]
 
     assert (
         lost["next"]
@@ -217,15 +217,17 @@ def test_clones_affected_by_one_lost_node_are_one_problem() -> None:
     text += "".join(f"  {name}: {{agent: 'clusterd:Dummy'}}\n" for name in clones)
     text += "clones:\n"
     text += "".join(f"  {name}s: {each}\n" for name, each in clones.items())
-    door = FakeBackend.with_nodes("n1", "n2", "n3", text=text)
-    door.lose("n3")
-    member = door.state().member(NodeName("n3"))
+    backend = FakeBackend.with_nodes("n1", "n2", "n3", text=text)
+    backend.lose("n3")
+    member = backend.state().member(NodeName("n3"))
     assert member is not None
     proof = Release(node=member.name, session=member.session, proof=Proof.CONFIRMED)
-    door.commit(proof)
-    door.settle()
+    backend.commit(proof)
+    backend.settle()
 
-    node, clones_short = status_document(door.state(), door.live(), NOW)["problems"]
+    node, clones_short = status_document(backend.state(), backend.live(), NOW)[
+        "problems"
+    ]
 
     assert node["text"] == "node n3 is offline"
     assert clones_short["text"] == "apis, caches and 1 more are missing instances"
@@ -233,20 +235,22 @@ def test_clones_affected_by_one_lost_node_are_one_problem() -> None:
 
 
 def test_stale_view_has_unknown_health() -> None:
-    door = _door()
-    door.freshness = 60.0
+    backend = _backend()
+    backend.freshness = 60.0
 
-    document = status_document(door.state(), door.live(), NOW)
+    document = status_document(backend.state(), backend.live(), NOW)
 
     assert document["health"] == "UNKNOWN"
 
 
 def test_standby_lowers_the_expected_clone_instances() -> None:
-    door = _door()
+    backend = _backend()
     hold = Hold(kind=HoldKind.STANDBY, node=NodeName("n3"), author="alice")
-    state = replace(door.state(), status=replace(door.state().status, holds=(hold,)))
+    state = replace(
+        backend.state(), status=replace(backend.state().status, holds=(hold,))
+    )
 
-    document = status_document(state, door.live(), NOW)
+    document = status_document(state, backend.live(), NOW)
 
     clone = document["resources"][1]
     assert clone["expected"] == 2
@@ -265,21 +269,25 @@ def test_standby_lowers_the_expected_clone_instances() -> None:
 def test_every_hold_has_an_undo_command(
     node: NodeName | None, resource: ResourceName | None, undo: str
 ) -> None:
-    door = _door()
+    backend = _backend()
     hold = Hold(kind=HoldKind.MAINTENANCE, node=node, resource=resource)
-    state = replace(door.state(), status=replace(door.state().status, holds=(hold,)))
+    state = replace(
+        backend.state(), status=replace(backend.state().status, holds=(hold,))
+    )
 
-    document = status_document(state, door.live(), NOW)
+    document = status_document(state, backend.live(), NOW)
 
     assert document["holds"][0]["undo"] == undo
 
 
 def test_maintenance_shows_resources_as_unmanaged_without_a_problem() -> None:
-    door = _door()
+    backend = _backend()
     hold = Hold(kind=HoldKind.MAINTENANCE, author="bob", message="firmware")
-    state = replace(door.state(), status=replace(door.state().status, holds=(hold,)))
+    state = replace(
+        backend.state(), status=replace(backend.state().status, holds=(hold,))
+    )
 
-    document = status_document(state, door.live(), NOW)
+    document = status_document(state, backend.live(), NOW)
 
     assert document["resources"][0]["state"] == "unmanaged"
     assert document["resources"][0]["note"] == 'cluster maintenance by bob "firmware"'
@@ -287,22 +295,22 @@ def test_maintenance_shows_resources_as_unmanaged_without_a_problem() -> None:
 
 
 def test_recovered_failure_is_a_warning_that_suggests_cleanup() -> None:
-    door = _door()
+    backend = _backend()
     failed = replace(
         _result("monitor", ExitCode.GENERIC_ERROR), reason="cannot bind :443"
     )
     key = history_key(N1, VIP)
-    status = door.state().status
+    status = backend.state().status
     history = replace(status.history[key], last_failure=failed)
     count = FailCount(node=N1, instance=InstanceName("vip"), count=2, last_wall=NOW)
     state = replace(
-        door.state(),
+        backend.state(),
         status=replace(
             status, history={**status.history, key: history}, fail_counts=(count,)
         ),
     )
 
-    document = status_document(state, door.live(), NOW)
+    document = status_document(state, backend.live(), NOW)
 
     problem = document["problems"][0]
     assert problem["severity"] == "warning"
@@ -312,16 +320,16 @@ def test_recovered_failure_is_a_warning_that_suggests_cleanup() -> None:
 
 
 def test_address_on_two_nodes_is_an_error() -> None:
-    door = _door()
-    status = door.state().status
+    backend = _backend()
+    status = backend.state().status
     running = status.history[history_key(N1, VIP)]
     twice = {
         **status.history,
         history_key(N2, VIP): replace(running, node=N2),
     }
-    state = replace(door.state(), status=replace(status, history=twice))
+    state = replace(backend.state(), status=replace(status, history=twice))
 
-    document = status_document(state, door.live(), NOW)
+    document = status_document(state, backend.live(), NOW)
 
     assert document["health"] == "DEGRADED"
     assert document["problems"][0]["text"] == "vip is active on 2 nodes: n1, n2"
@@ -366,7 +374,7 @@ def test_pending_operations_mean_recovering() -> None:
 
 
 def test_history_of_a_resource_includes_its_instances() -> None:
-    state = _door().state()
+    state = _backend().state()
 
     copies = history_since(state, resource="haproxy")
     last = history_since(state, limit=1)

@@ -14,7 +14,7 @@ def decided(state: ClusterState) -> Decision:
     return decide(to_cib(state), state.now_wall)
 
 
-def spoken(state: ClusterState) -> tuple[Decision, LiveDescriber]:
+def described(state: ClusterState) -> tuple[Decision, LiveDescriber]:
     """Return the scheduler's decision for the state, and its describer."""
     decision = decided(state)
     return decision, LiveDescriber(state, decision)

@@ -23,25 +23,25 @@ from tests.unit.policy.cluster import (
     together,
     with_meta,
 )
-from tests.unit.policy.explain.scene import spoken
+from tests.unit.policy.explain.scene import described
 
 
-def _asked(told: Cluster, name: str, node: str) -> WhyNot:
-    decision, words = spoken(told.state())
-    (found,) = why_not(decision, name, node, words)
+def _asked(live: Cluster, name: str, node: str) -> WhyNot:
+    decision, describer = described(live.state())
+    (found,) = why_not(decision, name, node, describer)
     return found
 
 
-def _blocking(told: Cluster, name: str, node: str) -> tuple[Subject, str]:
-    found = _asked(told, name, node).blocking
+def _blocking(live: Cluster, name: str, node: str) -> tuple[Subject, str]:
+    found = _asked(live, name, node).blocking
     assert found is not None
     return found.subject, found.text
 
 
 def test_all_checks_pass_on_the_current_node() -> None:
-    told = cluster(["n1", "n2"], [primitive("vip")]).settle()
+    live = cluster(["n1", "n2"], [primitive("vip")]).settle()
 
-    found = _asked(told, "vip", told.places("vip")[0])
+    found = _asked(live, "vip", live.places("vip")[0])
 
     assert found.is_there
     assert found.shall_be_there
@@ -51,9 +51,9 @@ def test_all_checks_pass_on_the_current_node() -> None:
 
 def test_score_check_fails_if_another_node_is_better() -> None:
     wanted = [location("vip", "n1", 100)]
-    told = cluster(["n1", "n2"], [primitive("vip")], wanted).settle()
+    live = cluster(["n1", "n2"], [primitive("vip")], wanted).settle()
 
-    subject, text = _blocking(told, "vip", "n2")
+    subject, text = _blocking(live, "vip", "n2")
 
     assert subject is Subject.SCORE
     assert text.startswith("n1 scores higher")
@@ -61,25 +61,25 @@ def test_score_check_fails_if_another_node_is_better() -> None:
 
 def test_ban_names_its_constraint() -> None:
     bans = [location("vip", "n2", -INFINITY)]
-    told = cluster(["n1", "n2"], [primitive("vip")], bans).settle()
+    live = cluster(["n1", "n2"], [primitive("vip")], bans).settle()
 
-    found = _asked(told, "vip", "n2").blocking
+    found = _asked(live, "vip", "n2").blocking
 
     assert found is not None
     assert (found.subject, found.source) == (Subject.LOCATION, "vip-n2")
 
 
 def test_ban_hold_names_its_author() -> None:
-    told = cluster(["n1", "n2"], [primitive("vip")]).settle()
+    live = cluster(["n1", "n2"], [primitive("vip")]).settle()
     ban = Hold(
         kind=HoldKind.BAN,
         node=NodeName("n2"),
         resource=ResourceName("vip"),
         author="bob",
     )
-    told.status = hold(told.status, ban)
+    live.status = hold(live.status, ban)
 
-    found = _asked(told, "vip", "n2").blocking
+    found = _asked(live, "vip", "n2").blocking
 
     assert found is not None
     assert (found.text, found.source) == ("ban", "bob")
@@ -87,10 +87,10 @@ def test_ban_hold_names_its_author() -> None:
 
 def test_lost_previous_node_blocks_before_scores() -> None:
     wanted = [location("vip", "n1", 100)]
-    told = cluster(["n1", "n2", "n3"], [primitive("vip")], wanted).settle()
-    told.members["n1"] = MemberState.LOST
+    live = cluster(["n1", "n2", "n3"], [primitive("vip")], wanted).settle()
+    live.members["n1"] = MemberState.LOST
 
-    subject, text = _blocking(told, "vip", "n2")
+    subject, text = _blocking(live, "vip", "n2")
 
     assert subject is Subject.HOME
     assert text == "was active on n1, which is lost and not yet fenced"
@@ -99,9 +99,9 @@ def test_lost_previous_node_blocks_before_scores() -> None:
 def test_colocation_check_includes_the_partners_failed_check() -> None:
     wanted: list[Constraint] = [together("vip", "db"), location("db", "n2", -INFINITY)]
     parts = [primitive("vip"), primitive("db")]
-    told = cluster(["n1", "n2"], parts, wanted).settle()
+    live = cluster(["n1", "n2"], parts, wanted).settle()
 
-    found = _asked(told, "vip", "n2").blocking
+    found = _asked(live, "vip", "n2").blocking
 
     assert found is not None
     assert found.subject is Subject.COLOCATION
@@ -117,9 +117,9 @@ def test_colocation_cycle_terminates() -> None:
         together("b", "a"),
         location("a", "n2", -INFINITY),
     ]
-    told = cluster(["n1", "n2"], [primitive("a"), primitive("b")], wanted).settle()
+    live = cluster(["n1", "n2"], [primitive("a"), primitive("b")], wanted).settle()
 
-    assert _blocking(told, "b", "n2")[0] is Subject.COLOCATION
+    assert _blocking(live, "b", "n2")[0] is Subject.COLOCATION
 
 
 @pytest.mark.parametrize(
@@ -130,23 +130,23 @@ def test_colocation_cycle_terminates() -> None:
     ],
 )
 def test_unmanaged_resource_has_a_single_check(meta: Meta, subject: Subject) -> None:
-    told = cluster(["n1", "n2"], [primitive("vip")]).settle()
-    (vip,) = told.configuration.resources
+    live = cluster(["n1", "n2"], [primitive("vip")]).settle()
+    (vip,) = live.configuration.resources
     touched = (with_meta(primitive("vip"), meta),)
     assert vip.name == "vip"
-    told.configuration = replace(told.configuration, resources=touched)
+    live.configuration = replace(live.configuration, resources=touched)
 
-    found = _asked(told, "vip", "n2")
+    found = _asked(live, "vip", "n2")
 
     assert [check.subject for check in found.checks] == [subject]
     assert found.blocking is not None
 
 
 def test_quorum_check_fails_and_names_the_policy() -> None:
-    told = cluster(["n1", "n2", "n3"], [primitive("vip")])
-    told.has_quorum = False
+    live = cluster(["n1", "n2", "n3"], [primitive("vip")])
+    live.has_quorum = False
 
-    subject, text = _blocking(told, "vip", "n1")
+    subject, text = _blocking(live, "vip", "n1")
 
     assert subject is Subject.QUORUM
     assert text == "no quorum, and no-quorum-policy is stop"
@@ -154,30 +154,30 @@ def test_quorum_check_fails_and_names_the_policy() -> None:
 
 def test_clone_is_checked_through_its_unplaced_instance() -> None:
     copies = clone("all", primitive("each"), maximum=2)
-    told = cluster(["n1", "n2", "n3"], [copies]).settle()
-    (free,) = {"n1", "n2", "n3"} - set(told.places("each"))
+    live = cluster(["n1", "n2", "n3"], [copies]).settle()
+    (free,) = {"n1", "n2", "n3"} - set(live.places("each"))
 
-    assert _asked(told, "all", free).shall_be_there is False
+    assert _asked(live, "all", free).shall_be_there is False
 
 
 def test_standby_node_fails_the_node_check() -> None:
-    told = cluster(["n1", "n2"], [primitive("vip")]).settle()
+    live = cluster(["n1", "n2"], [primitive("vip")]).settle()
     away = Hold(kind=HoldKind.STANDBY, node=NodeName("n2"), author="alice")
-    told.status = hold(told.status, away)
+    live.status = hold(live.status, away)
 
-    found = _asked(told, "vip", "n2").blocking
+    found = _asked(live, "vip", "n2").blocking
 
     assert found is not None
     assert (found.subject, found.source) == (Subject.NODE, "alice")
 
 
 def test_unknown_name_error_lists_the_known_names() -> None:
-    decision, words = spoken(cluster(["n1"], [primitive("vip")]).state())
+    decision, describer = described(cluster(["n1"], [primitive("vip")]).state())
 
     with pytest.raises(UnknownObjectError) as resource:
-        why_not(decision, "vpi", "n1", words)
+        why_not(decision, "vpi", "n1", describer)
     with pytest.raises(UnknownObjectError) as node:
-        why_not(decision, "vip", "n9", words)
+        why_not(decision, "vip", "n9", describer)
 
     assert (resource.value.what, resource.value.known) == ("resource", ("vip",))
     assert (node.value.what, node.value.known) == ("node", ("n1",))

@@ -51,10 +51,10 @@ def test_pseudo_action_takes_no_time() -> None:
 
 def test_cluster_history_supplies_older_durations() -> None:
     state = cluster(["n1"], [primitive("vip")]).settle().state()
-    told = HistoryEntry(
+    event = HistoryEntry(
         index=1, at_wall=0.0, kind="stopped", text="", resource="vip", duration=2.5
     )
-    entries = (told, replace(told, kind="configured", duration=99.0))
+    entries = (event, replace(event, kind="configured", duration=99.0))
     vip = Resource(id="vip", kind=Kind.PRIMITIVE, cib=None, base_id="vip")
 
     found = durations_of_state(state, entries).of(add(world(), vip, "stop", None))

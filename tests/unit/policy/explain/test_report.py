@@ -4,14 +4,14 @@ from clusterd.model.membership import MemberState
 from clusterd.model.resource import Resource
 from clusterd.policy.explain.report import explain
 from tests.unit.policy.cluster import clone, cluster, group, location, primitive
-from tests.unit.policy.explain.scene import decided, spoken
+from tests.unit.policy.explain.scene import decided, described
 
 
 def test_explanation_has_placement_reasons_and_scores() -> None:
     wanted = [location("vip", "n2", 100)]
-    told = cluster(["n1", "n2"], [primitive("vip")], wanted).settle()
+    live = cluster(["n1", "n2"], [primitive("vip")], wanted).settle()
 
-    found = explain(decided(told.state()), "vip")
+    found = explain(decided(live.state()), "vip")
 
     (vip,) = found.instances
     assert vip.now == (("n2", "Started"),)
@@ -26,12 +26,12 @@ def test_explanation_has_placement_reasons_and_scores() -> None:
 
 
 def test_action_lists_its_predecessors_and_their_origin() -> None:
-    told = cluster(["n1", "n2", "n3"], [primitive("vip")]).settle()
-    (home,) = told.places("vip")
-    told.members[home] = MemberState.LOST
-    decision, words = spoken(told.state())
+    live = cluster(["n1", "n2", "n3"], [primitive("vip")]).settle()
+    (home,) = live.places("vip")
+    live.members[home] = MemberState.LOST
+    decision, describer = described(live.state())
 
-    (vip,) = explain(decision, "vip", words).instances
+    (vip,) = explain(decision, "vip", describer).instances
 
     start = next(each for each in vip.actions if each.task == "start")
     assert (f"fencing of {home}", "ACT-87") in {
@@ -45,24 +45,24 @@ def test_group_and_clone_list_all_their_instances() -> None:
         group("web", primitive("disk"), primitive("site")),
         clone("all", primitive("each")),
     ]
-    decision, words = spoken(cluster(["n1", "n2"], parts).settle().state())
+    decision, describer = described(cluster(["n1", "n2"], parts).settle().state())
 
-    web = explain(decision, "web", words)
-    copies = explain(decision, "each", words)
+    web = explain(decision, "web", describer)
+    copies = explain(decision, "each", describer)
 
     assert (web.kind, [each.instance for each in web.instances]) == (
         "group",
         ["disk", "site"],
     )
     assert [each.instance for each in copies.instances] == ["each:0", "each:1"]
-    assert copies.instances == explain(decision, "all", words).instances
+    assert copies.instances == explain(decision, "all", describer).instances
 
 
 def test_offline_and_live_scores_agree() -> None:
     told = cluster(["n1", "n2"], [primitive("vip")], [location("vip", "n1", 7)])
-    decision, words = spoken(told.settle().state())
+    decision, describer = described(told.settle().state())
 
-    live = explain(decision, "vip", words).instances[0]
+    live = explain(decision, "vip", describer).instances[0]
     plain = explain(decision, "vip").instances[0]
 
     assert [each.total for each in live.nodes] == [each.total for each in plain.nodes]

@@ -19,7 +19,7 @@ from tests.unit.policy.explain.scene import decided, everything, leaf
 
 
 def _decision(*, lost: str = "") -> Decision:
-    told = cluster(
+    live = cluster(
         ["n1", "n2", "n3"],
         [
             primitive("vip"),
@@ -35,8 +35,8 @@ def _decision(*, lost: str = "") -> Decision:
         ],
     ).settle()
     if lost:
-        told.members[lost] = MemberState.LOST
-    return decided(told.state())
+        live.members[lost] = MemberState.LOST
+    return decided(live.state())
 
 
 @pytest.mark.parametrize("lost", ["", "n1", "n3"])

@@ -39,9 +39,9 @@ def _entry(kind: str, seconds: float) -> HistoryEntry:
 
 def test_node_failure_moves_the_resource() -> None:
     wanted = [location("vip", "n1", 2), location("vip", "n2", 1)]
-    told = cluster(["n1", "n2", "n3"], [primitive("vip")], wanted).settle()
+    live = cluster(["n1", "n2", "n3"], [primitive("vip")], wanted).settle()
 
-    (found,) = _what_ifs(told.state(), _entry("started", 0.4))
+    (found,) = _what_ifs(live.state(), _entry("started", 0.4))
 
     assert (found.change, found.node) == (NodeChange.FAIL, "n1")
     assert [(each.now, each.then) for each in found.moves] == [(("n1",), ("n2",))]
@@ -51,21 +51,21 @@ def test_node_failure_moves_the_resource() -> None:
 
 def test_return_of_a_preferred_node_moves_the_resource_back() -> None:
     wanted = [location("vip", "n1", 100)]
-    told = cluster(["n1", "n2"], [primitive("vip")], wanted).settle()
-    told.members["n1"] = MemberState.OFFLINE
-    told.running.clear()
-    told.settle()
+    live = cluster(["n1", "n2"], [primitive("vip")], wanted).settle()
+    live.members["n1"] = MemberState.OFFLINE
+    live.running.clear()
+    live.settle()
 
-    changes = {(each.change, each.node) for each in _what_ifs(told.state())}
+    changes = {(each.change, each.node) for each in _what_ifs(live.state())}
 
     assert (NodeChange.UP, "n1") in changes
 
 
 def test_resource_does_not_move_without_quorum() -> None:
-    told = cluster(["n1", "n2"], [primitive("vip")]).settle()
-    (home,) = told.places("vip")
+    live = cluster(["n1", "n2"], [primitive("vip")]).settle()
+    (home,) = live.places("vip")
 
-    found = _what_ifs(told.state())
+    found = _what_ifs(live.state())
 
     lost = next(each for each in found if each.node == home)
     assert lost.moves == ()

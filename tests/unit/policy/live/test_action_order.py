@@ -25,12 +25,12 @@ from tests.unit.policy.cluster import (
 )
 
 
-def started(told: Cluster) -> list[str]:
+def started(live: Cluster) -> list[str]:
     """Return the starts of a plan, probes done."""
-    for action in told.plan().actions:
+    for action in live.plan().actions:
         if action.kind is ActionKind.PROBE:
-            told.do(action)
-    return [each for each in lines(plan(told.state())) if each.startswith("start")]
+            live.do(action)
+    return [each for each in lines(plan(live.state())) if each.startswith("start")]
 
 
 def _no_stop(operation: Operation) -> ExitCode | None:
@@ -38,13 +38,13 @@ def _no_stop(operation: Operation) -> ExitCode | None:
 
 
 def test_pseudo_actions_are_removed_and_only_direct_predecessors_remain() -> None:
-    told = cluster(
+    live = cluster(
         ["n1"],
         [group("web", primitive("ip"), primitive("app")), primitive("log")],
         [order("web", "log")],
     )
 
-    assert started(told) == [
+    assert started(live) == [
         "start ip n1",
         "start app n1 after 1",
         "start log n1 after 2",
@@ -53,55 +53,55 @@ def test_pseudo_actions_are_removed_and_only_direct_predecessors_remain() -> Non
 
 def test_unrunnable_action_does_not_block_a_serialized_one() -> None:
     off = with_meta(primitive("off"), Meta(target_role=Role.STOPPED))
-    told = cluster(
+    live = cluster(
         ["n1"],
         [off, primitive("a"), clone("all", primitive("b"))],
         [order("off", "a"), order("a", "all", OrderKind.SERIALIZE)],
     )
 
-    assert started(told) == ["start b:0 n1"]
+    assert started(live) == ["start b:0 n1"]
 
 
 def test_order_loop_is_reported_and_other_actions_run() -> None:
     """Rule ORD-81."""
-    told = cluster(
+    live = cluster(
         ["n1"],
         [primitive("a"), primitive("b"), primitive("c")],
         [order("a", "b"), order("b", "a")],
     )
 
-    assert started(told) == ["start c n1"]
-    loops = [each for each in plan(told.state()).summary if each.subject in ("a", "b")]
+    assert started(live) == ["start c n1"]
+    loops = [each for each in plan(live.state()).summary if each.subject in ("a", "b")]
     assert {each.verb for each in loops} == {Verb.BLOCKED}
     assert loops[0].reasons[0].text == "order loop: start of a on n1, start of b on n1"
 
 
 def test_start_waits_for_fencing_after_a_failed_stop() -> None:
     device = replace(primitive("power"), agent=AgentName("fence", "", "fence_sim"))
-    told = cluster(["n1", "n2", "n3"], [device, primitive("vip")]).settle()
-    (holder,) = told.places("vip")
-    told.fault = _no_stop
+    live = cluster(["n1", "n2", "n3"], [device, primitive("vip")]).settle()
+    (holder,) = live.places("vip")
+    live.fault = _no_stop
     stays_out = Hold(kind=HoldKind.STANDBY, node=NodeName(holder))
-    told.status = hold(told.status, stays_out)
+    live.status = hold(live.status, stays_out)
 
-    told.carry_out(told.plan())
+    live.carry_out(live.plan())
 
-    found = lines(told.plan())
+    found = lines(live.plan())
     assert found[0] == f"fence {holder}"
     (start,) = (each for each in found if each.startswith("start vip"))
     assert start.endswith("after 1")
 
 
 def test_no_fencing_without_quorum() -> None:
-    told = cluster(
+    live = cluster(
         ["n1", "n2"],
         [primitive("vip")],
         properties=Properties(no_quorum_policy=NoQuorumPolicy.IGNORE),
     ).settle()
-    told.members["n1"] = MemberState.LOST
-    told.has_quorum = False
+    live.members["n1"] = MemberState.LOST
+    live.has_quorum = False
 
-    transition = plan(told.state())
+    transition = plan(live.state())
 
     assert lines(transition) == []
     assert [each.verb for each in transition.summary] == [Verb.BLOCKED, Verb.BLOCKED]
@@ -109,15 +109,15 @@ def test_no_fencing_without_quorum() -> None:
 
 def test_lost_node_is_fenced_even_if_no_action_waits() -> None:
     """Rule ACT-85."""
-    told = cluster(["n1", "n2"], [])
-    told.members["n2"] = MemberState.LOST
+    live = cluster(["n1", "n2"], [])
+    live.members["n2"] = MemberState.LOST
 
-    assert lines(plan(told.state())) == ["fence n2"]
+    assert lines(plan(live.state())) == ["fence n2"]
 
 
 def test_lost_node_with_only_unmanaged_resources_is_fenced() -> None:
     """Rule ACT-85."""
-    told = cluster(["n1", "n2"], [with_meta(primitive("vip"), Meta(is_managed=False))])
-    told.members["n2"] = MemberState.LOST
+    live = cluster(["n1", "n2"], [with_meta(primitive("vip"), Meta(is_managed=False))])
+    live.members["n2"] = MemberState.LOST
 
-    assert "fence n2" in lines(plan(told.state()))
+    assert "fence n2" in lines(plan(live.state()))

@@ -37,28 +37,28 @@ def running(*resources: Resource, on: str = "n1") -> Cluster:
     return cluster(["n1", "n2"], resources, preferred).settle()
 
 
-def reconfigure(told: Cluster, *resources: Resource, on: str = "n2") -> Cluster:
+def reconfigure(live: Cluster, *resources: Resource, on: str = "n2") -> Cluster:
     """Replace the configuration, with a preference for node `on`."""
-    told.configuration = replace(
-        told.configuration,
+    live.configuration = replace(
+        live.configuration,
         resources=resources,
         constraints=tuple(location(each.name, on) for each in resources),
     )
-    told.shared = shared_names(resources)
-    told.executed.clear()
-    return told
+    live.shared = shared_names(resources)
+    live.executed.clear()
+    return live
 
 
-def order_of(told: Cluster) -> list[str]:
+def order_of(live: Cluster) -> list[str]:
     """Run all plans and return the starts and stops in order."""
-    told.settle()
-    return [each for each in told.executed if each.split()[0] in ("start", "stop")]
+    live.settle()
+    return [each for each in live.executed if each.split()[0] in ("start", "stop")]
 
 
 def test_renamed_address_starts_after_the_old_one_stopped() -> None:
-    told = reconfigure(running(vip("old", "::1")), vip("new", "::1", nic="eth1"))
+    live = reconfigure(running(vip("old", "::1")), vip("new", "::1", nic="eth1"))
 
-    plan = told.plan()
+    plan = live.plan()
 
     assert plan.summary[0].reasons[0].text == "it replaces old, which stops first"
     assert lines(plan) == [
@@ -70,9 +70,9 @@ def test_renamed_address_starts_after_the_old_one_stopped() -> None:
 
 
 def test_swapped_addresses_stop_before_either_starts() -> None:
-    told = running(vip("a", "::1"), vip("b", "::2"))
+    live = running(vip("a", "::1"), vip("b", "::2"))
 
-    done = order_of(reconfigure(told, vip("a", "::2"), vip("b", "::1"), on="n1"))
+    done = order_of(reconfigure(live, vip("a", "::2"), vip("b", "::1"), on="n1"))
 
     assert sorted(done[:2]) == ["stop a n1", "stop b n1"]
     assert sorted(done[2:]) == ["start a n1", "start b n1"]
@@ -82,15 +82,15 @@ def test_swapped_addresses_stop_before_either_starts() -> None:
 def test_address_moves_to_a_resource_that_is_ordered_with_the_old_owner(
     first: str,
 ) -> None:
-    told = reconfigure(running(vip("a", "::1")), vip("a", "::2"), vip("b", "::1"))
+    live = reconfigure(running(vip("a", "::1")), vip("a", "::2"), vip("b", "::1"))
     both = order(first, "b" if first == "a" else "a")
-    told.configuration = replace(told.configuration, constraints=(both,))
+    live.configuration = replace(live.configuration, constraints=(both,))
 
-    done = order_of(told)
+    done = order_of(live)
 
     assert done[0] == "stop a n1"
-    assert told.places("a") != []
-    assert told.places("b") != []
+    assert live.places("a") != []
+    assert live.places("b") != []
 
 
 @pytest.mark.parametrize(
@@ -104,9 +104,9 @@ def test_address_moves_to_a_resource_that_is_ordered_with_the_old_owner(
 def test_without_unique_parameters_the_whole_definition_is_compared(
     new: Primitive, *, waits: bool
 ) -> None:
-    told = reconfigure(running(primitive("old", port="1")), new)
+    live = reconfigure(running(primitive("old", port="1")), new)
 
-    (start,) = (each for each in lines(told.plan()) if each.startswith("start"))
+    (start,) = (each for each in lines(live.plan()) if each.startswith("start"))
 
     assert ("3" in start.partition("after")[2].split()) is waits
 
@@ -116,18 +116,18 @@ def test_successor_does_not_start_while_the_old_owner_cannot_stop() -> None:
     def fault(operation: Operation) -> ExitCode | None:
         return ExitCode.GENERIC_ERROR if operation.operation == "stop" else None
 
-    told = reconfigure(running(vip("old", "::1")), vip("new", "::1"))
-    told.fault = fault
+    live = reconfigure(running(vip("old", "::1")), vip("new", "::1"))
+    live.fault = fault
 
-    assert order_of(told) == ["stop old n1"]
-    assert told.places("new") == []
+    assert order_of(live) == ["stop old n1"]
+    assert live.places("new") == []
 
 
 def test_renamed_resource_waits_for_the_lost_node() -> None:
-    told = running(vip("old", "::1"))
-    told.members["n1"] = MemberState.LOST
+    live = running(vip("old", "::1"))
+    live.members["n1"] = MemberState.LOST
 
-    plan = reconfigure(told, vip("new", "::1")).plan()
+    plan = reconfigure(live, vip("new", "::1")).plan()
 
     assert starts_and_stops(plan) == ["fence n1", "start new n2"]
     assert lines(plan)[-1].startswith("start new n2 after 1")
@@ -135,23 +135,23 @@ def test_renamed_resource_waits_for_the_lost_node() -> None:
 
 def test_address_in_maintenance_is_not_taken_over() -> None:
     hands_off = Meta(is_managed=False)
-    told = running(vip("a", "::1"))
-    reconfigure(told, with_meta(vip("a", "::2"), hands_off), vip("b", "::1"))
+    live = running(vip("a", "::1"))
+    reconfigure(live, with_meta(vip("a", "::2"), hands_off), vip("b", "::1"))
 
-    planned = plan_incrementally(told.state(), None)
-    told.carry_out(planned.transition)
-    planned = plan_incrementally(told.state(), planned)
-    told.carry_out(planned.transition)
+    planned = plan_incrementally(live.state(), None)
+    live.carry_out(planned.transition)
+    planned = plan_incrementally(live.state(), planned)
+    live.carry_out(planned.transition)
 
-    assert told.places("b") == []
-    assert plan_incrementally(told.state(), planned).transition.actions == ()
+    assert live.places("b") == []
+    assert plan_incrementally(live.state(), planned).transition.actions == ()
 
 
 def test_clone_instances_wait_only_for_conflicts_on_their_node() -> None:
-    told = cluster(["n1", "n2"], [clone("olds", vip("old", "::1"))]).settle()
-    told.members["n1"] = MemberState.LOST
+    live = cluster(["n1", "n2"], [clone("olds", vip("old", "::1"))]).settle()
+    live.members["n1"] = MemberState.LOST
 
-    plan = reconfigure(told, clone("news", vip("new", "::1"))).plan()
+    plan = reconfigure(live, clone("news", vip("new", "::1"))).plan()
 
     assert lines(plan)[1:] == [
         "stop old n2",
@@ -166,17 +166,17 @@ def test_probe_does_not_block_the_monitor_that_it_waits_for() -> None:
         copies = clone("dbs", primitive("db", monitor(), mark=mark))
         return replace(copies, promotable=True, notify=True)
 
-    told = cluster(["n1", "n2"], [databases("1")])
-    told.running.add((NodeName("n1"), "db"))
-    told.promoted.add((NodeName("n1"), "db"))
-    told.settle()
-    reconfigure(told, databases("0"), primitive("app", mark="1"))
-    told.configuration = replace(told.configuration, constraints=(order("dbs", "app"),))
+    live = cluster(["n1", "n2"], [databases("1")])
+    live.running.add((NodeName("n1"), "db"))
+    live.promoted.add((NodeName("n1"), "db"))
+    live.settle()
+    reconfigure(live, databases("0"), primitive("app", mark="1"))
+    live.configuration = replace(live.configuration, constraints=(order("dbs", "app"),))
 
-    first = {(each.instance, each.node) for each in told.plan().actions}
+    first = {(each.instance, each.node) for each in live.plan().actions}
     assert ("app", "n2") in first
     assert ("app", "n1") not in first, "it would take the copy for its own"
-    told.settle()
+    live.settle()
 
-    assert len(told.places("app")) == 1
-    assert told.places("db") == ["n1", "n2"]
+    assert len(live.places("app")) == 1
+    assert live.places("db") == ["n1", "n2"]

@@ -16,9 +16,9 @@ from clusterd.policy.live.cib import to_cib
 from tests.unit.policy.cluster import Cluster, cluster, hold, primitive
 
 
-def cib_of(told: Cluster) -> Cib:
+def cib_of(live: Cluster) -> Cib:
     """Return the CIB of a cluster."""
-    return to_cib(told.state())
+    return to_cib(live.state())
 
 
 def state_of(cib: Cib, node: str) -> NodeState:
@@ -45,18 +45,18 @@ def test_member_state_maps_to_node_state(
     state: MemberState, in_ccm: str, expected: str
 ) -> None:
     """Rule INP-34."""
-    told = cluster(["n1"], [])
-    told.members["n1"] = state
+    live = cluster(["n1"], [])
+    live.members["n1"] = state
 
-    found = state_of(cib_of(told), "n1")
+    found = state_of(cib_of(live), "n1")
 
     assert (found.get("in_ccm"), found.get("expected")) == (in_ccm, expected)
 
 
 def test_node_that_never_joined_is_offline() -> None:
-    told = cluster(["n1"], [], settings=[NodeSettings(name=NodeName("n2"))])
+    live = cluster(["n1"], [], settings=[NodeSettings(name=NodeName("n2"))])
 
-    assert state_of(cib_of(told), "n2").get("expected") == "down"
+    assert state_of(cib_of(live), "n2").get("expected") == "down"
 
 
 @pytest.mark.parametrize(
@@ -70,39 +70,39 @@ def test_node_that_never_joined_is_offline() -> None:
 )
 def test_offline_node_has_no_history(state: MemberState, remembered: int) -> None:
     """Rule HIS-2."""
-    told = cluster(["n1"], [primitive("vip")]).settle()
-    told.members["n1"] = state
+    live = cluster(["n1"], [primitive("vip")]).settle()
+    live.members["n1"] = state
 
-    assert len(state_of(cib_of(told), "n1").resources) == remembered
+    assert len(state_of(cib_of(live), "n1").resources) == remembered
 
 
 def test_removed_resource_with_unknown_agent_is_omitted() -> None:
-    told = cluster(["n1"], [primitive("vip")])
-    told.carry_out(told.plan())
-    told.status = replace(
-        told.status,
+    live = cluster(["n1"], [primitive("vip")])
+    live.carry_out(live.plan())
+    live.status = replace(
+        live.status,
         history={
             key: replace(each, recurring={}, started=None)
-            for key, each in told.status.history.items()
+            for key, each in live.status.history.items()
         },
     )
-    told.configuration = replace(told.configuration, resources=())
+    live.configuration = replace(live.configuration, resources=())
 
-    assert state_of(cib_of(told), "n1").resources == ()
+    assert state_of(cib_of(live), "n1").resources == ()
 
 
 def test_fail_counts_become_node_attributes() -> None:
     """Rule HIS-85."""
-    told = cluster(["n1"], [primitive("vip")])
+    live = cluster(["n1"], [primitive("vip")])
     count = FailCount(
         node=NodeName("n1"),
         instance=InstanceName("vip:3"),
         count=INFINITY,
         last_wall=900.7,
     )
-    told.status = replace(told.status, fail_counts=(count,))
+    live.status = replace(live.status, fail_counts=(count,))
 
-    (block,) = state_of(cib_of(told), "n1").transient
+    (block,) = state_of(cib_of(live), "n1").transient
 
     assert dict(block.pairs) == {
         "fail-count-vip#all_0": "INFINITY",
@@ -112,18 +112,18 @@ def test_fail_counts_become_node_attributes() -> None:
 
 def test_node_holds_become_attributes() -> None:
     """Rule INP-25."""
-    told = cluster(
+    live = cluster(
         ["n1", "n2", "n3"],
         [],
         settings=[NodeSettings(name=NodeName("n1"), standby=True)],
     )
-    told.status = hold(
-        told.status,
+    live.status = hold(
+        live.status,
         Hold(kind=HoldKind.MAINTENANCE, node=NodeName("n2")),
         Hold(kind=HoldKind.STANDBY, node=NodeName("n3"), until_wall=999.0),
     )
 
-    cib = cib_of(told)
+    cib = cib_of(live)
 
     assert attributes_of(cib, "n1") == {"standby": "true"}
     assert attributes_of(cib, "n2") == {"maintenance": "true"}
@@ -135,9 +135,9 @@ def test_attribute_cannot_override_a_hold() -> None:
     settings = NodeSettings(
         name=NodeName("n1"), attributes={"standby": "false", "rack": "3"}, standby=True
     )
-    told = cluster(["n1"], [], settings=[settings])
+    live = cluster(["n1"], [], settings=[settings])
 
-    (block,) = cib_of(told).nodes[0].attributes
+    (block,) = cib_of(live).nodes[0].attributes
 
     assert dict(block.pairs) == {"standby": "true", "rack": "3"}
 
@@ -147,21 +147,21 @@ def test_cluster_maintenance_comes_from_a_hold_or_the_configuration(
     *, held: bool
 ) -> None:
     """Rule INP-45."""
-    told = cluster(["n1"], [], properties=Properties(maintenance=not held))
+    live = cluster(["n1"], [], properties=Properties(maintenance=not held))
     if held:
-        told.status = hold(told.status, Hold(kind=HoldKind.MAINTENANCE))
+        live.status = hold(live.status, Hold(kind=HoldKind.MAINTENANCE))
 
-    (options,) = cib_of(told).options
+    (options,) = cib_of(live).options
 
     assert ("maintenance-mode", "true") in options.pairs
 
 
 def test_cib_is_independent_of_history_order() -> None:
-    told = cluster(["n1", "n2"], [primitive("a"), primitive("b")]).settle()
-    turned = dict(reversed(list(told.status.history.items())))
-    other = replace(told, status=replace(told.status, history=turned))
+    live = cluster(["n1", "n2"], [primitive("a"), primitive("b")]).settle()
+    turned = dict(reversed(list(live.status.history.items())))
+    other = replace(live, status=replace(live.status, history=turned))
 
-    assert cib_of(told) == cib_of(other)
+    assert cib_of(live) == cib_of(other)
 
 
 def an_attribute(name: str, value: str | None, kind: AttributeKind) -> NodeAttribute:
@@ -173,24 +173,24 @@ def test_set_attributes_override_configured_ones() -> None:
     settings = NodeSettings(
         name=NodeName("n1"), attributes={"rack": "a1", "disk": "ssd"}
     )
-    told = cluster(["n1"], [], settings=[settings])
-    told.status = replace(
-        told.status,
+    live = cluster(["n1"], [], settings=[settings])
+    live.status = replace(
+        live.status,
         attributes=(
             an_attribute("rack", "b2", AttributeKind.PERMANENT),
             an_attribute("secret", "1", AttributeKind.PRIVATE),
         ),
     )
 
-    assert attributes_of(cib_of(told), "n1") == {"rack": "b2", "disk": "ssd"}
+    assert attributes_of(cib_of(live), "n1") == {"rack": "b2", "disk": "ssd"}
 
 
 def test_utilization_set_by_an_agent_overrides_the_configured_one() -> None:
-    told = cluster(["n1"], [primitive("vm"), primitive("vm2")])
+    live = cluster(["n1"], [primitive("vm"), primitive("vm2")])
     need = an_attribute("vm/cpu", "4", AttributeKind.NEED)
-    told.status = replace(told.status, attributes=(need,))
+    live.status = replace(live.status, attributes=(need,))
 
-    first, second = cib_of(told).resources
+    first, second = cib_of(live).resources
 
     assert isinstance(first, CibPrimitive)
     assert [each.pairs for each in first.utilization] == [(("cpu", "4"),)]
@@ -200,15 +200,15 @@ def test_utilization_set_by_an_agent_overrides_the_configured_one() -> None:
 
 def test_transient_attributes_are_in_the_status_section() -> None:
     """Rule PLC-110."""
-    told = cluster(["n1"], [])
-    told.status = replace(
-        told.status,
+    live = cluster(["n1"], [])
+    live.status = replace(
+        live.status,
         attributes=(
             an_attribute("gone", None, AttributeKind.TRANSIENT),
             an_attribute("master-db", "10", AttributeKind.TRANSIENT),
         ),
     )
 
-    (block,) = state_of(cib_of(told), "n1").transient
+    (block,) = state_of(cib_of(live), "n1").transient
 
     assert block.pairs == (("master-db", "10"),)

@@ -120,12 +120,12 @@ def test_parameters_and_agent_are_written() -> None:
 
 
 def test_only_resources_on_a_lost_node_require_fencing() -> None:
-    told = cluster(["n1", "n2"], [primitive("vip"), primitive("app")]).settle()
-    (lost,) = {each for each in ("n1", "n2") if told.places("vip") == [each]}
-    told.members[lost] = MemberState.LOST
+    live = cluster(["n1", "n2"], [primitive("vip"), primitive("app")]).settle()
+    (lost,) = {each for each in ("n1", "n2") if live.places("vip") == [each]}
+    live.members[lost] = MemberState.LOST
 
     needs = {
-        each.id: meta_of(each)["requires"] for each in to_cib(told.state()).resources
+        each.id: meta_of(each)["requires"] for each in to_cib(live.state()).resources
     }
 
     assert needs == {"vip": "fencing", "app": "quorum"}
@@ -249,30 +249,30 @@ def test_anti_colocated_clones_are_not_interleaved(
 def test_maintenance_hold_applies_to_nested_primitives() -> None:
     """Rule INP-45."""
     stubborn = with_meta(primitive("app"), Meta(maintenance=False))
-    told = cluster(["n1"], [group("web", stubborn), primitive("other")])
-    told.status = hold(
-        told.status, Hold(kind=HoldKind.MAINTENANCE, resource=ResourceName("web"))
+    live = cluster(["n1"], [group("web", stubborn), primitive("other")])
+    live.status = hold(
+        live.status, Hold(kind=HoldKind.MAINTENANCE, resource=ResourceName("web"))
     )
 
-    web, other = to_cib(told.state()).resources
+    web, other = to_cib(live.state()).resources
 
     assert isinstance(web, CibGroup)
     assert meta_of(web.members[0])["maintenance"] == "true"
     assert "maintenance" not in meta_of(other)
 
 
-def wished(told: Cluster) -> list[tuple[str | None, str | None, str | None]]:
+def wished(live: Cluster) -> list[tuple[str | None, str | None, str | None]]:
     """Return resource, node and score of every location."""
-    found = to_cib(told.state()).constraints
+    found = to_cib(live.state()).constraints
     return [(each.get("rsc"), each.get("node"), each.get("score")) for each in found]
 
 
 def test_hold_constraints_come_last() -> None:
     """Rule PLC-14."""
-    told = cluster(["n1", "n2"], [primitive("vip")], [location("vip", "n2", 5)])
+    live = cluster(["n1", "n2"], [primitive("vip")], [location("vip", "n2", 5)])
     vip, n1 = ResourceName("vip"), NodeName("n1")
-    told.status = replace(
-        told.status,
+    live.status = replace(
+        live.status,
         holds=(
             Hold(kind=HoldKind.BAN, node=n1, resource=vip),
             Hold(kind=HoldKind.PIN, node=n1, resource=vip, until_wall=1.0),
@@ -283,7 +283,7 @@ def test_hold_constraints_come_last() -> None:
         ),
     )
 
-    assert wished(told) == [
+    assert wished(live) == [
         ("vip", "n2", "5"),
         ("vip", "n1", "-INFINITY"),
         ("vip", "n1", "INFINITY"),
@@ -295,6 +295,6 @@ def test_unfencing_is_hidden_from_the_scheduler() -> None:
     """The node unfences members before admission; the scheduler would wait forever."""
     gate = with_meta(primitive("gate"), Meta(extra={"provides": "unfencing"}))
     gate = replace(gate, agent=AgentName("fence", "", "fence_scsi"))
-    told = cluster(["n1", "n2"], [gate]).settle()
+    live = cluster(["n1", "n2"], [gate]).settle()
 
-    assert told.plan().actions == ()
+    assert live.plan().actions == ()

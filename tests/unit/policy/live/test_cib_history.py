@@ -66,7 +66,7 @@ def entries(
     return history_resource(history, primitive).operations
 
 
-def told(history: NodeHistory) -> list[tuple[str, str, str]]:
+def entry_results(history: NodeHistory) -> list[tuple[str, str, str]]:
     """Return task, status and exit code of each entry, oldest first."""
     return [
         (
@@ -137,7 +137,7 @@ def test_outcome_maps_to_op_status(
     """Rules HIS-40, HIS-51."""
     history = replace(BLANK, last=a_result("start", code, outcome=outcome))
 
-    assert told(history) == [("start", status, written)]
+    assert entry_results(history) == [("start", status, written)]
 
 
 def test_lost_result_clears_the_history() -> None:
@@ -151,7 +151,7 @@ def test_lost_monitor_has_no_entry() -> None:
     lost = a_result("monitor", interval=10.0, outcome=Outcome.LOST)
     history = replace(BLANK, last=STARTED, monitors={"monitor-10000": lost})
 
-    assert told(history) == [("start", "0", "0")]
+    assert entry_results(history) == [("start", "0", "0")]
 
 
 def test_cancelled_operation_has_no_entry() -> None:
@@ -166,7 +166,7 @@ def test_active_monitor_without_a_result_counts_as_successful() -> None:
     waits = a_result("monitor", interval=10.0, outcome=Outcome.PENDING)
     history = replace(BLANK, last=STARTED, monitors={"monitor-10000": waits})
 
-    assert told(history)[1] == ("monitor", "0", "0")
+    assert entry_results(history)[1] == ("monitor", "0", "0")
 
 
 def test_stopped_role_monitor_without_a_result_counts_as_not_running() -> None:
@@ -185,7 +185,7 @@ def test_pending_operation_is_the_newest_entry() -> None:
     """Rule HIS-54."""
     history = replace(BLANK, last=STOPPED, pending=(an_order("start"),))
 
-    assert told(history) == [("monitor", "0", "7"), ("start", "-1", "193")]
+    assert entry_results(history) == [("monitor", "0", "7"), ("start", "-1", "193")]
 
 
 def test_pending_probe_has_no_entry() -> None:

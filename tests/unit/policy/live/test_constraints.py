@@ -30,8 +30,8 @@ BOTH = (ResourceSet(members=(A, B), sequential=False, role=Role.PROMOTED),)
 
 def written(constraint: Constraint) -> CibConstraint:
     """Return the CIB form of a constraint."""
-    told = cluster(["n1"], [primitive("a"), primitive("b")], [constraint])
-    (found,) = to_cib(told.state()).constraints
+    live = cluster(["n1"], [primitive("a"), primitive("b")], [constraint])
+    (found,) = to_cib(live.state()).constraints
     return found
 
 

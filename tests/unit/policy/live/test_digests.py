@@ -22,10 +22,10 @@ def running(made: Primitive) -> Cluster:
     return cluster(["n1"], [made]).settle()
 
 
-def changed(told: Cluster, made: Primitive) -> list[str]:
+def changed(live: Cluster, made: Primitive) -> list[str]:
     """Return the plan after this configuration change."""
-    told.configuration = replace(told.configuration, resources=(made,))
-    transition = plan(told.state())
+    live.configuration = replace(live.configuration, resources=(made,))
+    transition = plan(live.state())
     monitors = [
         "monitor" for each in transition.actions if each.kind.value == "monitor"
     ]

@@ -21,38 +21,38 @@ from tests.unit.policy.cluster import (
 def failed(name: str = "vip", *, timeout: float | None = 60.0) -> Cluster:
     """Return a cluster with a fail count from time 1000 and no history of it."""
     made = with_meta(primitive("vip"), Meta(failure_timeout=timeout))
-    told = cluster(["n1"], [made]).settle()
+    live = cluster(["n1"], [made]).settle()
     count = FailCount(
         node=NodeName("n1"), instance=InstanceName(name), count=1, last_wall=1000.0
     )
-    told.status = replace(told.status, fail_counts=(count,))
-    return told
+    live.status = replace(live.status, fail_counts=(count,))
+    return live
 
 
 def test_fail_count_expires_one_second_after_its_timeout() -> None:
     """Rule HIS-89."""
-    told = failed()
+    live = failed()
 
-    assert plan(told.state()).recheck_wall == 1061.0
-    told.now_wall = 1061.0
-    assert lines(plan(told.state())) == ["forget vip n1"]
+    assert plan(live.state()).recheck_wall == 1061.0
+    live.now_wall = 1061.0
+    assert lines(plan(live.state())) == ["forget vip n1"]
 
 
 def test_fail_count_without_history_expires() -> None:
     """Rule HIS-45."""
-    told = failed()
-    told.now_wall = 1061.0
-    told.members["n1"] = MemberState.OFFLINE
+    live = failed()
+    live.now_wall = 1061.0
+    live.members["n1"] = MemberState.OFFLINE
 
-    assert lines(plan(told.state())) == ["forget vip n1"]
+    assert lines(plan(live.state())) == ["forget vip n1"]
 
 
 def test_fail_count_without_timeout_stays() -> None:
-    told = failed(timeout=None)
-    told.now_wall = 1e9
+    live = failed(timeout=None)
+    live.now_wall = 1e9
 
-    assert lines(plan(told.state())) == []
-    assert plan(told.state()).recheck_wall is None
+    assert lines(plan(live.state())) == []
+    assert plan(live.state()).recheck_wall is None
 
 
 def test_fail_count_of_a_removed_resource_is_cleared() -> None:
@@ -64,11 +64,11 @@ def test_fail_count_of_a_removed_resource_is_cleared() -> None:
 
 
 def test_hold_expiry_sets_the_recheck_time() -> None:
-    told = cluster(["n1"], [primitive("vip")]).settle()
-    told.status = hold(
-        told.status,
+    live = cluster(["n1"], [primitive("vip")]).settle()
+    live.status = hold(
+        live.status,
         Hold(kind=HoldKind.STANDBY, node=NodeName("n2"), until_wall=1500.0),
         Hold(kind=HoldKind.STANDBY, node=NodeName("n3"), until_wall=900.0),
     )
 
-    assert plan(told.state()).recheck_wall == 1500.0
+    assert plan(live.state()).recheck_wall == 1500.0

@@ -28,9 +28,9 @@ def state_of(
     resource: Resource, *, lost: MemberState = MemberState.LOST
 ) -> ClusterState:
     """Return a state in which the vip runs on n1, which is in that state."""
-    told = cluster(["n1"], [resource]).settle()
-    told.members["n1"] = lost
-    return told.state()
+    live = cluster(["n1"], [resource]).settle()
+    live.members["n1"] = lost
+    return live.state()
 
 
 def member(state: ClusterState, *cleared: Release) -> Member:
@@ -135,10 +135,10 @@ def test_only_a_stop_or_probe_result_proves_a_resource_stopped(
 
 def two_lost() -> Cluster:
     """Return five nodes: the vip ran on n1, and n1 and n2 are lost."""
-    told = cluster(["n1", "n2", "n3", "n4", "n5"], [primitive("vip")]).settle()
-    assert told.places("vip") == ["n1"]
-    told.members["n1"] = told.members["n2"] = MemberState.LOST
-    return told
+    live = cluster(["n1", "n2", "n3", "n4", "n5"], [primitive("vip")]).settle()
+    assert live.places("vip") == ["n1"]
+    live.members["n1"] = live.members["n2"] = MemberState.LOST
+    return live
 
 
 def test_start_waits_only_for_the_node_it_ran_on() -> None:
@@ -151,8 +151,8 @@ def test_start_waits_only_for_the_node_it_ran_on() -> None:
 
 
 def test_unprobed_resource_waits_for_the_lost_node() -> None:
-    told = two_lost()
-    kept = {k: h for k, h in told.status.history.items() if h.node != "n2"}
-    told.status = replace(told.status, history=kept)
+    live = two_lost()
+    kept = {k: h for k, h in live.status.history.items() if h.node != "n2"}
+    live.status = replace(live.status, history=kept)
 
-    assert lines(plan(told.state()))[2] == "start vip n3 after 1 2"
+    assert lines(plan(live.state()))[2] == "start vip n3 after 1 2"

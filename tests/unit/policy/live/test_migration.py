@@ -102,7 +102,7 @@ def test_lost_source_aborts_the_migration() -> None:
     machine = a_machine()
     machine.members[N1] = MemberState.LOST
 
-    told = lines(machine.plan())
+    actual = lines(machine.plan())
 
-    assert told[0] == "fence n1"
-    assert not any("migrate" in each for each in told)
+    assert actual[0] == "fence n1"
+    assert not any("migrate" in each for each in actual)

@@ -22,9 +22,9 @@ from tests.unit.policy.cluster import (
 )
 
 
-def tell(told: Cluster, task: str, name: str, node: str) -> None:
+def add_pending(live: Cluster, task: str, name: str, node: str) -> None:
     """Add a pending operation to a node."""
-    told.begin(
+    live.begin(
         Operation(
             operation_id=f"{task}-{name}-{node}",
             node=NodeName(node),
@@ -38,19 +38,19 @@ def tell(told: Cluster, task: str, name: str, node: str) -> None:
 
 def a_fresh_pair() -> Cluster:
     """Return an app ordered after a database, both probed and stopped."""
-    told = cluster(
+    live = cluster(
         ["n1"], [primitive("db", monitor()), primitive("app")], [order("db", "app")]
     )
-    for action in told.plan().actions[:2]:
-        told.do(action)
-    return told
+    for action in live.plan().actions[:2]:
+        live.do(action)
+    return live
 
 
 def test_successors_wait_for_a_pending_start() -> None:
-    told = a_fresh_pair()
-    tell(told, "start", "db", "n1")
+    live = a_fresh_pair()
+    add_pending(live, "start", "db", "n1")
 
-    transition = plan(told.state())
+    transition = plan(live.state())
 
     assert lines(transition) == []
     (app,) = transition.summary
@@ -58,64 +58,64 @@ def test_successors_wait_for_a_pending_start() -> None:
 
 
 def test_optional_order_waits_for_a_pending_start() -> None:
-    told = a_fresh_pair()
-    told.configuration = replace(
-        told.configuration, constraints=(order("db", "app", OrderKind.OPTIONAL),)
+    live = a_fresh_pair()
+    live.configuration = replace(
+        live.configuration, constraints=(order("db", "app", OrderKind.OPTIONAL),)
     )
-    tell(told, "start", "db", "n1")
+    add_pending(live, "start", "db", "n1")
 
-    assert lines(plan(told.state())) == []
+    assert lines(plan(live.state())) == []
 
 
 def test_successor_of_a_group_waits_for_a_pending_member() -> None:
-    told = cluster(
+    live = cluster(
         ["n1"],
         [group("web", primitive("ip"), primitive("db")), primitive("app")],
         [order("web", "app")],
     )
-    for action in told.plan().actions[:4]:
-        told.do(action)
-    tell(told, "start", "db", "n1")
+    for action in live.plan().actions[:4]:
+        live.do(action)
+    add_pending(live, "start", "db", "n1")
 
-    assert "start app" not in " ".join(lines(plan(told.state())))
+    assert "start app" not in " ".join(lines(plan(live.state())))
 
 
 def test_dependent_does_not_start_during_a_pending_stop() -> None:
-    told = a_fresh_pair()
-    for action in told.plan().actions:
+    live = a_fresh_pair()
+    for action in live.plan().actions:
         if action.instance == "db":
-            told.do(action)
-    tell(told, "stop", "db", "n1")
+            live.do(action)
+    add_pending(live, "stop", "db", "n1")
 
-    assert lines(plan(told.state())) == []
+    assert lines(plan(live.state())) == []
 
 
 def test_monitor_is_not_started_during_a_pending_stop() -> None:
-    told = cluster(["n1"], [primitive("db", monitor())]).settle()
-    tell(told, "stop", "db", "n1")
+    live = cluster(["n1"], [primitive("db", monitor())]).settle()
+    add_pending(live, "stop", "db", "n1")
 
-    assert lines(plan(told.state())) == []
+    assert lines(plan(live.state())) == []
 
 
 def test_second_change_waits_for_the_pending_one() -> None:
-    told = cluster(["n1", "n2"], [primitive("db")])
-    for action in told.plan().actions[:2]:
-        told.do(action)
-    tell(told, "start", "db", "n1")
-    told.status = hold(told.status, Hold(kind=HoldKind.STANDBY, node=NodeName("n1")))
+    live = cluster(["n1", "n2"], [primitive("db")])
+    for action in live.plan().actions[:2]:
+        live.do(action)
+    add_pending(live, "start", "db", "n1")
+    live.status = hold(live.status, Hold(kind=HoldKind.STANDBY, node=NodeName("n1")))
 
-    assert lines(plan(told.state())) == []
+    assert lines(plan(live.state())) == []
 
 
 def test_start_waits_for_a_pending_probe() -> None:
     """Rule ACT-43."""
-    told = cluster(["n1", "n2"], [primitive("db")])
-    first, second = told.plan().actions[:2]
-    told.do(first)
+    live = cluster(["n1", "n2"], [primitive("db")])
+    first, second = live.plan().actions[:2]
+    live.do(first)
     assert second.operation is not None
-    told.begin(second.operation)
+    live.begin(second.operation)
 
-    transition = plan(told.state())
+    transition = plan(live.state())
 
     assert lines(transition) == []
     assert transition.summary[0].reasons[0].text == (
@@ -133,43 +133,43 @@ def proxies() -> Cluster:
 
 
 def test_pending_clone_instance_on_another_node_does_not_block() -> None:
-    told = proxies().settle()
-    tell(told, "stop", "proxy:2", "n3")
-    (where,) = told.places("vip")
-    told.status = hold(told.status, Hold(kind=HoldKind.STANDBY, node=NodeName(where)))
+    live = proxies().settle()
+    add_pending(live, "stop", "proxy:2", "n3")
+    (where,) = live.places("vip")
+    live.status = hold(live.status, Hold(kind=HoldKind.STANDBY, node=NodeName(where)))
 
-    started = [each for each in lines(plan(told.state())) if each.startswith("start")]
+    started = [each for each in lines(plan(live.state())) if each.startswith("start")]
 
     assert len(started) == 1
 
 
 def test_address_waits_for_the_pending_proxy_on_its_node() -> None:
-    told = proxies()
-    for action in told.plan().actions:
+    live = proxies()
+    for action in live.plan().actions:
         if action.kind is ActionKind.PROBE:
-            told.do(action)
+            live.do(action)
     for node in ("n1", "n2", "n3"):
-        tell(told, "start", "proxy:0", node)
+        add_pending(live, "start", "proxy:0", node)
 
-    assert lines(plan(told.state())) == []
+    assert lines(plan(live.state())) == []
 
 
 def test_pending_operations_of_a_lost_node_are_not_awaited() -> None:
-    told = cluster(["n1", "n2"], [primitive("db")])
-    for action in told.plan().actions[:2]:
-        told.do(action)
-    tell(told, "start", "db", "n1")
-    told.members["n1"] = MemberState.LOST
+    live = cluster(["n1", "n2"], [primitive("db")])
+    for action in live.plan().actions[:2]:
+        live.do(action)
+    add_pending(live, "start", "db", "n1")
+    live.members["n1"] = MemberState.LOST
 
-    assert lines(plan(told.state())) == ["fence n1", "start db n2 after 1"]
+    assert lines(plan(live.state())) == ["fence n1", "start db n2 after 1"]
 
 
 def test_starting_resource_in_maintenance_is_left_alone() -> None:
     """Rule INP-45."""
-    told = a_fresh_pair()
-    tell(told, "start", "db", "n1")
-    told.status = hold(
-        told.status, Hold(kind=HoldKind.MAINTENANCE, resource=ResourceName("db"))
+    live = a_fresh_pair()
+    add_pending(live, "start", "db", "n1")
+    live.status = hold(
+        live.status, Hold(kind=HoldKind.MAINTENANCE, resource=ResourceName("db"))
     )
 
-    assert "db" not in " ".join(lines(plan(told.state())))
+    assert "db" not in " ".join(lines(plan(live.state())))

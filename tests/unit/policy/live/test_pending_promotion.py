@@ -74,9 +74,9 @@ def with_address(dbs: Cluster) -> Cluster:
 def test_address_waits_for_a_promotion_delayed_by_notifications() -> None:
     dbs = with_address(a_database(notify=True)).settle()
     rate(dbs, n1=10)
-    told = [e for e in chosen(dbs.plan(), ActionKind.NOTIFY) if e.node == N2]
-    assert told[0].operation is not None
-    dbs.begin(told[0].operation)
+    actual = [e for e in chosen(dbs.plan(), ActionKind.NOTIFY) if e.node == N2]
+    assert actual[0].operation is not None
+    dbs.begin(actual[0].operation)
 
     assert chosen(dbs.plan(), ActionKind.START) == []
 

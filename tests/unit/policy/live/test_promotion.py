@@ -149,10 +149,10 @@ def test_promotion_limits_are_passed_to_the_agent() -> None:
 
     (start, *_) = chosen(dbs.plan(), ActionKind.START)
 
-    told = meta_of(start)
-    assert (told["promoted_max"], told["promoted_node_max"]) == ("1", "1")
-    assert (told["master_max"], told["master_node_max"]) == ("1", "1")
-    assert told["clone_max"] == "3"
+    actual = meta_of(start)
+    assert (actual["promoted_max"], actual["promoted_node_max"]) == ("1", "1")
+    assert (actual["master_max"], actual["master_node_max"]) == ("1", "1")
+    assert actual["clone_max"] == "3"
 
 
 def test_promotable_instance_needs_a_lease() -> None:
@@ -171,9 +171,9 @@ def test_instances_are_notified_before_and_after_a_promotion() -> None:
     transition = dbs.plan()
 
     (promote,) = chosen(transition, ActionKind.PROMOTE)
-    told = chosen(transition, ActionKind.NOTIFY)
-    before = [each for each in told if meta_of(each)["notify_type"] == "pre"]
-    after = [each for each in told if meta_of(each)["notify_type"] == "post"]
+    actual = chosen(transition, ActionKind.NOTIFY)
+    before = [each for each in actual if meta_of(each)["notify_type"] == "pre"]
+    after = [each for each in actual if meta_of(each)["notify_type"] == "post"]
     assert [each.node for each in before] == [N1, N2, N3]
     assert [each.node for each in after] == [N1, N2, N3]
     assert {each.number for each in before} <= _before(transition, promote)
@@ -189,24 +189,24 @@ def test_promotion_waits_for_all_pre_notifications() -> None:
     transition = dbs.plan()
 
     assert chosen(transition, ActionKind.PROMOTE) == []
-    told = chosen(transition, ActionKind.NOTIFY)
-    assert {meta_of(each)["notify_type"] for each in told} == {"pre"}
+    actual = chosen(transition, ActionKind.NOTIFY)
+    assert {meta_of(each)["notify_type"] for each in actual} == {"pre"}
 
 
 def test_notification_lists_instances_and_nodes() -> None:
     """Rule ACT-105."""
     dbs = rate(a_database(notify=True).settle(), n1=10)
 
-    told = meta_of(chosen(dbs.plan(), ActionKind.NOTIFY)[0])
+    actual = meta_of(chosen(dbs.plan(), ActionKind.NOTIFY)[0])
 
-    assert told["notify_operation"] == "promote"
-    assert told["notify_promote_resource"] == "db:0"
-    assert told["notify_promote_uname"] == "n1"
-    assert told["notify_active_resource"] == "db:0 db:1 db:2"
-    assert told["notify_active_uname"] == "n1 n2 n3"
-    assert told["notify_slave_uname"] == "n1 n2 n3"
-    assert told["notify_master_resource"] == " "
-    assert told["notify_all_uname"] == "n1 n2 n3"
+    assert actual["notify_operation"] == "promote"
+    assert actual["notify_promote_resource"] == "db:0"
+    assert actual["notify_promote_uname"] == "n1"
+    assert actual["notify_active_resource"] == "db:0 db:1 db:2"
+    assert actual["notify_active_uname"] == "n1 n2 n3"
+    assert actual["notify_slave_uname"] == "n1 n2 n3"
+    assert actual["notify_master_resource"] == " "
+    assert actual["notify_all_uname"] == "n1 n2 n3"
 
 
 def test_promote_operation_gets_the_notification_lists() -> None:
@@ -214,9 +214,9 @@ def test_promote_operation_gets_the_notification_lists() -> None:
 
     (promote,) = chosen(dbs.plan(), ActionKind.PROMOTE)
 
-    told = meta_of(promote)
-    assert told["notify_promote_uname"] == "n1"
-    assert "notify_type" not in told
+    actual = meta_of(promote)
+    assert actual["notify_promote_uname"] == "n1"
+    assert "notify_type" not in actual
 
 
 def test_no_notifications_unless_enabled() -> None:
@@ -246,6 +246,6 @@ def test_demotion_reason_mentions_the_higher_score() -> None:
     dbs = rate(a_database().settle(), n1=10, n2=5).settle()
     rate(dbs, n1=5, n2=10)
 
-    told = {each.verb: each.reasons[0].text for each in dbs.plan().summary}
+    actual = {each.verb: each.reasons[0].text for each in dbs.plan().summary}
 
-    assert told[Verb.DEMOTE] == "another instance has a promotion score above 5"
+    assert actual[Verb.DEMOTE] == "another instance has a promotion score above 5"

@@ -40,21 +40,21 @@ def _change(port: int, limit: int) -> Configure:
     return Configure(text=text, configuration=loaded.configuration)
 
 
-def _configure(door: FakeBackend, port: int, limit: int) -> list[str]:
+def _configure(backend: FakeBackend, port: int, limit: int) -> list[str]:
     """Change the parameters and return the resulting actions."""
-    before = door.replicated.index
-    door.commit(_change(port, limit))
-    door.settle()
-    told = [each for each in door.replicated.history if each.index > before + 1]
-    return [f"{each.resource} {each.kind}" for each in told]
+    before = backend.replicated.index
+    backend.commit(_change(port, limit))
+    backend.settle()
+    events = [each for each in backend.replicated.history if each.index > before + 1]
+    return [f"{each.resource} {each.kind}" for each in events]
 
 
 @pytest.fixture
 def door() -> FakeBackend:
     """Return a cluster that runs both."""
-    door = FakeBackend.with_nodes("n1", text="")
-    _configure(door, port=80, limit=1)
-    return door
+    backend = FakeBackend.with_nodes("n1", text="")
+    _configure(backend, port=80, limit=1)
+    return backend
 
 
 def test_reloadable_change_restarts_nothing(door: FakeBackend) -> None:
@@ -67,9 +67,9 @@ def test_summary_shows_a_reload(door: FakeBackend) -> None:
     door.commit(_change(port=80, limit=2))
     view = door.replicated.view(has_quorum=True, now_wall=door.wall)
 
-    (told,) = plan_lines(plan(view))
+    (events,) = plan_lines(plan(view))
 
-    assert told == "reload proxy on n1: its definition changed"
+    assert events == "reload proxy on n1: its definition changed"
 
 
 def test_non_reloadable_change_causes_a_restart(door: FakeBackend) -> None:
@@ -96,5 +96,5 @@ def test_requested_reload_runs_once(door: FakeBackend) -> None:
         door.commit(command)
     door.settle()
 
-    told = [each.text for each in door.replicated.history if each.index > before]
-    assert told == ["reload of proxy", "proxy reloaded on n1"]
+    events = [each.text for each in door.replicated.history if each.index > before]
+    assert events == ["reload of proxy", "proxy reloaded on n1"]

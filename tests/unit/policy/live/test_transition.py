@@ -36,11 +36,11 @@ STARTED = Operation(
 
 def busy() -> Cluster:
     """Return a cluster in which much has to be done."""
-    told = cluster(
+    live = cluster(
         ["n1", "n2", "n3"], [primitive("a", monitor()), primitive("b", ip="1")]
     ).settle()
-    told.members["n1"] = MemberState.LOST
-    return told
+    live.members["n1"] = MemberState.LOST
+    return live
 
 
 def test_actions_are_numbered_from_one_in_dependency_order() -> None:
@@ -51,9 +51,9 @@ def test_actions_are_numbered_from_one_in_dependency_order() -> None:
 
 
 def test_every_action_has_a_reason() -> None:
-    told = cluster(["n1", "n2"], [primitive("a", monitor())])
+    live = cluster(["n1", "n2"], [primitive("a", monitor())])
 
-    actions = [*plan(told.state()).actions, *plan(busy().state()).actions]
+    actions = [*plan(live.state()).actions, *plan(busy().state()).actions]
 
     assert [each for each in actions if not each.reasons] == []
 
@@ -67,13 +67,13 @@ def test_only_fence_and_forget_have_no_operation() -> None:
 
 
 def test_removed_resource_is_stopped_with_its_start_parameters() -> None:
-    told = cluster(["n1"], [primitive("old", ip="1")]).settle()
-    (key,) = told.status.history
-    history = replace(told.status.history[key], started=STARTED)
-    told.status = replace(told.status, history={key: history})
-    told.configuration = replace(told.configuration, resources=())
+    live = cluster(["n1"], [primitive("old", ip="1")]).settle()
+    (key,) = live.status.history
+    history = replace(live.status.history[key], started=STARTED)
+    live.status = replace(live.status, history={key: history})
+    live.configuration = replace(live.configuration, resources=())
 
-    (stop,) = plan(told.state()).actions
+    (stop,) = plan(live.state()).actions
 
     assert stop.operation is not None
     assert (stop.operation.agent, stop.operation.params) == (
@@ -86,13 +86,13 @@ def test_removed_resource_is_stopped_with_its_start_parameters() -> None:
 
 def in_question(*, is_configured: bool) -> Cluster:
     """Return a cluster whose only record of `old` is its start operation."""
-    told = cluster(["n1"], [primitive("old")]).settle()
-    (key,) = told.status.history
+    live = cluster(["n1"], [primitive("old")]).settle()
+    (key,) = live.status.history
     known = NodeHistory(node=STARTED.node, instance=STARTED.instance, started=STARTED)
-    told.status = replace(told.status, history={key: known})
+    live.status = replace(live.status, history={key: known})
     if not is_configured:
-        told.configuration = replace(told.configuration, resources=())
-    return told
+        live.configuration = replace(live.configuration, resources=())
+    return live
 
 
 def test_possibly_running_resource_is_probed() -> None:
@@ -119,25 +119,25 @@ def placed(transition: Transition, name: str) -> dict[str, tuple[int, str]]:
 
 
 def test_placement_has_a_score_for_every_node() -> None:
-    told = cluster(
+    live = cluster(
         ["n1", "n2"],
         [primitive("a"), primitive("b")],
         [together("b", "a", 500)],
     ).settle()
-    told.members["n2"] = MemberState.LOST
+    live.members["n2"] = MemberState.LOST
 
-    scores = placed(plan(told.state()), "b")
+    scores = placed(plan(live.state()), "b")
 
     assert scores["n1"] == (500, "colocated with a")
     assert scores["n2"] == (-1_000_000, "lost")
 
 
 def test_unplaced_resource_lists_the_blocking_check_first() -> None:
-    told = cluster(["n1"], [primitive("a")])
-    told.fault = lambda op: ExitCode.NOT_CONFIGURED if op.operation == "start" else None
-    told.settle()
+    live = cluster(["n1"], [primitive("a")])
+    live.fault = lambda op: ExitCode.NOT_CONFIGURED if op.operation == "start" else None
+    live.settle()
 
-    (placement,) = plan(told.state()).placements
+    (placement,) = plan(live.state()).placements
 
     assert placement.node is None
     assert placement.reasons[0].text == (
@@ -146,12 +146,12 @@ def test_unplaced_resource_lists_the_blocking_check_first() -> None:
 
 
 def test_blocked_resource_appears_in_the_summary() -> None:
-    told = cluster(["n1", "n2"], [primitive("a")]).settle()
-    told.fault = lambda op: ExitCode.GENERIC_ERROR if op.operation == "stop" else None
-    told.configuration = replace(told.configuration, resources=(primitive("a", x="2"),))
-    told.carry_out(plan(told.state()))
+    live = cluster(["n1", "n2"], [primitive("a")]).settle()
+    live.fault = lambda op: ExitCode.GENERIC_ERROR if op.operation == "stop" else None
+    live.configuration = replace(live.configuration, resources=(primitive("a", x="2"),))
+    live.carry_out(plan(live.state()))
 
-    transition = plan(told.state())
+    transition = plan(live.state())
 
     assert lines(transition) == []
     (blocked,) = transition.summary
@@ -160,8 +160,8 @@ def test_blocked_resource_appears_in_the_summary() -> None:
 
 
 def test_unsupported_action_raises() -> None:
-    told = cluster(["n1"], [primitive("a")])
-    state = told.state()
+    live = cluster(["n1"], [primitive("a")])
+    state = live.state()
     decision = decide(to_cib(state), state.now_wall)
     probe = decision.graph.synapses[0].action
     probe.task = "teleport"

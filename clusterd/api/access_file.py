@@ -36,8 +36,9 @@ def format_access_file(access: Access) -> str:
     """Return the file's content."""
     endpoints = " ".join(f"{node}={address}" for node, address in access.endpoints)
     return (
-        f"# Whoever has this file asks the cluster as {access.user}: keep it secret.\n"
-        f"cluster: {access.cluster}\nuser: {access.user}\ndoors: {endpoints}\n{access.pem}"
+        f"# Cluster credentials of user {access.user}. Keep this file secret.\n"
+        f"cluster: {access.cluster}\nuser: {access.user}\n"
+        f"doors: {endpoints}\n{access.pem}"
     )
 
 
@@ -48,10 +49,10 @@ def parse_access_file(text: str) -> Access:
     header = {key.strip(): value.strip() for key, _, value in lines}
     missing = [key for key in ("cluster", "user", "doors") if not header.get(key)]
     if missing:
-        raise AccessFileError(f"it does not say `{missing[0]}:`")
+        raise AccessFileError(f"the `{missing[0]}:` line is missing")
     pem = begin + rest
     if "PRIVATE KEY" not in pem or pem.count(_CERTIFICATE) < 2:
-        raise AccessFileError("certificate, key or authority is missing")
+        raise AccessFileError("the certificate, key or CA certificate is missing")
     endpoints = tuple(_parse_endpoint(each) for each in header["doors"].split())
     return Access(
         cluster=header["cluster"], user=header["user"], endpoints=endpoints, pem=pem

@@ -36,7 +36,7 @@ class Arguments:
         value = self._data.get(key)
         if value is None or isinstance(value, str):
             return value
-        raise usage_error(f"`{key}` must be text")
+        raise usage_error(f"`{key}` must be a string")
 
     def name(self, key: str) -> str | None:
         """Return a name fit for a node, cluster or user, or None if it is absent."""
@@ -46,8 +46,8 @@ class Arguments:
         allowed = all(c.isascii() and (c.isalnum() or c in "-_.") for c in name)
         if not allowed or len(name) > NAME_MAX or not name[0].isalnum():
             raise usage_error(
-                f'"{name}" is no name',
-                f"letters, digits, `-`, `_`, `.`; at most {NAME_MAX}",
+                f'invalid name "{name}"',
+                f"use letters, digits, `-`, `_` and `.`; at most {NAME_MAX} characters",
             )
         return name
 
@@ -57,10 +57,10 @@ class Arguments:
         if value is None:
             return ()
         if not isinstance(value, list):
-            raise usage_error(f"`{key}` must be a list of texts")
+            raise usage_error(f"`{key}` must be a list of strings")
         texts = tuple(each for each in value if isinstance(each, str))
         if len(texts) != len(value):
-            raise usage_error(f"`{key}` must be a list of texts")
+            raise usage_error(f"`{key}` must be a list of strings")
         return texts
 
     def flag(self, key: str, *, default: bool = False) -> bool:
@@ -104,7 +104,7 @@ class Arguments:
         """Return when a hold ends (wall), or None: never by itself."""
         until = self.number("until_wall")
         if until is not None and until <= now_wall:
-            raise usage_error("the end lies in the past")
+            raise usage_error("the expiry time is in the past")
         return until
 
     def node(self, key: str, state: Replicated) -> NodeName | None:
@@ -122,7 +122,9 @@ def known_node(name: str, state: Replicated) -> NodeName:
     """Return the member's name. Raises RequestRefused with a near name."""
     if state.member(NodeName(name)) is None:
         if state.configuration.top_of(ResourceName(name)) is not None:
-            raise swapped_arguments("E-UNKNOWN-NODE", f"{name} is a resource, no node")
+            raise swapped_arguments(
+                "E-UNKNOWN-NODE", f"{name} is a resource, not a node"
+            )
         raise unknown_node(name, [each.name for each in state.members])
     return NodeName(name)
 
@@ -131,6 +133,8 @@ def known_resource(name: str, state: Replicated) -> ResourceName:
     """Return the resource's name. Raises RequestRefused with a near name."""
     if state.configuration.top_of(ResourceName(name)) is None:
         if state.member(NodeName(name)) is not None:
-            raise swapped_arguments("E-UNKNOWN-RES", f"{name} is a node, no resource")
+            raise swapped_arguments(
+                "E-UNKNOWN-RES", f"{name} is a node, not a resource"
+            )
         raise unknown_resource(name, all_names(state))
     return ResourceName(name)

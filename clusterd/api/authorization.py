@@ -36,8 +36,8 @@ def require_role(caller: Caller, verb: str, needed: Role) -> None:
     if caller.role.includes(needed):
         return
     raise forbidden(
-        f"{caller.name} may {caller.role.value}; `{verb}` is for those who may"
-        f" {needed.value}",
+        f"permission denied: `{verb}` requires role `{needed.value}`;"
+        f" user {caller.name} has role `{caller.role.value}`",
         f"on a node: clusterctl user create {caller.name} --role {needed.value}",
     )
 
@@ -49,12 +49,12 @@ def audit_note(caller: Caller, request: Request, response: Done | Fault) -> Note
         for key in _AUDITED_ARGUMENTS
         if request.args.get(key)
     ]
-    author = request.author or "somebody"
+    author = request.author or "unknown user"
     return Note(
         name="audit",
         # Agents set attributes in each of their monitors.
         level=Level.DEBUG if request.args.get("agent") else Level.NOTICE,
-        text=" ".join([f"{author} asked: {request.verb}", *arguments]),
+        text=" ".join([f"{author} requested: {request.verb}", *arguments]),
         fields={
             "origin": caller.origin,
             "outcome": response.code if isinstance(response, Fault) else "done",

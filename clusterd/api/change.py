@@ -43,7 +43,7 @@ async def run_change(context: RequestContext, build: ChangeBuilder) -> Json:
     """
     before = context.previous_reply()
     if before is not None:
-        summary = (f"done before, as entry {before.index} of the log",)
+        summary = (f"already applied as log entry {before.index}",)
         is_dry = context.arguments.flag("dry_run")
         return _response(Change(summary=summary), before.index, plan=[], is_dry=is_dry)
     state = context.state()

@@ -120,7 +120,7 @@ class LocalClient(Client):
         if isinstance(error, PermissionError):
             return Fault(
                 code="E-FORBIDDEN",
-                text=f"not allowed to open {self.place}",
+                text=f"permission denied: cannot open {self.place}",
                 hint="run it as root, or as the user the daemon runs as",
                 exit=Exit.FORBIDDEN,
             )
@@ -199,7 +199,7 @@ class Stream:
         while (end := self._buffer.find(b"\n", scanned)) < 0:
             scanned = len(self._buffer)
             if scanned > RESPONSE_BYTES:
-                raise ProtocolError(f"an answer exceeds {RESPONSE_BYTES} bytes")
+                raise ProtocolError(f"the response exceeds {RESPONSE_BYTES} bytes")
             self._buffer += self._receive()
         line = bytes(self._buffer[:end])
         del self._buffer[: end + 1]
@@ -211,7 +211,9 @@ class Stream:
         except OSError as error:
             # A timeout with a number is the kernel's: the connection is dead.
             if not isinstance(error, TimeoutError) or error.errno is not None:
-                text = f"lost the daemon on {self._place} ({describe_os_error(error)})"
+                text = (
+                    f"lost the connection to {self._place} ({describe_os_error(error)})"
+                )
             elif self._timeout is None:
                 return b""
             else:
@@ -219,7 +221,9 @@ class Stream:
                 text = f"the daemon on {self._place} did not answer in {limit}"
             raise ApiError(_no_response_error(text)) from None
         if not chunk:
-            text = f"the daemon on {self._place} hung up before it answered"
+            text = (
+                f"the daemon on {self._place} closed the connection without responding"
+            )
             raise ApiError(_no_response_error(text))
         return chunk
 

@@ -141,12 +141,12 @@ def warn_unsupported(loaded: Loaded, text: str, file: str) -> Loaded:
 def _unsupported_features(configuration: Configuration) -> Iterator[str]:
     for each in configuration.primitives():
         if each.agent.is_remote_node or each.meta.remote_node:
-            yield f"`{each.name}`: remote and guest nodes are not used yet"
+            yield f"`{each.name}`: remote and guest nodes are not supported yet"
     for top in configuration.resources:
         if isinstance(top, Bundle) and (why := unsupported_reason(top, configuration)):
-            yield f"`{top.name}` is not run yet: {why}"
+            yield f"`{top.name}` cannot run on a live cluster yet: {why}"
         if isinstance(top, Clone) and top.maximum_per_node > 1 and not top.copies:
-            yield f"`{top.name}`: of `max-per-node` copies one runs on a node for now"
+            yield f"`{top.name}`: `max-per-node` is ignored; one instance runs per node"
 
 
 def locate_diagnostic(message: str, text: str, file: str) -> Diagnostic:

@@ -93,7 +93,9 @@ class RequestContext:
         """Plan a state, real or imagined. Raises RequestRefused when it takes long."""
         has_quorum = self.backend.live().has_majority
         view = state.view(has_quorum=has_quorum, now_wall=self.backend.now_wall())
-        return await self.await_read(self.backend.plan(view), "nothing was planned")
+        return await self.await_read(
+            self.backend.plan(view), "the planner did not respond"
+        )
 
     async def await_read(self, work: Awaitable[T], failed: str) -> T:
         """Wait for something that changes nothing."""

@@ -45,10 +45,15 @@ def unknown_method(verb: str, known: Collection[str]) -> RequestRefusedError:
     hint = (
         f"did you mean {suggestion}?"
         if suggestion
-        else "the daemon may be older than you"
+        else "the daemon may be older than the client"
     )
     return RequestRefusedError(
-        Fault(code="E-VERB", text=f'no verb "{verb}"', hint=hint, exit=Exit.USAGE)
+        Fault(
+            code="E-VERB",
+            text=f'unknown API method "{verb}"',
+            hint=hint,
+            exit=Exit.USAGE,
+        )
     )
 
 
@@ -78,7 +83,7 @@ def _unknown(
     text = f'no {noun} "{name}".'
     if suggestion:
         text = f"{text} Did you mean {suggestion}?"
-    hint = "" if suggestion or not names else f"there are: {', '.join(names[:12])}"
+    hint = "" if suggestion or not names else f"known: {', '.join(names[:12])}"
     return RequestRefusedError(
         Fault(code=code, text=text, hint=hint, exit=Exit.NOT_FOUND)
     )
@@ -100,7 +105,7 @@ def already_member(cluster: str) -> RequestRefusedError:
     return RequestRefusedError(
         Fault(
             code="E-IN-CLUSTER",
-            text=f'this node is a member of cluster "{cluster}" already',
+            text=f'this node is already a member of cluster "{cluster}"',
             hint="clusterctl cluster leave",
             exit=Exit.CONFLICT,
         )
@@ -126,14 +131,15 @@ def no_quorum(live: LocalView, *, is_unknown: bool = False) -> RequestRefusedErr
         if unreachable
         else ""
     )
-    outcome = "may still be done" if is_unknown else "not changed"
+    outcome = "the change may still be applied" if is_unknown else "nothing was changed"
     age = "" if live.freshness is None else f" (data is {live.freshness:.0f} s old)"
     return RequestRefusedError(
         Fault(
             code="E-NO-QUORUM",
-            text=f"{outcome}. This node sees {len(reachable)} of {len(live.voters)} votes"
+            text=f"no quorum; {outcome}."
+            f" This node sees {len(reachable)} of {len(live.voters)} votes"
             f" ({', '.join(reachable)}).{detail}",
-            hint=f"reading works{age}. To see the nodes: clusterctl node list",
+            hint=f"reads still work{age}. List the nodes: clusterctl node list",
             exit=Exit.NOT_SAFE,
             is_unknown=is_unknown,
         )
@@ -152,7 +158,8 @@ def not_confirmed(seconds: float) -> RequestRefusedError:
     return RequestRefusedError(
         Fault(
             code="E-TIMEOUT",
-            text=f"not confirmed within {seconds:g} s; it may still be done",
+            text=f"the change was not confirmed within {seconds:g} s;"
+            " it may still be applied",
             hint="clusterctl history",
             exit=Exit.TIMEOUT,
             is_unknown=True,
@@ -165,7 +172,7 @@ def timed_out(what: str, seconds: float) -> RequestRefusedError:
     return RequestRefusedError(
         Fault(
             code="E-TIMEOUT",
-            text=f"{what} within {seconds:g} s (the cluster goes on)",
+            text=f"{what} within {seconds:g} s (the cluster keeps working)",
             hint="clusterctl status",
             exit=Exit.TIMEOUT,
         )

@@ -25,7 +25,7 @@ def require_other_eligible_node(nodes: frozenset[NodeName], state: Replicated) -
         Fault(
             code="E-LAST-HOME",
             text=f"{where} {verb} that can run {', '.join(stranded)} now",
-            hint="use --override=last-home to stop it",
+            hint="use --override=last-home to proceed and stop the affected resources",
             exit=Exit.NOT_SAFE,
         )
     )
@@ -62,11 +62,15 @@ def require_quorum_after_leave(live: LocalView) -> None:
     reachable = [each for each in remaining if live.reaches(each)]
     if remaining and len(reachable) > len(remaining) // 2:
         return
-    left = f"{len(reachable)} of {len(remaining)} votes" if remaining else "no cluster"
+    left = (
+        f"only {len(reachable)} of {len(remaining)} voters would be reachable"
+        if remaining
+        else "no voter would remain"
+    )
     raise RequestRefusedError(
         Fault(
             code="E-LAST-VOTER",
-            text=f"without {live.node} there would be {left} left",
+            text=f"cannot leave: without {live.node}, {left}",
             hint="use --override=quorum to leave anyway",
             exit=Exit.NOT_SAFE,
         )
@@ -82,7 +86,7 @@ def require_quorum_without(without: NodeName, state: Replicated) -> None:
         Fault(
             code="E-LAST-VOTER",
             text=f"without {without} only {len(online) - 1} of {len(state.members)}"
-            " nodes are online: nobody could decide anything",
+            " nodes would be online: the cluster would lose quorum",
             hint="bring another node back first, or use --override=quorum",
             exit=Exit.NOT_SAFE,
         )

@@ -118,11 +118,11 @@ def decode_request(line: bytes) -> Request:
     verb, args = data.get("verb"), data.get("args", {})
     author, timeout = data.get("author", ""), data.get("timeout", TIMEOUT)
     if not isinstance(verb, str) or not verb:
-        raise ProtocolError("`verb` must be a word")
+        raise ProtocolError("`verb` must be a non-empty string")
     if not isinstance(args, dict):
         raise ProtocolError("`args` must be an object")
     if not isinstance(author, str):
-        raise ProtocolError("`author` must be a name")
+        raise ProtocolError("`author` must be a string")
     if isinstance(timeout, bool) or not isinstance(timeout, int | float):
         raise ProtocolError("`timeout` must be a number of seconds")
     if not 0 < timeout <= TIMEOUT_MAX:
@@ -160,7 +160,7 @@ def decode_response(line: bytes) -> Response:
         return Done(data=data["done"])
     error = data.get("error")
     if not isinstance(error, dict):
-        raise ProtocolError("the answer is neither event, done nor error")
+        raise ProtocolError("the response has no `event`, `done` or `error` key")
     return Fault(
         code=str(error.get("code", "E-UNKNOWN")),
         text=str(error.get("text", "")),

@@ -28,13 +28,18 @@ class RemoteClient(Client):
         self._context.load_cert_chain(file)
 
     def _connect(self, timeout: float) -> socket.socket:
-        causes, hint = [], "ask somebody there: clusterctl status"
+        causes, hint = [], "on a cluster node: clusterctl status"
         for node, address in self._endpoints:
             try:
                 return self._dial(node, address, timeout)
             except ssl.SSLCertVerificationError:
-                causes.append(f"{node} {address}: this access does not know its keys")
-                hint = f"for new access, there: clusterctl user create {self.author}"
+                causes.append(
+                    f"{node} {address}: the access file does not trust its CA"
+                )
+                hint = (
+                    f"create a new access file on a node: "
+                    f"clusterctl user create {self.author}"
+                )
             except OSError as error:
                 causes.append(f"{node} {address}: {describe_os_error(error)}")
         raise ApiError(unreachable_error(self.place, "; ".join(causes), hint))

@@ -29,7 +29,7 @@ class RemoteServer(ApiServer):
 
     async def start(self, host: str, port: int, context: ssl.SSLContext) -> None:
         """Listen. `context` must demand a certificate. Raises OSError."""
-        assert context.verify_mode is ssl.CERT_REQUIRED, "nobody comes in unnamed"
+        assert context.verify_mode is ssl.CERT_REQUIRED, "clients must authenticate"
 
         def protocol() -> asyncio.StreamReaderProtocol:
             reader = asyncio.StreamReader(limit=REQUEST_BYTES)
@@ -56,7 +56,7 @@ class RemoteServer(ApiServer):
     @property
     def port(self) -> int:
         """The port in use; of interest when 0 was asked for."""
-        assert self._listener is not None, "it listens"
+        assert self._listener is not None, "the server is started"
         return self._listener.port
 
     def _caller(self, writer: asyncio.StreamWriter) -> Caller:
@@ -68,7 +68,7 @@ class RemoteServer(ApiServer):
         origin, *_ = writer.get_extra_info("peername")
         if user is None:
             raise forbidden(
-                "this certificate belongs to no user of the cluster (any more)",
+                "this certificate belongs to no user; it may have been revoked",
                 "on a node: clusterctl user create NAME",
             )
         return Caller(name=user.name, role=user.role, origin=str(origin))

@@ -149,11 +149,11 @@ class ApiServer(ABC):
 
     def _internal_error(self, error: Exception) -> Fault:
         if self._on_error is not None:
-            self._on_error("a request failed", error)
+            self._on_error("API request failed", error)
         return Fault(
             code="E-INTERNAL",
-            text=f"the daemon failed on this request ({type(error).__name__}: {error})",
-            hint="this is a defect; the journal of clusterd has the details",
+            text=f"internal error in the daemon ({type(error).__name__}: {error})",
+            hint="this is a bug; see the clusterd journal for details",
         )
 
     def _check_request_limit(self) -> None:
@@ -161,8 +161,8 @@ class ApiServer(ABC):
             raise RequestRefusedError(
                 Fault(
                     code="E-BUSY",
-                    text=f"{REQUESTS_MAX} requests are open",
-                    hint="look for a client in a loop: ss -xp",
+                    text=f"too many open requests (limit {REQUESTS_MAX})",
+                    hint="look for a runaway client: ss -xp",
                 )
             )
 
@@ -197,7 +197,7 @@ class ApiServer(ABC):
                     )
                 return await method.run(context, emit)
         except TimeoutError:
-            raise timed_out("no answer", request.timeout) from None
+            raise timed_out("the request did not complete", request.timeout) from None
 
     def _reauthorize(self, caller: Caller, writer: asyncio.StreamWriter) -> None:
         """Raise RequestRefused if the user was removed or has another role now."""
@@ -266,7 +266,7 @@ class LocalServer(ApiServer):
             raise ConnectionResetError
         uid = _peer_uid(writer)
         if uid not in self._uids:
-            raise forbidden(f"user id {uid} may not ask this daemon", "run it as root")
+            raise forbidden(f"permission denied for user id {uid}", "run it as root")
         return Caller(role=Role.ADMIN, origin=f"user id {uid}")
 
 
@@ -298,11 +298,11 @@ async def _read_request(reader: asyncio.StreamReader) -> Request:
         async with asyncio.timeout(REQUEST_SECONDS):
             line = await reader.readuntil(b"\n")
     except asyncio.LimitOverrunError:
-        raise usage_error(f"a request may have at most {REQUEST_BYTES} bytes") from None
+        raise usage_error(f"the request exceeds {REQUEST_BYTES} bytes") from None
     except asyncio.IncompleteReadError:
         raise ConnectionResetError from None
     except TimeoutError:
-        raise usage_error(f"no request came within {REQUEST_SECONDS:g} s") from None
+        raise usage_error(f"no request received within {REQUEST_SECONDS:g} s") from None
     return decode_request(line)
 
 
@@ -359,4 +359,4 @@ def _remove_stale_socket(path: str) -> None:
         except (ConnectionRefusedError, FileNotFoundError):
             Path(path).unlink(missing_ok=True)
             return
-    raise OSError(errno.EADDRINUSE, f"another daemon answers on {path}")
+    raise OSError(errno.EADDRINUSE, f"another daemon is listening on {path}")

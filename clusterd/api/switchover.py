@@ -64,8 +64,8 @@ def state_after_switchover(move: Move, node: NodeName, state: Replicated) -> Rep
     status = state.status
     history = dict(status.history)
     clone = state.configuration.top_of(move.resource)
-    assert isinstance(clone, Clone), "only they have roles"
-    assert move.source is not None, "it is promoted somewhere"
+    assert isinstance(clone, Clone), "only clones have roles"
+    assert move.source is not None, "a switchover has a source"
     ends = [
         [(host, name) for name in _instance_primitives(host, clone, state)]
         for host in (move.source, node)

@@ -35,7 +35,7 @@ def advertised_address(requested: str, peer_address: str | None) -> str:
     except OSError:
         found = _only_address()
     if ipaddress.ip_address(found).is_loopback:
-        raise AddressError("only a loopback address was found; give --address HOST")
+        raise AddressError("found only a loopback address; specify --address HOST")
     return format_address(found, PEER_PORT)
 
 
@@ -49,9 +49,9 @@ def _only_address() -> str:
     usable = [ip for ip in found if _is_reachable(ipaddress.ip_address(ip))]
     if len(usable) == 1:
         return usable[0]
-    known = f" (there are {', '.join(usable)})" if usable else ""
+    known = f" (candidates: {', '.join(usable)})" if usable else ""
     raise AddressError(
-        f"no route tells which address the others shall use{known}; give it with "
+        f"cannot determine this node's address from its routes{known}; specify"
         "--address HOST[:PORT]"
     )
 

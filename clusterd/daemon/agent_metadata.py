@@ -84,14 +84,14 @@ class MetadataCache:
             async with asyncio.timeout_at(until), self._gate:
                 exited = await self._run(name)
         except TimeoutError:
-            return f"{file} did not answer `meta-data` within {METADATA_TIMEOUT:g} s"
+            return f"{file} did not return `meta-data` within {METADATA_TIMEOUT:g} s"
         problem = _error_text(exited, file)
         if problem:
             return problem
         try:
             metadata = parse_metadata(exited.stdout, name)
         except MetadataError as error:
-            return f"what {file} answers to `meta-data` makes no sense: {error.message}"
+            return f"{file} returned invalid `meta-data`: {error.message}"
         if name.is_fence:
             metadata = fence.adapt_metadata(metadata)
         self._cache[name] = (changed_at, metadata)
@@ -124,11 +124,11 @@ def _error_text(exited: AgentExited, file: Path) -> str:
     if exited.errno is not None:
         return not_started(exited.errno, str(file)).reason
     if exited.timed_out:
-        return f"{file} did not answer `meta-data` within {METADATA_TIMEOUT:g} s"
+        return f"{file} did not return `meta-data` within {METADATA_TIMEOUT:g} s"
     status = -exited.signal if exited.signal is not None else exited.status
     if status == ExitCode.SUCCESS:
         return ""
     if status is None:
-        return f"{file} could not be asked: {exited.error}"
+        return f"{file} could not be run: {exited.error}"
     why = interpret(status, exited.stderr).reason or f"exit status {status}"
-    return f"{file} fails at `meta-data`: {why}"
+    return f"{file} failed on `meta-data`: {why}"

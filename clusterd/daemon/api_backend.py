@@ -131,7 +131,7 @@ class DaemonBackend:
 
     async def plan(self, state: ClusterState) -> Transition:
         """Plan this state, real or imagined, without carrying anything out."""
-        assert self._engine is not None, "the service asks only inside a cluster"
+        assert self._engine is not None, "only called inside a cluster"
         return await self._engine.planner.plan(state)
 
     async def load_configuration(self, text: str, file: str) -> Loaded:
@@ -214,7 +214,7 @@ class DaemonBackend:
 
     async def call_fence_agent(self, call: CallAgent) -> Answer:
         """Call a fence agent on the node that `call` names."""
-        assert self._engine is not None, "the service asks only inside a cluster"
+        assert self._engine is not None, "only called inside a cluster"
         return await self._engine.fencing.call(call)
 
     async def cluster_init(self, options: BootstrapOptions) -> ClusterMembership:
@@ -227,7 +227,7 @@ class DaemonBackend:
 
     async def cluster_recover(self, author: str) -> Reply:
         """Go on without all other members, which are gone for good."""
-        assert self._engine is not None, "the service asks only inside a cluster"
+        assert self._engine is not None, "only called inside a cluster"
         return await self._engine.force_single_member(author)
 
     async def cluster_destroy(self, author: str) -> tuple[NodeName, ...]:
@@ -240,12 +240,12 @@ class DaemonBackend:
 
     async def transfer_leadership(self, node: NodeName) -> None:
         """Ask a member to coordinate."""
-        assert self._engine is not None, "the service asks only inside a cluster"
+        assert self._engine is not None, "only called inside a cluster"
         await peer_commands.send(self._engine, node, peer_commands.CAMPAIGN)
 
     async def kill_agent(self, node: NodeName, operation: str) -> None:
         """Kill the agent that carries out an operation on this node."""
-        assert self._engine is not None, "the service asks only inside a cluster"
+        assert self._engine is not None, "only called inside a cluster"
         await peer_commands.send(
             self._engine, node, peer_commands.CANCEL + operation.encode()
         )

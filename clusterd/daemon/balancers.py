@@ -68,7 +68,7 @@ async def _query_node(
     except PeerUnreachableError as error:
         problem = error.cause
     except DecodingError:
-        problem = "its version cannot tell"
+        problem = "its clusterd version does not support this request"
     names = [history_name(each.instance) for each in known]
     return tuple(Balancer(node=node, resource=n, trouble=problem) for n in names)
 
@@ -121,5 +121,5 @@ def _error_text(exited: AgentExited) -> str:
     if exited.status == 0:
         return ""
     if exited.timed_out:
-        return f"no answer within {AGENT_TIMEOUT:g} s"
+        return f"no response within {AGENT_TIMEOUT:g} s"
     return exit_reason(exited.stderr) or exited.error or f"exit {exited.status}"

@@ -87,7 +87,7 @@ class CertificateManager:
             try:
                 self.renew()
             except (OSError, CertificateError) as error:
-                text = f"the certificate is not renewed: {error}"
+                text = f"cannot renew the node certificate: {error}"
                 self._log(Note(name="not-renewed", level=Level.ERROR, text=text))
 
     def renew(self, before: timedelta = RENEW_BEFORE) -> None:
@@ -123,9 +123,7 @@ class CertificateManager:
                 other, at = self._rotation
                 is_same = other in ("", exchange.certificate)
                 if not is_same and boot_time() - at < ROTATION_LOCKOUT:
-                    return (
-                        f"another exchange began less than {ROTATION_LOCKOUT:.0f} s ago"
-                    )
+                    return f"another rotation began within {ROTATION_LOCKOUT:.0f} s"
                 self._rotation = (exchange.certificate, boot_time())
                 self._install(add_trusted_ca(credentials, new))
             case Stage.SHOW:
@@ -138,7 +136,7 @@ class CertificateManager:
                     tls.renew_credentials(both, authority, self._addresses, now)
                 )
             case Stage.MEET:
-                assert self._reconnect is not None, "it came with the engine"
+                assert self._reconnect is not None, "set by `subscribe`"
                 await self._reconnect()
             case Stage.FORGET:
                 self._install(trust_only_ca(credentials, new))
@@ -186,13 +184,13 @@ async def _request_stage(engine: Engine, node: NodeName, request: bytes) -> str:
     except PeerUnreachableError as error:
         return error.cause
     if answer == b"{}":
-        return "its version cannot do that"
+        return "its clusterd version does not support CA rotation"
     return "" if answer == DONE else answer.decode()
 
 
 def _rotation_error(stage: Stage, errors: list[str]) -> RequestRefusedError:
     is_harmless = stage is Stage.BELIEVE
-    state = "the keys are as they were" if is_harmless else "old and new keys are good"
-    hint = "when every member answers, do it again; dead ones: clusterctl node remove"
-    text = f"{state}: {'; '.join(errors)}"
+    state = "the old CA remains in use" if is_harmless else "both CAs remain trusted"
+    hint = "retry when all members respond; remove dead ones: clusterctl node remove"
+    text = f"CA rotation incomplete, {state}: {'; '.join(errors)}"
     return RequestRefusedError(Fault(code="E-KEYS", text=text, hint=hint))

@@ -128,7 +128,9 @@ class FenceCalls:
             async with asyncio.timeout(call.timeout + GRACE / 2):
                 exited = await self._agent_calls.run(request)
         except TimeoutError:
-            return Answer(error=f"nobody runs agents on {self._node}", timed_out=True)
+            return Answer(
+                error=f"the runner on {self._node} did not respond", timed_out=True
+            )
         return _redacted_result(
             exited, sorted(instruction.secrets(), key=len, reverse=True)
         )

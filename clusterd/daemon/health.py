@@ -133,7 +133,7 @@ async def _member_vitals(engine: Engine, paths: Paths) -> Vitals:
 
 def _link_error(known: PeerStatistics | None) -> str:
     if known is None:
-        return "it was never dialled"
+        return "no connection was attempted"
     return "" if known.connected else known.last_error or "not connected yet"
 
 
@@ -160,7 +160,7 @@ async def _query_peer(engine: Engine, node: NodeName) -> VitalsResponse:
         return VitalsResponse(node=node, error=error.cause)
     except DecodingError:
         return VitalsResponse(
-            node=node, error="its version does not know this question"
+            node=node, error="its clusterd version has no health checks"
         )
     now = wall_time()
     return VitalsResponse(

@@ -46,7 +46,7 @@ def load_identity(file: Path) -> NodeIdentity | None:
     except (ValueError, KeyError, TypeError) as error:
         raise IdentityFileError(
             f"{file} cannot be read ({error}); restore it from a backup, or remove "
-            f"the folder {file.parent} and join again"
+            f"the directory {file.parent} and join again"
         ) from error
 
 

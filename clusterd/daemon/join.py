@@ -41,15 +41,15 @@ class JoinHandler:
             # Asking the log now would let the machine in once it has given up.
             name = self._engine.identity.name
             return JoinRefused(
-                reason=f"{name} reaches no majority of the cluster, which decides",
-                hint="look at `clusterctl status` there; the token stays good",
+                reason=f"{name} has no quorum and cannot admit a new member",
+                hint="check `clusterctl status` on that node; the token remains valid",
             )
         digest = secret_digest(request.secret)
         await self._wait_for_token(digest)
         now = wall_time()
         # Checked before proposing, so that strangers cannot cause log writes.
         if reason := token_refusal(self._engine.state(), digest, request.node, now):
-            hint = "make a new one on a member: clusterctl cluster token"
+            hint = "create a new token on a member: clusterctl cluster token"
             return JoinRefused(reason=reason, hint=hint)
         reply = await self._engine.propose(
             AddMember(

@@ -84,14 +84,16 @@ class LogLostError(Exception):
         data: Path,
     ) -> None:
         name = identity.name
-        mount = "if its file system is only not mounted, mount it. Else, " * isinstance(
+        mount = "if its file system is not mounted, mount it. Otherwise " * isinstance(
             error, MissingLogError
         )
         super().__init__(
-            f"{error.path}: {error.cause}; {name} may have forgotten what it promised, "
-            f"and must not vote; hint: {mount}the other members have all of it: on one "
-            f"of them `clusterctl node remove {name}` and `clusterctl cluster token`, "
-            f"here `rm -r {data}`, start clusterd, `clusterctl cluster join TOKEN`"
+            f"{error.path}: {error.cause}; {name} may have lost acknowledged entries "
+            f"and must not vote; hint: {mount}rejoin to copy the log: on another "
+            f"member, run `clusterctl node remove {name}` and "
+            "`clusterctl cluster token`; "
+            f"on this node, run `rm -r {data}`, start clusterd and run "
+            "`clusterctl cluster join TOKEN`"
         )
 
 
@@ -247,7 +249,7 @@ class Lifecycle:
         """
         async with self._busy:
             engine = self.engine
-            assert engine is not None, "the service refuses `leave` outside a cluster"
+            assert engine is not None, "only called inside a cluster"
             reply: Reply = Accepted(index=engine.state().index)
             if is_alone:
                 await release_lease(engine)
@@ -268,8 +270,8 @@ class Lifecycle:
         Raises RequestRefused.
         """
         destruction, destroyed = self._destruction, self._destroyed
-        assert destruction is not None, "the service refuses this outside a cluster"
-        assert destroyed is not None, "it came with the engine"
+        assert destruction is not None, "only called inside a cluster"
+        assert destroyed is not None, "created with the engine"
         refusal = await destruction.request(author)
         if refusal is not None:
             raise from_refusal(refusal)
@@ -313,7 +315,7 @@ class Lifecycle:
     async def issue_token(self, valid_for: float, author: str) -> IssuedToken:
         """Make a token; the log keeps only the hash of its secret."""
         engine = self.engine
-        assert engine is not None, "the service refuses `token` outside a cluster"
+        assert engine is not None, "only called inside a cluster"
         secret = create_secret()
         now = wall_time()
         command = IssueToken(
@@ -337,7 +339,7 @@ class Lifecycle:
     def issue_credentials(self, user: str, valid_for: float) -> UserCredentials:
         """Make a certificate for a user; only the log makes it worth anything."""
         engine = self.engine
-        assert engine is not None, "the service refuses users outside a cluster"
+        assert engine is not None, "only called inside a cluster"
         authority = load_ca(self._paths.keys)
         issued = tls.issue_user_credentials(authority, user, valid_for, wall_time())
         return UserCredentials(
@@ -397,12 +399,12 @@ class Lifecycle:
         try:
             await self._remote.start(host, port, context)
         except OSError as error:
-            text = f"no door for users at {address}: {error.strerror}"
+            text = f"remote API disabled: cannot listen on {address}: {error.strerror}"
             self._log(Note(name="no-remote", level=Level.WARNING, text=text))
 
     async def set_secret(self, name: str, value: str | None) -> tuple[NodeName, ...]:
         """Have every member keep a secret; return whom it missed."""
-        assert self.engine is not None, "the service refuses this outside a cluster"
+        assert self.engine is not None, "only called inside a cluster"
         write_secret(self._paths.secrets, name, value)
         payload = encode(
             peer_commands.Secret(name=name, value=value), peer_commands.Secret
@@ -415,8 +417,8 @@ class Lifecycle:
     async def rotate_ca(self) -> str:
         """Give the cluster a new authority; return its fingerprint."""
         async with self._busy:
-            assert self.engine is not None, "the service asks only inside a cluster"
-            assert self._certificates is not None, "it came with the engine"
+            assert self.engine is not None, "only called inside a cluster"
+            assert self._certificates is not None, "created with the engine"
             return await self._certificates.rotate_ca(self.engine)
 
     async def collect_vitals(self) -> tuple[VitalsResponse, ...]:
@@ -426,7 +428,9 @@ class Lifecycle:
     def _require_no_cluster(self) -> None:
         if self.engine is not None:
             cluster = self.engine.identity.cluster
-            raise _request_error("E-IN-CLUSTER", f"this node is a member of {cluster}")
+            raise _request_error(
+                "E-IN-CLUSTER", f"this node is already a member of {cluster}"
+            )
 
     def _timing_profile(self, requested: str) -> str:
         if not requested:

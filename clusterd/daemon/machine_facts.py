@@ -54,7 +54,7 @@ async def serve(_: Engine, __: bytes) -> bytes:
         done.stdout or json.dumps({"error.txt": str(done)}).encode()
     )
     if len(response) > RESPONSE_BYTES:
-        return zlib.compress(b'{"error.txt": "the facts are too long"}')
+        return zlib.compress(b'{"error.txt": "the system information is too large"}')
     return response
 
 
@@ -62,4 +62,4 @@ async def _query_peer(engine: Engine, node: NodeName) -> bytes | Facts:
     try:
         return await engine.network.request(node, PREFIX, PEER_TIMEOUT)
     except PeerUnreachableError as error:
-        return {"error.txt": f"{node} did not answer: {error.cause}\n"}
+        return {"error.txt": f"{node} did not respond: {error.cause}\n"}

@@ -48,7 +48,7 @@ resources is read in 160 ms instead of 80, and all the time no heartbeat leaves.
 def main() -> None:
     """Run the daemon until it is told to stop."""
     if not __debug__:
-        sys.exit("clusterd keeps its assertions on: do not run it with python -O")
+        sys.exit("clusterd requires assertions: do not run it with python -O")
     options = _parse_arguments(sys.argv[1:])
     listening = wait_for_predecessor()
     journal.configure(options.log_level, for_journal="JOURNAL_STREAM" in os.environ)
@@ -138,8 +138,8 @@ async def _start_witness(lifecycle: Lifecycle, options: argparse.Namespace) -> N
     elif engine is not None and not engine.identity.is_witness:
         name, cluster = engine.identity.name, engine.identity.cluster
         raise NotAWitnessError(
-            f"this machine is {name} of cluster {cluster} and may run resources; "
-            "clusterctl cluster leave, then start it as a witness"
+            f"node {name} is a full member of cluster {cluster}, not a witness;"
+            "run `clusterctl cluster leave`, then start it as a witness"
         )
 
 
@@ -155,7 +155,7 @@ def _cgroup(given: str | None) -> Path | None:
     try:
         return create_resources_cgroup(Path(given) if given else None)
     except OSError as error:
-        text = f"resources get no cgroups: {error}"
+        text = f"cannot create cgroups; resources will run without them: {error}"
         journal.log(Note(name="no-cgroups", level=Level.WARNING, text=text))
         return None
 
@@ -163,7 +163,10 @@ def _cgroup(given: str | None) -> Path | None:
 def _startup_message(lifecycle: Lifecycle) -> str:
     engine = lifecycle.engine
     if engine is None:
-        return "this node has no cluster yet: clusterctl cluster init, or join TOKEN"
+        return (
+            "this node has no cluster yet; run `clusterctl cluster init`"
+            " or `clusterctl cluster join TOKEN`"
+        )
     identity = engine.identity
     return f"{identity.name} of cluster {identity.cluster} at {identity.address}"
 
@@ -198,9 +201,10 @@ def _log_api_error(request: str, error: BaseException) -> None:
 def _parse_arguments(arguments: list[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="clusterd",
-        description="One node of a cluster: agrees with the others, runs what the "
-        "coordinator decides, and gives everything up when it must not go on.",
-        epilog="Talk to it with clusterctl. A new node waits for `clusterctl cluster "
+        description="The cluster daemon. It replicates the cluster state, runs the"
+        "resources assigned to this node, and releases its exclusive resources when "
+        "it loses quorum.",
+        epilog="Manage it with clusterctl. A new node waits for `clusterctl cluster "
         "init` or `clusterctl cluster join TOKEN`.",
     )
     defaults = Paths()
@@ -208,30 +212,39 @@ def _parse_arguments(arguments: list[str]) -> argparse.Namespace:
         "role",
         nargs="?",
         choices=["witness"],
-        help="only vote: a small member that never runs a resource",
+        help="run as a witness: a member that votes but runs no resources",
     )
     parser.add_argument(
         "token",
         nargs="?",
-        help="with `witness`: join by this token at the first start; @FILE reads it",
+        help="join token for the first start of a witness; @FILE reads it from FILE",
     )
     parser.add_argument(
-        "--name", default="", help="of the witness; default: the host's"
+        "--name", default="", help="node name of the witness (default: the host name)"
     )
     parser.add_argument(
         "--address",
         default="",
         metavar="HOST[:PORT]",
-        help="where the others reach the witness",
+        help="address at which other members reach the witness",
     )
     parser.add_argument(
-        "--data", type=Path, default=defaults.data, help="what survives a reboot"
+        "--data",
+        type=Path,
+        default=defaults.data,
+        help="directory for persistent state",
     )
     parser.add_argument(
-        "--run", type=Path, default=defaults.run, help="sockets; must be on a tmpfs"
+        "--run",
+        type=Path,
+        default=defaults.run,
+        help="directory for sockets; must be on a tmpfs",
     )
     parser.add_argument(
-        "--secrets", type=Path, default=defaults.secrets, help="files for `secret:NAME`"
+        "--secrets",
+        type=Path,
+        default=defaults.secrets,
+        help="directory with the files for `secret:NAME` parameters",
     )
     parser.add_argument(
         "--agents",
@@ -247,26 +260,29 @@ def _parse_arguments(arguments: list[str]) -> argparse.Namespace:
         nargs="?",
         const=Path("/dev/watchdog"),
         metavar="DEVICE",
-        help="let this machine be reset when it cannot give up what it must",
+        help="watchdog device that resets this machine if it cannot release its "
+        "exclusive resources (without DEVICE: /dev/watchdog)",
     )
     parser.add_argument(
         "--cgroup",
         nargs="?",
         const="",
         metavar="DIR",
-        help="give each resource a cgroup (v2) in DIR, by default in our own: then "
-        "all its processes are known, measured, and ended at once",
+        help="run each resource in its own cgroup (v2) under DIR, so that all its"
+        "processes are tracked, measured and killed together (without DIR: under the "
+        "daemon's cgroup)",
     )
     parser.add_argument(
         "--metrics",
         metavar="HOST:PORT",
-        help="serve /metrics there (plain HTTP, read only)",
+        help="serve /metrics, /ready and /lb/RESOURCE on this address "
+        "(plain HTTP, read-only)",
     )
     parser.add_argument(
         "--log-level",
         default="info",
         choices=[each.name.lower() for each in Level],
-        help="what to write to the journal",
+        help="lowest level to log (default: info)",
     )
     parser.add_argument("--version", action="version", version=__version__)
     return parser.parse_args(arguments)

@@ -58,5 +58,5 @@ class MemberAddresses:
         try:
             self._reserved.write(ips)
         except OSError as error:
-            text = f"cannot tell the guard the members' addresses: {error.strerror}"
+            text = f"cannot save the member addresses for the guard: {error.strerror}"
             self._log(Note(name="guard-trouble", level=Level.WARNING, text=text))

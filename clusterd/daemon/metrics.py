@@ -64,11 +64,11 @@ class _ClusterCollector(Collector):
     def collect(self) -> Iterable[Metric]:
         """Yield every family."""
         yield _labelled(
-            "build_info", "Which program runs.", {"version": __version__}, 1
+            "build_info", "Version of clusterd; always 1.", {"version": __version__}, 1
         )
         status = self._get_status()
         has_quorum = status is not None and status["quorum"]["has"]
-        yield _gauge("quorum", "1 while this node sees a majority.", has_quorum)
+        yield _gauge("quorum", "1 if this node has quorum.", has_quorum)
         if status is not None:
             yield from cluster_metrics(status)
         engine = self._engine()
@@ -80,24 +80,48 @@ class _ClusterCollector(Collector):
 def cluster_metrics(status: StatusDocument) -> Iterable[Metric]:
     """Yield what the status says: the same on every node that sees a majority."""
     health = status["health"]
-    yield _states("health", "The verdict of status.", get_args(Health), [({}, health)])
+    yield _states(
+        "health",
+        "Overall cluster health; 1 for the current state.",
+        get_args(Health),
+        [({}, health)],
+    )
     votes = status["quorum"]
-    yield _gauge("votes_present", "Votes this node can count on.", votes["votes"])
-    yield _gauge("votes_expected", "Votes of all members.", votes["expected"])
-    yield _gauge("config_version", "Configuration.", status["config"]["version"])
+    yield _gauge(
+        "votes_present", "Number of voters reachable from this node.", votes["votes"]
+    )
+    yield _gauge("votes_expected", "Total number of voters.", votes["expected"])
+    yield _gauge(
+        "config_version",
+        "Version of the active configuration.",
+        status["config"]["version"],
+    )
     changed = status["config"]["wall"] or 0.0
-    yield _gauge("config_last_change_timestamp_seconds", "When it changed.", changed)
+    yield _gauge(
+        "config_last_change_timestamp_seconds",
+        "Unix time of the last configuration change.",
+        changed,
+    )
     nodes = [({"node": each["name"]}, each["state"]) for each in status["nodes"]]
-    yield _states("node_state", "State of a member.", get_args(NodeStateName), nodes)
+    yield _states(
+        "node_state",
+        "State of a node; 1 for the current state.",
+        get_args(NodeStateName),
+        nodes,
+    )
     yield from _resources(status)
     held = _family(
-        "hold", "1 for what an operator holds.", ("kind", "node", "resource")
+        "hold",
+        "1 for each active hold, such as standby, maintenance, ban or pin.",
+        ("kind", "node", "resource"),
     )
     for hold in status["holds"]:
         labels = [hold["kind"], hold["node"] or "", hold["resource"] or ""]
         held.add_metric(labels, 1)
     yield held
-    problems = _family("problems", "Problems that status tells.", ("severity",))
+    problems = _family(
+        "problems", "Number of problems shown by clusterctl status.", ("severity",)
+    )
     for severity in ("error", "warning"):
         found = sum(each["severity"] == severity for each in status["problems"])
         problems.add_metric([severity], found)
@@ -108,15 +132,23 @@ def _resources(status: StatusDocument) -> Iterable[Metric]:
     resources = status["resources"]
     states = [({"resource": each["name"]}, each["state"]) for each in resources]
     words = get_args(ResourceStateName)
-    yield _states("resource_state", "State of a resource.", words, states)
-    running = _family("resource_running", "Copies that run.", ("resource",))
-    expected = _family("resource_expected", "Copies that should run.", ("resource",))
+    yield _states(
+        "resource_state", "State of a resource; 1 for the current state.", words, states
+    )
+    running = _family("resource_running", "Number of running instances.", ("resource",))
+    expected = _family(
+        "resource_expected",
+        "Number of instances that should be running.",
+        ("resource",),
+    )
     for each in resources:
         running.add_metric([each["name"]], each["running"])
         expected.add_metric([each["name"]], each["expected"])
     yield running
     yield expected
-    fails = _family("resource_failures", "Fail count.", ("resource", "node"))
+    fails = _family(
+        "resource_failures", "Fail count of a resource on a node.", ("resource", "node")
+    )
     for failure in status["failures"]:
         fails.add_metric([failure["resource"], failure["node"]], failure["count"])
     yield fails
@@ -124,18 +156,26 @@ def _resources(status: StatusDocument) -> Iterable[Metric]:
 
 def _node_metrics(engine: Engine) -> Iterable[Metric]:
     facts = engine.machine.facts(boot_time())
-    yield _gauge("coordinator", "1 on the coordinator.", facts.is_coordinator)
-    yield _gauge("lease_valid", "1 while this node's lease holds.", facts.lease_valid)
+    yield _gauge(
+        "coordinator", "1 if this node is the coordinator.", facts.is_coordinator
+    )
+    yield _gauge("lease_valid", "1 if this node's lease is valid.", facts.lease_valid)
     state = engine.state()
-    yield _gauge("raft_term", "Term of the coordinator.", state.term)
-    yield _gauge("raft_applied_index", "Newest applied entry.", state.index)
-    connected = _family("peer_connected", "1 while a peer is reached.", ("peer",))
-    rtt = _family("peer_rtt_seconds", "Time of the last ping.", ("peer",))
+    yield _gauge("raft_term", "Raft term of the current coordinator.", state.term)
+    yield _gauge(
+        "raft_applied_index", "Index of the last applied Raft log entry.", state.index
+    )
+    connected = _family("peer_connected", "1 if the peer is connected.", ("peer",))
+    rtt = _family(
+        "peer_rtt_seconds", "Round-trip time of the last ping to the peer.", ("peer",)
+    )
     sent = CounterMetricFamily(
         "clusterd_peer_sent_messages", "Messages sent to a peer.", labels=["peer"]
     )
     received = CounterMetricFamily(
-        "clusterd_peer_received_messages", "Messages from a peer.", labels=["peer"]
+        "clusterd_peer_received_messages",
+        "Messages received from a peer.",
+        labels=["peer"],
     )
     for name, numbers in engine.network.statistics().items():
         connected.add_metric([name], numbers.connected)
@@ -148,10 +188,20 @@ def _node_metrics(engine: Engine) -> Iterable[Metric]:
 
 def _usage(usage: Sequence[Usage]) -> Iterable[Metric]:
     cpu = CounterMetricFamily(
-        "clusterd_resource_cpu_seconds", "CPU time used here.", labels=["resource"]
+        "clusterd_resource_cpu_seconds",
+        "CPU time used by the resource on this node.",
+        labels=["resource"],
     )
-    memory = _family("resource_memory_bytes", "Memory used here.", ("resource",))
-    processes = _family("resource_processes", "Processes here.", ("resource",))
+    memory = _family(
+        "resource_memory_bytes",
+        "Memory used by the resource on this node.",
+        ("resource",),
+    )
+    processes = _family(
+        "resource_processes",
+        "Number of processes of the resource on this node.",
+        ("resource",),
+    )
     for each in usage:
         cpu.add_metric([each.instance], each.cpu)
         memory.add_metric([each.instance], each.memory)

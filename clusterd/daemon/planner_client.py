@@ -70,7 +70,7 @@ class PlannerClient:
         number = next(self._numbers)
         request = PlanRequest(number=number, state=state, transition=transition)
         result = await self._request(request)
-        assert isinstance(result, Transition), "a plan was asked for"
+        assert isinstance(result, Transition), "the response to a PlanRequest"
         return result
 
     async def load(
@@ -94,7 +94,7 @@ class PlannerClient:
             unusable=dict(unusable or {}),
         )
         result = await self._request(request)
-        assert isinstance(result, Loaded), "a configuration was asked for"
+        assert isinstance(result, Loaded), "the response to a LoadRequest"
         return result
 
     async def _request(self, request: Request) -> object:
@@ -148,7 +148,7 @@ class PlannerClient:
         self._ready.clear()
         for waiting in self._waiting.values():
             if not waiting.done():
-                waiting.set_exception(PlannerError("the planner ended"))
+                waiting.set_exception(PlannerError("the planner process exited"))
         self._waiting.clear()
         if self._writer is not None:
             self._writer.close()

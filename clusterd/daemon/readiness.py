@@ -32,7 +32,7 @@ def check_readiness(
     own = next((each for each in status["nodes"] if each["name"] == node), None)
     lease = own["lease"] if own is not None else None
     if not (status["quorum"]["has"] and lease is not None and lease["valid"]):
-        return False, f"{node} is cut off from the majority"
+        return False, f"{node} has no quorum or no valid lease"
     if path == _READY:
         return True, f"{node} is ready"
     return _check_resource(unquote(path.removeprefix(_SERVES)), node, status)
@@ -60,10 +60,10 @@ def _check_resource(name: str, node: str, status: StatusDocument) -> tuple[bool,
         if node in instance["nodes"] and instance["state"] in ("started", "unmanaged")
     ]
     if not instances:
-        return False, f"{name} does not run on {node}"
+        return False, f"{name} is not running on {node}"
     if all(each["role"] == "unpromoted" for each in instances):
         return False, f"{name} is not promoted on {node}"
-    return True, f"{name} serves on {node}"
+    return True, f"{name} is active on {node}"
 
 
 def _find_resources(

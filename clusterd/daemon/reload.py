@@ -117,10 +117,12 @@ async def _start(api_socket: int) -> tuple[socket.socket, int]:
             return ours, int(pid)
     except OSError as error:  # Also TimeoutError, which says nothing.
         ours.close()
-        why = str(error) or "it does not answer"
-        raise ReloadError(f"no new process: {why}") from error
+        why = str(error) or "timed out"
+        raise ReloadError(
+            f"reload failed: cannot start the new process: {why}"
+        ) from error
     ours.close()
-    raise ReloadError("the new process ended at its start; this one goes on")
+    raise ReloadError("reload failed: the new process exited; this daemon continues")
 
 
 def _launch(*inherited: int) -> None:

@@ -120,6 +120,6 @@ class Runtime:
         late = boot_time() - self._due
         self._timer = None
         if late > STALL:
-            text = f"not scheduled for {late:.1f} s"
+            text = f"the event loop was stalled for {late:.1f} s"
             self._log(Note(name="stalled", level=Level.WARNING, text=text))
         self.feed(Tick())

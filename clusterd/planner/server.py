@@ -83,7 +83,7 @@ def _load(request: LoadRequest) -> Loaded:
 
 def _save(store: TransitionStore, request: Request, transition: Transition) -> None:
     """Save what led to a transition that does something. A full disk is no reason."""
-    assert isinstance(request, PlanRequest), "only it is answered by a transition"
+    assert isinstance(request, PlanRequest), "only plans yield a transition"
     if not request.transition or not transition.actions:
         return
     summary = tuple(
@@ -93,4 +93,4 @@ def _save(store: TransitionStore, request: Request, transition: Transition) -> N
         store.save(request.transition, request.state, transition, summary)
     except (OSError, ValueError) as error:
         name = request.transition
-        sys.stderr.write(f"the input of transition {name} was not saved: {error}\n")
+        sys.stderr.write(f"cannot save the input of transition {name}: {error}\n")

@@ -117,7 +117,7 @@ def _build_change(context: RequestContext) -> Change:
     if change.kind is AttributeKind.TICKET:
         what, verb = f"ticket {change.name}", change.value or "revoked"
     if before == (change.value,):
-        return Change(summary=(f"{what} is {verb} already",))
+        return Change(summary=(f"{what} is already {verb}",))
     command = SetAttributes(
         changes=(change,),
         dampen=_parse_dampen(arguments),
@@ -156,7 +156,7 @@ def _reject_cluster_property(context: RequestContext, state: Replicated) -> None
     view = state.view(has_quorum=True, now_wall=context.backend.now_wall())
     if any(name == known for each in options(view) for known, _ in each.pairs):
         raise usage_error(
-            f"{name} is an option of the cluster: clusterctl config apply"
+            f"{name} is a cluster property; set it with clusterctl config apply"
         )
 
 
@@ -166,7 +166,9 @@ def _check_need(arguments: Arguments, state: Replicated) -> None:
         return
     known_resource(_parse_name(arguments).partition("/")[0], state)
     if state.format < FORMAT_1:
-        text = "members of an older version may come back, and do not know of this"
+        text = (
+            "not supported until the upgrade is finalized: an older version may rejoin"
+        )
         hint = "clusterctl cluster upgrade finalize"
         raise not_safe(text, hint)
 
@@ -195,7 +197,7 @@ def _parse_name(arguments: Arguments) -> str:
     name = arguments.text("name")
     if not name or len(name) > NAME_MAX or not name.isprintable():
         raise usage_error(
-            f"the name of an attribute has 1 to {NAME_MAX} printable signs"
+            f"an attribute name must have 1 to {NAME_MAX} printable characters"
         )
     return name
 
@@ -203,7 +205,9 @@ def _parse_name(arguments: Arguments) -> str:
 def _parse_value(arguments: Arguments) -> str | None:
     value = arguments.optional_text("value")
     if value is not None and (len(value) > VALUE_MAX or "\0" in value):
-        raise usage_error(f"a value has at most {VALUE_MAX} characters and no NUL")
+        raise usage_error(
+            f"a value must have at most {VALUE_MAX} characters and no NUL"
+        )
     return value
 
 
@@ -214,7 +218,7 @@ def _parse_kind(arguments: Arguments) -> AttributeKind:
     except ValueError:
         known = ", ".join(each.value for each in AttributeKind)
         raise usage_error(
-            f'"{word}" is no kind of attribute; there are {known}'
+            f'invalid attribute kind "{word}"; choose from {known}'
         ) from None
 
 
@@ -227,5 +231,5 @@ def _parse_kind_filter(arguments: Arguments) -> frozenset[str]:
 def _parse_dampen(arguments: Arguments) -> float | None:
     dampen = arguments.number("dampen")
     if dampen is not None and not 0 <= dampen <= DAMPEN_MAX:
-        raise usage_error(f"`dampen` lies between 0 and {DAMPEN_MAX:.0f} seconds")
+        raise usage_error(f"`dampen` must be between 0 and {DAMPEN_MAX:.0f} seconds")
     return dampen

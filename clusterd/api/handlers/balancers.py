@@ -38,13 +38,13 @@ async def set_server_state(context: RequestContext) -> Json:
     context.arguments.text("resource")
     backend, _, name = server.partition("/")
     if not (backend and name):
-        raise usage_error(f'"{server}" is no server', "write BACKEND/SERVER")
+        raise usage_error(f'invalid server name "{server}"', "write BACKEND/SERVER")
     if state not in SERVER_STATES:
-        raise usage_error(f'"{state}" is no state', ", ".join(SERVER_STATES))
+        raise usage_error(f'invalid server state "{state}"', ", ".join(SERVER_STATES))
     found = await _query_balancers(context, server, state)
     errors = [f"{each.node}: {each.trouble}" for each in found if each.trouble]
     if errors or not found:
-        text = "; ".join(errors) or "no load balancer of that name runs"
+        text = "; ".join(errors) or "no load balancer of that name is running"
         hint = f"clusterctl lb show {context.arguments.text('resource')}"
         raise RequestRefusedError(
             Fault(code="E-BALANCER", text=text, hint=hint, exit=Exit.REFUSED)
@@ -63,4 +63,4 @@ async def _query_balancers(
         part for name in names for part in parts_of(name, known)
     )
     query = context.backend.balancers(parts, server, state)
-    return await context.await_read(query, "no load balancer answered")
+    return await context.await_read(query, "no load balancer responded")

@@ -68,7 +68,7 @@ async def create_token(context: RequestContext) -> Json:
     context.require_quorum()
     valid_for = context.arguments.number("valid_for") or TOKEN_SECONDS
     if not 0 < valid_for <= TOKEN_SECONDS_MAX:
-        raise usage_error("a token is valid for at most 7 days")
+        raise usage_error("a token can be valid for at most 7 days")
     result = await context.await_change(
         context.backend.issue_token(valid_for, context.request.author)
     )
@@ -139,13 +139,15 @@ async def recover(context: RequestContext) -> Json:
     if live.removal:  # The cluster goes on, so everything would run twice.
         raise no_quorum(live)
     if live.has_quorum:
-        text = "a majority is there: nothing is to be recovered"
-        raise not_safe(text, "clusterctl node remove NAME lets a dead node go")
+        text = "the cluster has quorum and needs no recovery"
+        raise not_safe(text, "to remove a dead node: clusterctl node remove NAME")
     reachable = [each for each in others if live.reaches(each)]
     if reachable:
         are = "is" if len(reachable) == 1 else "are"
-        text = f"{', '.join(reachable)} {are} on, and would be left behind"
-        raise not_safe(text, "there first: clusterctl cluster leave --override quorum")
+        text = f"{', '.join(reachable)} {are} still reachable and would be excluded"
+        raise not_safe(
+            text, "first run on each: clusterctl cluster leave --override quorum"
+        )
     reply = await context.await_change(
         context.backend.cluster_recover(context.request.author)
     )
@@ -215,7 +217,7 @@ async def hand_over(context: RequestContext) -> Json:
     await context.retry_until(
         lambda: context.backend.transfer_leadership(node),
         lambda state: state.coordinator == node,
-        f"{node} did not take over",
+        f"{node} did not become the coordinator",
     )
     return {
         "index": context.state().index,
@@ -238,7 +240,7 @@ def _choose_coordinator(arguments: Arguments, state: Replicated) -> NodeName:
         member = state.member(wanted)
         assert member is not None, "`node` found it"
         is_off = member.state is not MemberState.ONLINE
-        why = member.state.value if is_off else "a witness: it only votes"
+        why = member.state.value if is_off else "a witness and cannot coordinate"
         raise _node_error(f"{wanted} is {why}", f"clusterctl node show {wanted}")
     return wanted
 
@@ -264,12 +266,12 @@ async def finalize_upgrade(context: RequestContext) -> Json:
     """Switch the log to the current format; older versions can no longer read it."""
     versions, own = await _member_versions(context), context.backend.live().version
     behind = [
-        f"{node} {f'runs {version}' if version else 'does not answer'}"
+        f"{node} {f'runs {version}' if version else 'does not respond'}"
         for node, version in versions.items()
         if version != own
     ]
     if behind:
-        hint = "upgrade those; who is gone for good: clusterctl node remove"
+        hint = "upgrade these nodes, or remove dead ones: clusterctl node remove"
         text = f"not every member runs {own}: {', '.join(behind)}"
         fault = Fault(code="E-VERSIONS", text=text, hint=hint, exit=Exit.NOT_SAFE)
         raise RequestRefusedError(fault)
@@ -291,7 +293,7 @@ async def _member_versions(context: RequestContext) -> dict[str, str]:
     """Ask every member what it runs; empty: it does not answer."""
     context.state()
     found = await context.await_read(
-        context.backend.collect_vitals(), "the nodes did not answer"
+        context.backend.collect_vitals(), "the nodes did not respond"
     )
     return {str(e.node): e.vitals.version if e.vitals else "" for e in found}
 

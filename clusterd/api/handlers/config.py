@@ -64,12 +64,12 @@ def _find_version(number: int, state: Replicated) -> ConfigVersion:
     found = next((v for v in state.versions if v.version == number), None)
     if found is not None:
         return found
-    kept = f"kept are v{state.versions[0].version} to v{state.version}"
+    kept = f"stored versions: v{state.versions[0].version} to v{state.version}"
     raise RequestRefusedError(
         Fault(
             code="E-UNKNOWN-VERSION",
-            text=f"no version {number} of the configuration",
-            hint=kept if state.versions else "there is none yet",
+            text=f"configuration version {number} not found",
+            hint=kept if state.versions else "no configuration has been applied yet",
             exit=Exit.NOT_FOUND,
         )
     )
@@ -227,7 +227,7 @@ async def _load_request(context: RequestContext) -> Loaded:
 
 async def _load_text(context: RequestContext, text: str, file: str) -> Loaded:
     reading = context.backend.load_configuration(text, file)
-    loaded = await context.await_read(reading, f"{file} was not read")
+    loaded = await context.await_read(reading, f"{file} was not loaded")
     nodes = frozenset(each.name for each in context.backend.state().members)
     traits = context.backend.fence_traits()
     checked = check_fencing(loaded, text, file, traits, nodes)

@@ -124,7 +124,7 @@ def _status(context: RequestContext, state: Replicated) -> StatusDocument:
 async def _wait_for_change(context: RequestContext, since: int) -> None:
     left = context.deadline - asyncio.get_running_loop().time()
     if left <= 0:
-        raise timed_out("not reached", context.request.timeout)
+        raise timed_out("the requested state was not reached", context.request.timeout)
     try:
         async with asyncio.timeout(min(left, POLL_INTERVAL)):
             await context.backend.changed(since)
@@ -141,7 +141,7 @@ def _parse_condition(context: RequestContext, state: Replicated) -> Condition:
     wanted = arguments.text("state")
     if resource is not None:
         return _resource_in_state(resource, wanted)
-    assert node is not None, "one of the two is there"
+    assert node is not None, "either a resource or a node was given"
     return _node_in_state(node, wanted)
 
 
@@ -163,7 +163,7 @@ def _converged(context: RequestContext) -> Condition:
 def _resource_in_state(name: str, wanted: str) -> Condition:
     states = get_args(ResourceStateName)
     if wanted not in states:
-        raise usage_error(f'"{wanted}" is no state of a resource', ", ".join(states))
+        raise usage_error(f'invalid resource state "{wanted}"', ", ".join(states))
 
     async def reached(_: Replicated, document: StatusDocument) -> bool:
         return any(each["state"] == wanted for each in _find_resources(name, document))
@@ -185,7 +185,7 @@ def _find_resources(name: str, document: StatusDocument) -> list[ResourceDocumen
 def _node_in_state(name: str, wanted: str) -> Condition:
     states = get_args(NodeStateName)
     if wanted not in states:
-        raise usage_error(f'"{wanted}" is no state of a node', ", ".join(states))
+        raise usage_error(f'invalid node state "{wanted}"', ", ".join(states))
 
     async def reached(_: Replicated, document: StatusDocument) -> bool:
         return any(

@@ -100,7 +100,7 @@ async def test_devices(context: RequestContext) -> Json:
                 results[call.run] = await context.backend.call_fence_agent(call)
 
     tests = asyncio.gather(*(ask(each) for each in {e.device for e in calls}))
-    await context.await_read(tests, "not every device answered")
+    await context.await_read(tests, "not every fence device responded")
     document: FencingTestDocument = {
         "target": _target_document(view, state),
         "trials": [
@@ -131,7 +131,7 @@ def fence(request: Request, state: Replicated, now_wall: float) -> Change:
         raise RequestRefusedError(
             Fault(
                 code="E-NO-FENCING",
-                text=f"nobody can fence {node}: {obstacle}",
+                text=f"cannot fence {node}: {obstacle}",
                 hint="clusterctl fencing status",
                 exit=Exit.NOT_SAFE,
             )
@@ -141,12 +141,14 @@ def fence(request: Request, state: Replicated, now_wall: float) -> Change:
     start = StartFencing(
         target=node,
         action=action,
-        reason=arguments.message() or f"{request.author or 'an operator'} asked for it",
+        reason=arguments.message() or f"requested by {request.author or 'an operator'}",
         author=request.author,
         by_operator=True,
         wall=now_wall,
     )
-    return Change(commands=(start,), summary=(f"{node} is fenced ({action.value})",))
+    return Change(
+        commands=(start,), summary=(f"fencing of {node} requested ({action.value})",)
+    )
 
 
 def _fencing_obstacle(state: Replicated, node: NodeName, action: FenceAction) -> str:
@@ -155,7 +157,7 @@ def _fencing_obstacle(state: Replicated, node: NodeName, action: FenceAction) ->
     setup = read_fencing_config(state.configuration, {}, nodes=nodes).configure
     view = preview_target(DeviceRegistry(setup), node, action)
     if not view.chain.tiers:
-        return view.problem or "no device can"
+        return view.problem or "no fence device can fence it"
     is_alone = all(
         each.name == node or each.state is not MemberState.ONLINE
         for each in state.members
@@ -187,7 +189,7 @@ async def confirm_off(context: RequestContext) -> Json:
     ):
         raise no_quorum(live)
     if live.reaches(node):
-        text = f"{node} is on: it was heard just now"
+        text = f"{node} is not off: it is still sending heartbeats"
         raise not_safe(text)
     released = Release(
         node=node,
@@ -207,26 +209,26 @@ async def confirm_off(context: RequestContext) -> Json:
         "changed": not is_dry,
         "dry_run": is_dry,
         "would_change": True,
-        "summary": [f"{node} confirmed off: {live.node} goes on alone"],
+        "summary": [f"{node} confirmed off: {live.node} continues alone"],
         "plan": None,
     }
 
 
 def build_confirm_off(request: Request, state: Replicated, now_wall: float) -> Change:
-    """Vouch that a lost node is powered off: what it ran may start elsewhere."""
+    """Vouch that a lost node is powered off: its resources may start on other nodes."""
     arguments = Arguments(request.args)
     node = known_node(arguments.text("node"), state)
     member = state.member(node)
     assert member is not None, "known_node found it"
     if member.state is MemberState.OFFLINE:
-        return Change(summary=(f"{node} is known to hold nothing already",))
+        return Change(summary=(f"{node} is already offline and runs no resources",))
     if member.state is not MemberState.LOST:
         raise RequestRefusedError(
             Fault(
                 code="E-NOT-SAFE",
                 text=f"{node} is {member.state.value}, not lost:"
-                " to confirm it off would allow a second copy of what it runs",
-                hint=f"clusterctl standby {node} empties it",
+                " confirming it off could start its resources twice",
+                hint=f"to move its resources away: clusterctl standby {node}",
                 exit=Exit.NOT_SAFE,
             )
         )
@@ -237,7 +239,7 @@ def build_confirm_off(request: Request, state: Replicated, now_wall: float) -> C
         author=request.author,
         wall=now_wall,
     )
-    summary = f"{node} confirmed off: what it ran may start elsewhere"
+    summary = f"{node} confirmed off: its resources may start on other nodes"
     return Change(commands=(release,), summary=(summary,))
 
 

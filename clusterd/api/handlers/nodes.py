@@ -93,7 +93,7 @@ def standby(request: Request, state: Replicated, now_wall: float) -> Change:
     summary = [
         f"{node} goes to standby"
         if node in pending
-        else f"{node} is in standby already"
+        else f"{node} is already in standby"
         for node in nodes
     ]
     return Change(commands=tuple(commands), summary=tuple(summary))
@@ -151,8 +151,8 @@ def _configured_standby_error(node: NodeName) -> RequestRefusedError:
     return RequestRefusedError(
         Fault(
             code="E-CONFIGURED",
-            text=f"{node} is in standby by the configuration, not by a command",
-            hint="remove `standby` below `nodes` and apply: clusterctl config show",
+            text=f"{node} is set to standby in the configuration",
+            hint="remove `standby` under `nodes` and apply: clusterctl config show",
         )
     )
 
@@ -166,7 +166,9 @@ def maintenance(request: Request, state: Replicated, now_wall: float) -> Change:
     node = arguments.node("node", state)
     resource = arguments.resource("resource", state)
     if node is not None and resource is not None:
-        raise usage_error("maintenance is for a node or for a resource, not for both")
+        raise usage_error(
+            "specify either a node or a resource for maintenance, not both"
+        )
     where = node or resource or "the whole cluster"
     held = next(
         (
@@ -180,7 +182,7 @@ def maintenance(request: Request, state: Replicated, now_wall: float) -> Change:
     if not arguments.flag("on", default=True):
         return _end_maintenance(request, held, where, now_wall)
     if held is not None:
-        return Change(summary=(f"{where} is in maintenance already",))
+        return Change(summary=(f"{where} is already in maintenance",))
     hold = Hold(
         kind=HoldKind.MAINTENANCE,
         node=node,
@@ -190,7 +192,7 @@ def maintenance(request: Request, state: Replicated, now_wall: float) -> Change:
         since_wall=now_wall,
         until_wall=arguments.expiry(now_wall),
     )
-    words = f"maintenance of {where}: the cluster starts, stops and monitors nothing"
+    words = f"maintenance of {where}: no resource is started, stopped or monitored"
     return Change(commands=(SetHold(hold=hold),), summary=(words,))
 
 
@@ -233,7 +235,7 @@ def remove_node(request: Request, state: Replicated, now_wall: float) -> Change:
         text = f"{node} is online and may run resources"
         raise not_safe(text, f"on {node}: clusterctl cluster leave")
     command = RemoveMember(node=node, author=request.author, wall=now_wall)
-    words = f"{node} is no member any more; to come back it must join anew"
+    words = f"{node} is no longer a member; it must join again to return"
     return Change(commands=(command,), summary=(words,))
 
 
@@ -244,9 +246,11 @@ def set_vote(request: Request, state: Replicated, now_wall: float) -> Change:
     wanted = Arguments(request.args).flag("on", default=True)
     word = "a vote" if wanted else "no vote"
     if member.has_vote is wanted:
-        return Change(summary=(f"{member.name} has {word} already",))
+        return Change(summary=(f"{member.name} already has {word}",))
     if state.format < FORMAT_1:
-        text = "members of an older version may come back, and do not know of this"
+        text = (
+            "not supported until the upgrade is finalized: an older version may rejoin"
+        )
         raise not_safe(text, "clusterctl cluster upgrade finalize")
     change = SetVote(
         node=member.name, has_vote=wanted, author=request.author, wall=now_wall
@@ -286,24 +290,22 @@ def _build_link_change(request: Request, state: Replicated, now_wall: float) -> 
     unknown = next((each for each in removed if each not in known), None)
     if unknown is not None:
         raise usage_error(
-            f"{member.name} has no link {unknown}", f"it has {member.address}"
+            f"{member.name} has no link {unknown}", f"its links: {member.address}"
         )
     links = dict.fromkeys([*known, *added])
     wanted = [each for each in links if each not in removed]
     if not wanted:
         raise usage_error(
-            f"{member.name} would be reached nowhere", "add another link first"
+            f"cannot remove the last link of {member.name}", "add another link first"
         )
     if tuple(wanted) == known:
-        same = f"{member.name} is reached at {member.address} already"
+        same = f"{member.name} already uses {member.address}"
         return Change(summary=(same,))
     address = ",".join(wanted)
     change = SetAddress(
         node=member.name, address=address, author=request.author, wall=now_wall
     )
-    return Change(
-        commands=(change,), summary=(f"{member.name} is reached at {address}",)
-    )
+    return Change(commands=(change,), summary=(f"{member.name} now uses {address}",))
 
 
 def _parse_link(text: str) -> str:

@@ -58,7 +58,7 @@ async def get_settings(context: RequestContext) -> Json:
 async def list_agents(context: RequestContext) -> Json:
     """Return the metadata of the agents installed on this node."""
     found = await context.await_read(
-        context.backend.agents(), "the agents were not read"
+        context.backend.agents(), "the agent metadata was not loaded"
     )
     return {
         "agents": [_agent_document(each) for each in sorted(found, key=_agent_name)]
@@ -119,12 +119,12 @@ def move(request: Request, state: Replicated, now_wall: float) -> Change:
         return _move_promoted_role(request, resource, state, now_wall)
     if isinstance(resource, Clone):
         raise _not_movable(
-            f"{name} is a clone: its copies run on every node that may run them",
-            "clusterctl standby NODE empties a node",
+            f"{name} is a clone: it runs on every eligible node and cannot be moved",
+            "to move all resources off a node: clusterctl standby NODE",
         )
     if resource.name != name:
         raise _not_movable(
-            f"{name} is a member of the group {resource.name} and goes where it goes",
+            f"{name} is a member of group {resource.name} and moves only with it",
             f"clusterctl move {resource.name}",
         )
     document = resource_document(resource, state)
@@ -135,7 +135,7 @@ def move(request: Request, state: Replicated, now_wall: float) -> Change:
         )
     source, target = NodeName(document["nodes"][0]), arguments.node("node", state)
     if target is not None and document["nodes"] == [target]:
-        return Change(summary=(f"{name} is on {target} already",))
+        return Change(summary=(f"{name} is already on {target}",))
     if target is not None:
         _require_available(target, state)
     _require_unpinned(name, state)
@@ -160,11 +160,11 @@ def _move_promoted_role(
     arguments = Arguments(request.args)
     promoted, target = promoted_nodes(clone, state), arguments.node("node", state)
     if target in promoted:
-        return Change(summary=(f"{clone.name} is promoted on {target} already",))
+        return Change(summary=(f"{clone.name} is already promoted on {target}",))
     if len(promoted) != 1:
         where = ", ".join(promoted) or "no node"
         raise _not_movable(
-            f"{clone.name} is promoted on {where}: there is no single role to move",
+            f"cannot move {clone.name}: it is promoted on {where}, not on one node",
             f"clusterctl explain {clone.name}",
         )
     if target is not None:
@@ -195,12 +195,12 @@ def _require_available(node: NodeName, state: Replicated) -> None:
     member = state.member(node)
     assert member is not None, "known_node found it"
     if member.state is not MemberState.ONLINE:
-        text = f"{node} is {member.state.value}: nothing can run there"
+        text = f"{node} is {member.state.value} and cannot run resources"
         raise RequestRefusedError(
             Fault(code="E-NODE", text=text, hint=f"clusterctl node show {node}")
         )
     if in_standby(node, state):
-        text = f"{node} is in standby: nothing may run there"
+        text = f"{node} is in standby and cannot run resources"
         raise RequestRefusedError(
             Fault(code="E-NODE", text=text, hint=f"clusterctl online {node}")
         )
@@ -219,7 +219,7 @@ def cleanup(request: Request, state: Replicated, now_wall: float) -> Change:
     clean = CleanUp(resource=resource, node=node, author=request.author, wall=now_wall)
     what = resource or "all resources"
     where = f" on {node}" if node else ""
-    return Change(commands=(clean,), summary=(f"failures of {what}{where} forgotten",))
+    return Change(commands=(clean,), summary=(f"failures of {what}{where} cleared",))
 
 
 @methods.change("ban", Role.OPERATE, args="resource node message? until_wall?")
@@ -265,7 +265,9 @@ def _set_hold(
     for each in state.status.holds:
         is_same = (each.kind, each.node, each.resource) == (kind, node, resource)
         if is_same and each.until_wall == wanted.until_wall:
-            return Change(summary=(f"{summary} already",))
+            return Change(
+                summary=(f"{resource} is already {_HOLD_PHRASES[kind]} {node}",)
+            )
     if kind is HoldKind.BAN:
         return Change(commands=(SetHold(hold=wanted),), summary=(summary,))
     ended = [  # It cannot be kept on two nodes.
@@ -343,7 +345,7 @@ def _restart_or_reload(request: Request, state: Replicated, now_wall: float) -> 
         _require_reloadable(resource, state)
     if not nodes:
         where = f" on {node}" if node else ""
-        text = f"{resource} does not run{where}: there is nothing to {request.verb}"
+        text = f"cannot {request.verb} {resource}: it is not running{where}"
         hint = f"clusterctl explain {resource}"
         raise RequestRefusedError(Fault(code="E-NOT-RUNNING", text=text, hint=hint))
     command = Restart(
@@ -364,7 +366,7 @@ def _require_reloadable(resource: ResourceName, state: Replicated) -> None:
     known = state.status.history.values()
     if any(history_name(e.instance) in names and can_reload(e) for e in known):
         return
-    text = f"the agent of {resource} cannot reload it"
+    text = f"the agent of {resource} does not support reload"
     hint = f"clusterctl resource restart {resource}"
     raise RequestRefusedError(Fault(code="E-NO-RELOAD", text=text, hint=hint))
 
@@ -387,7 +389,7 @@ async def cancel_operations(context: RequestContext) -> Json:
     wanted = _pending_operations(context, context.state())
     if not wanted:
         name = context.arguments.text("resource")
-        text = f"nothing is under way with {name}"
+        text = f"no operation is in progress for {name}"
         hint = "clusterctl operation list"
         raise RequestRefusedError(Fault(code="E-NOT-RUNNING", text=text, hint=hint))
     ids = {each.operation_id for each in wanted}
@@ -400,7 +402,7 @@ async def cancel_operations(context: RequestContext) -> Json:
             await context.backend.kill_agent(each.node, each.operation_id)
 
     await context.retry_until(
-        end, lambda state: not left(state), "the agents did not end"
+        end, lambda state: not left(state), "the agents did not exit"
     )
     return {"cancelled": [f"{e.operation} {e.instance} on {e.node}" for e in wanted]}
 

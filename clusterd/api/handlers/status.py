@@ -100,7 +100,7 @@ async def check_health(context: RequestContext) -> Json:
         document = removed_health_document(context.state(), live.node, live.removal)
         return cast("Json", document)
     found = await context.await_read(
-        context.backend.collect_vitals(), "the nodes were not examined"
+        context.backend.collect_vitals(), "the health checks did not finish"
     )
     backend = context.backend
     return cast("Json", health_document(backend.state(), found, backend.live().timing))
@@ -109,7 +109,9 @@ async def check_health(context: RequestContext) -> Json:
 @methods.request("metrics", Role.READ, result="text")
 async def get_metrics(context: RequestContext) -> Json:
     """Return the Prometheus metrics, even if `--metrics` is not set."""
-    found = await context.await_read(context.backend.metrics(), "nothing was measured")
+    found = await context.await_read(
+        context.backend.metrics(), "the metrics were not collected"
+    )
     return {"text": found.decode()}
 
 
@@ -117,7 +119,9 @@ async def get_metrics(context: RequestContext) -> Json:
 async def get_usage(context: RequestContext) -> Json:
     """Return the CPU, memory and processes of resources on all reachable nodes."""
     context.state()
-    found = await context.await_read(context.backend.usage(), "nothing was measured")
+    found = await context.await_read(
+        context.backend.usage(), "resource usage was not measured"
+    )
     return {"usage": [asdict(each) for each in found]}
 
 
@@ -129,6 +133,6 @@ async def collect_facts(context: RequestContext) -> Json:
     """
     context.state()
     found = await context.await_read(
-        context.backend.facts(), "the machines did not answer"
+        context.backend.facts(), "the nodes did not respond"
     )
     return {"machines": cast("Json", found)}

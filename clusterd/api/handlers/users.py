@@ -32,7 +32,7 @@ async def create_user(context: RequestContext) -> Json:
     if name is None:
         raise usage_error("`name` is missing")
     if not 0 < validity <= VALIDITY_MAX:
-        raise usage_error("a user is valid for at most ten years")
+        raise usage_error("a user certificate can be valid for at most ten years")
     wall = context.backend.now_wall()
     issued = context.backend.issue_credentials(name, validity)
     user = User(
@@ -82,7 +82,7 @@ def _parse_role(arguments: Arguments) -> Role:
         return Role(text)
     except ValueError:
         roles = ", ".join(each.value for each in Role)
-        raise usage_error(f'no role "{text}"', f"there are: {roles}") from None
+        raise usage_error(f'unknown role "{text}"', f"known: {roles}") from None
 
 
 def _user_document(user: User) -> dict[str, Json]:

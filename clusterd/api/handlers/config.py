@@ -64,12 +64,14 @@ def _find_version(number: int, state: Replicated) -> ConfigVersion:
     found = next((v for v in state.versions if v.version == number), None)
     if found is not None:
         return found
-    kept = f"stored versions: v{state.versions[0].version} to v{state.version}"
+    hint = "no configuration has been applied yet"
+    if state.versions:
+        hint = f"stored versions: v{state.versions[0].version} to v{state.version}"
     raise RequestRefusedError(
         Fault(
             code="E-UNKNOWN-VERSION",
             text=f"configuration version {number} not found",
-            hint=kept if state.versions else "no configuration has been applied yet",
+            hint=hint,
             exit=Exit.NOT_FOUND,
         )
     )

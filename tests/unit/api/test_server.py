@@ -92,7 +92,7 @@ def test_a_dead_socket_is_replaced_and_a_live_one_is_not(served: Served) -> None
         twin = LocalServer(served.backend)
         await twin.start(served.path)
 
-    with pytest.raises(OSError, match="another daemon answers"):
+    with pytest.raises(OSError, match="another daemon is listening"):
         served.run(twice())
 
 
@@ -214,7 +214,7 @@ def test_of_two_nodes_one_goes_on_by_a_persons_word(tmp_path: Path) -> None:
     response = pair.run(pair.ask("confirm-off", node="n2"))
 
     assert isinstance(response, dict)
-    assert response["summary"] == ["n2 confirmed off: n1 goes on alone"]
+    assert response["summary"] == ["n2 confirmed off: n1 continues alone"]
     lost = pair.backend.replicated.member(NodeName("n2"))
     assert lost is not None
     assert lost.proof is Proof.CONFIRMED
@@ -296,3 +296,9 @@ def test_waiting_for_settled_includes_what_is_only_planned(served: Served) -> No
 
     with pytest.raises(ApiError, match="E-TIMEOUT"):
         served.run(apply_and_wait())
+
+
+def test_unknown_version_is_not_found_before_the_first_configuration(tmp_path):
+    served = Served(FakeBackend.with_nodes("n1", text=""), tmp_path)
+
+    assert served.fault("config-show", version=1).code == "E-UNKNOWN-VERSION"

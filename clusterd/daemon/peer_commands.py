@@ -40,14 +40,14 @@ async def send(engine: Engine, node: NodeName, request: bytes) -> None:
 
 
 async def broadcast(
-    engine: Engine, request: bytes, timeout: float = PEER_TIMEOUT
+    engine: Engine, request: bytes, peer_timeout: float = PEER_TIMEOUT
 ) -> tuple[NodeName, ...]:
     """Have all others obey; return those that did not answer."""
     others = [m.name for m in engine.state().members if m.name != engine.identity.name]
 
     async def is_missed(node: NodeName) -> bool:
         try:
-            return await engine.network.request(node, request, timeout) != DONE
+            return await engine.network.request(node, request, peer_timeout) != DONE
         except PeerUnreachableError:
             return True
 

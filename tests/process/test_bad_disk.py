@@ -189,6 +189,6 @@ def test_two_daemons_on_one_folder_are_refused_and_the_first_goes_on(
 
     assert same_door[0] == other_door[0] == CANNOT_RUN
     for _, output in (same_door, other_door):
-        assert "second clusterd" in output or "another daemon answers" in output
+        assert "second clusterd" in output or "another daemon is listening" in output
     node.wait("online", lambda: node.status()["nodes"][0]["state"] == "online")
     assert node.stop() == 0

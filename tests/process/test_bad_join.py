@@ -169,8 +169,8 @@ def test_a_member_without_quorum_refuses_at_once_and_spoils_nothing(
     first.wait("two nodes", lambda: len(_online(first)) == 2)
 
     assert done.returncode == REFUSED, done
-    assert "n2 reaches no majority of the cluster" in done.stderr
-    assert "the token stays good" in done.stderr
+    assert "n2 has no quorum" in done.stderr
+    assert "the token remains valid" in done.stderr
     assert _is_outside(third)
     assert _members(first) == ["n1", "n2"]
 

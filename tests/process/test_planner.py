@@ -162,7 +162,7 @@ def test_a_killed_planner_fails_what_waits_and_is_replaced() -> None:
 
     before, error, after, index = _with_planner(work)
 
-    assert error == "the planner ended"
+    assert error == "the planner process exited"
     assert after != before
     assert index == STATE.index
 

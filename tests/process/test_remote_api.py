@@ -116,7 +116,7 @@ def test_whoever_may_read_may_not_operate(site: Site) -> None:
         assert isinstance(status, dict)
         assert status["cluster"] == "prod"
         assert (fault.code, fault.exit) == ("E-FORBIDDEN", Exit.FORBIDDEN)
-        assert "eve may read; `standby` is for those who may operate" in fault.text
+        assert "requires role `operate`; user eve has role `read`" in fault.text
 
     site.run(scene)
 
@@ -132,7 +132,7 @@ def test_a_change_bears_the_name_in_the_certificate(site: Site) -> None:
         (hold,) = site.backend.state().status.holds
         assert hold.author == "bob"
         (note,) = site.notes
-        assert note.text == "bob asked: standby nodes=['n2']"
+        assert note.text == "bob requested: standby nodes=['n2']"
         assert note.fields == {"origin": "127.0.0.1", "outcome": "done"}
 
     site.run(scene)
@@ -201,7 +201,7 @@ def test_after_an_exchange_of_keys_one_is_told_to_ask_for_new_access(
         with pytest.raises(ApiError) as refused:
             await asyncio.to_thread(client.request, "status")
 
-        assert "does not know its keys" in refused.value.fault.text
+        assert "does not trust its CA" in refused.value.fault.text
         assert refused.value.fault.hint.endswith("clusterctl user create alice")
 
     site.run(scene)

@@ -66,7 +66,7 @@ def test_asking_twice_changes_nothing() -> None:
     change = _ask(backend, "standby", nodes=["n2"])
 
     assert change.commands == ()
-    assert change.summary == ("n2 is in standby already",)
+    assert change.summary == ("n2 is already in standby",)
 
 
 def test_the_last_home_is_kept_unless_overridden() -> None:
@@ -131,7 +131,7 @@ def test_a_move_to_where_it_is_changes_nothing() -> None:
     """Idempotent for scripts."""
     change = _ask(_door(), "move", resource="vip", node="n1")
 
-    assert (change.commands, change.summary) == ((), ("vip is on n1 already",))
+    assert (change.commands, change.summary) == ((), ("vip is already on n1",))
 
 
 @pytest.mark.parametrize(

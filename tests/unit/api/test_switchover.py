@@ -44,7 +44,7 @@ def test_the_role_goes_to_another_copy(words: str, tmp_path: Path) -> None:
 
     assert "promoted on n1 -> n3" in planned.stdout
     assert (planned.code, moved.code, again.code) == (10, 0, 0), moved.stderr
-    assert "is promoted on n3 already" in again.stdout
+    assert "is already promoted on n3" in again.stdout
     kinds = [each.kind for each in backend.replicated.history]
     assert kinds[-2:] == ["demoted", "promoted"]
     assert backend.replicated.status.moves == ()

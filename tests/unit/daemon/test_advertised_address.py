@@ -42,4 +42,4 @@ def test_a_bad_port_is_refused_with_what_was_written(asked: str) -> None:
 def test_a_loopback_address_is_not_offered() -> None:
     """The others would talk to themselves and call it this node."""
     with pytest.raises(AddressError, match="--address HOST"):
-        advertised_address("", towards="127.0.0.1:7448")
+        advertised_address("", peer_address="127.0.0.1:7448")

@@ -133,7 +133,7 @@ def test_nonsense_is_explained_and_not_remembered(tmp_path: Path) -> None:
     runner.answers.clear()
     again = asyncio.run(_read(cache, VIP))
 
-    assert "makes no sense" in described.unusable[str(VIP)]
+    assert "invalid `meta-data`" in described.unusable[str(VIP)]
     assert set(again.agents) == {str(VIP)}
 
 

@@ -92,7 +92,7 @@ class FakeEngine:
         self.done.append(command)
         return self.replies.get(type(command), Accepted(index=9))
 
-    def give_up(self) -> None:
+    def release_exclusive(self) -> None:
         """Note that the lease was given up."""
         self.done.append("gave up")
 

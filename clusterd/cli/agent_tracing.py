@@ -32,7 +32,7 @@ class TracedAgent:
 
 @contextmanager
 def trace_agent(agent: LocalAgent) -> Iterator[TracedAgent]:
-    """Wrap the agent in a temporary script that traces it. Raises AnswerFault."""
+    """Wrap the agent in a temporary script that traces it. Raises ApiError."""
     command_args = _trace_command(agent)
     with tempfile.TemporaryDirectory(prefix="clusterd-trace-") as directory:
         trace = Path(directory, "trace")

@@ -82,7 +82,7 @@ def run_change(
     undo: str = "",
     summarize: Callable[[], str] = str,
 ) -> int:
-    """Request a change and return the exit code. Raises AnswerFault, click.Abort.
+    """Request a change and return the exit code. Raises ApiError, click.Abort.
 
     `undo` is the command that reverts it. `summarize` returns a final message, which is
     printed once the cluster has settled.

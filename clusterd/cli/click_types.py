@@ -185,7 +185,7 @@ class DefaultGroup(Group):
 
 def write_help(text: str, formatter: click.HelpFormatter) -> None:
     """Write a docstring: wrapped text, then its examples line by line."""
-    # Python 3.13 dedents docstrings itself; earlier ones leave that to us.
+    # Python before 3.13 does not dedent docstrings.
     description, _, examples = cleandoc(text).partition(EXAMPLES)
     formatter.write_paragraph()
     with formatter.indentation():

@@ -19,7 +19,7 @@ from clusterd.cli.waiting import WaitResult, report_interrupt, should_wait, wait
 from clusterd.state.documents import StatusDocument
 
 PreviewCheck: TypeAlias = Callable[[ComparisonDocument], None]
-"""Inspects the preview of a change; raises AnswerFault to reject it."""
+"""Inspects the preview of a change; raises ApiError to reject it."""
 
 
 class ApplyAnswer(ComparisonDocument):
@@ -57,7 +57,7 @@ class _ApplyRequest:
         self._args = args
 
     def submit(self, *, dry_run: bool = False) -> ApplyAnswer:
-        """Apply the text, or only validate and plan it. Raises AnswerFault."""
+        """Apply the text, or only validate and plan it. Raises ApiError."""
         for _ in range(REBASES_MAX):
             try:
                 return self._send(dry_run=dry_run)
@@ -82,7 +82,7 @@ def apply_text(
     *,
     is_whole_file: bool = False,
 ) -> int:
-    """Apply a configuration and return the exit code. Raises AnswerFault.
+    """Apply a configuration and return the exit code. Raises ApiError.
 
     With `if_version` in `args`, the text is based on that version, and later changes to
     other settings are merged in. `check` sees the preview before anything is committed.
@@ -125,7 +125,7 @@ def _wait_and_report(
             waited = wait_settled(session, response["index"], mode.wait_for)
         except KeyboardInterrupt:
             return report_interrupt()
-        # The nodes have inspected what they started: no forecast is needed now.
+        # Replace the predicted protection with what the nodes found on starting.
         status = cast("StatusDocument", session.query("status"))
         if "protection" in status:
             response["protection"] = status["protection"]

@@ -55,7 +55,7 @@ def edit_config(
     options: ConfigEditOptions,
     check: PreviewCheck | None = None,
 ) -> int:
-    """Edit the configuration, apply it and return the exit code. Raises AnswerFault.
+    """Edit the configuration, apply it and return the exit code. Raises ApiError.
 
     `edit` takes the text and returns the new text or a list of edits. `check` sees the
     preview and may reject it. If a draft is active, the draft is edited instead.
@@ -73,9 +73,9 @@ def declare_nodes(session: Session, text: str) -> Iterator[Edit]:
     """Yield edits that list all members under `nodes`, so that they can be named."""
     response = session.query("names")
     names = response.get("nodes") if isinstance(response, dict) else []
-    sheet = YamlDocument.of(text)
+    document = YamlDocument.of(text)
     for each in names if isinstance(names, list) else ():
-        if sheet.find(("nodes", str(each))) is None:
+        if document.find(("nodes", str(each))) is None:
             yield Put(("nodes", str(each)), Block(()))
 
 
@@ -86,7 +86,7 @@ def submit_config(
     options: ConfigEditOptions,
     check: PreviewCheck | None = None,
 ) -> int:
-    """Apply a text that is based on version `base`. Raises AnswerFault."""
+    """Apply a text that is based on version `base`. Raises ApiError."""
     args: dict[str, Json] = {
         "text": text,
         "file": "configuration",
@@ -123,7 +123,7 @@ def update_draft(
 
 
 def diff_config(session: Session, text: str, name: str) -> ComparisonDocument:
-    """Print a text's diagnostics and differences. Raises AnswerFault."""
+    """Print a text's diagnostics and differences. Raises ApiError."""
     args: dict[str, Json] = {"text": text, "file": name, "with_configuration": True}
     response = cast("ComparisonDocument", session.change("config-diff", args))
     add_preview(session, response)
@@ -132,7 +132,7 @@ def diff_config(session: Session, text: str, name: str) -> ComparisonDocument:
 
 
 def edit_text(text: str, edit: Callable[[str], str | Iterable[Edit]]) -> str:
-    """Return the edited text. Raises AnswerFault."""
+    """Return the edited text. Raises ApiError."""
     with translate_edit_errors():
         result = edit(text)
         return result if isinstance(result, str) else apply_edits(text, result)
@@ -140,7 +140,7 @@ def edit_text(text: str, edit: Callable[[str], str | Iterable[Edit]]) -> str:
 
 @contextmanager
 def translate_edit_errors() -> Iterator[None]:
-    """Convert exceptions from `config.editing` to AnswerFault."""
+    """Convert exceptions from `config.editing` to ApiError."""
     try:
         yield
     except UnknownObjectError as error:

@@ -26,7 +26,7 @@ _LOCATION_KEYWORDS = ("prefers", "avoids", "requires")
 
 
 def canonical_text(text: str) -> str:
-    """Return the configuration in canonical form. Raises CannotEdit."""
+    """Return the configuration in canonical form. Raises EditError."""
     found = load(text, file="configuration", metadata=None).configuration
     if found is None:
         raise EditError("the configuration has errors; run: clusterctl config validate")
@@ -36,12 +36,12 @@ def canonical_text(text: str) -> str:
 def export_commands(text: str) -> Iterator[str]:
     """Yield the commands that recreate this configuration on an empty cluster.
 
-    Settings without a command of their own use `config set`. Raises CannotEdit.
+    Settings without a command of their own use `config set`. Raises EditError.
     """
-    sheet = YamlDocument.of(text)
-    writer = _CommandWriter(sheet)
+    document = YamlDocument.of(text)
+    writer = _CommandWriter(document)
     for section in _SECTION_ORDER:
-        node = sheet.find((section,))
+        node = document.find((section,))
         if node is not None and not node.is_empty:
             for words in writer.section(section, node):
                 yield shlex.join(["clusterctl", *words])
@@ -50,8 +50,8 @@ def export_commands(text: str) -> Iterator[str]:
 class _CommandWriter:
     """Converts configuration sections to command arguments."""
 
-    def __init__(self, sheet: YamlDocument) -> None:
-        self._sheet = sheet
+    def __init__(self, document: YamlDocument) -> None:
+        self._document = document
 
     def section(self, name: str, node: Node) -> Iterator[list[str]]:
         """Yield the arguments of each command for one section."""
@@ -125,7 +125,7 @@ class _CommandWriter:
 
     def _set(self, path: Path, node: Node) -> list[str]:
         place = "/".join(str(each) for each in path)
-        return ["config", "set", f"{place}={inline(tree_of(self._sheet, node))}"]
+        return ["config", "set", f"{place}={inline(tree_of(self._document, node))}"]
 
 
 def _names(entry: Entry) -> Iterator[str]:

@@ -25,40 +25,40 @@ def working_text(session: Session) -> str:
     return load_draft(name).text if name is not None else fetch_config(session)["text"]
 
 
-def node_to_json(sheet: YamlDocument, node: Node | None) -> Json:
+def node_to_json(document: YamlDocument, node: Node | None) -> Json:
     """Convert a YAML node; scalars other than booleans and integers stay strings."""
     if node is None or node.is_null:
         return None
     if node.form is Form.MAPPING:
-        return {each.key: node_to_json(sheet, each.value) for each in node.entries}
+        return {each.key: node_to_json(document, each.value) for each in node.entries}
     if node.form is Form.SEQUENCE:
-        return [node_to_json(sheet, each.value) for each in node.entries]
-    is_plain = sheet.text[node.begin : node.end] == node.text
+        return [node_to_json(document, each.value) for each in node.entries]
+    is_plain = document.text[node.begin : node.end] == node.text
     if is_plain and node.text in ("true", "false"):
         return node.text == "true"
     is_number = re.fullmatch("0|-?[1-9][0-9]{0,14}", node.text) is not None
     return int(node.text) if is_plain and is_number else node.text
 
 
-def _format_inline(sheet: YamlDocument, node: Node) -> str:
+def _format_inline(document: YamlDocument, node: Node) -> str:
     """Format a value on one line, without its outer brackets."""
-    text = inline(tree_of(sheet, node))
+    text = inline(tree_of(document, node))
     return text[1:-1] if text[:1] in ("{", "[") else text
 
 
 def list_section(session: Session, path: Path, noun: str) -> int:
     """Print the name and settings of each entry in a section."""
-    sheet = YamlDocument.of(working_text(session))
-    node = sheet.find(path)
+    document = YamlDocument.of(working_text(session))
+    node = document.find(path)
     entries = node.entries if node is not None else ()
     if session.is_data_output:
         found = [
-            EntryDocument(name=each.key, settings=node_to_json(sheet, each.value))
+            EntryDocument(name=each.key, settings=node_to_json(document, each.value))
             for each in entries
         ]
         session.print_list(EntryDocument, found)
     elif entries:
-        rows = [(each.key, _format_inline(sheet, each.value)) for each in entries]
+        rows = [(each.key, _format_inline(document, each.value)) for each in entries]
         session.print_table((noun.upper(), "SETTINGS"), rows)
     else:
         session.inform(f"no {noun}s are configured")

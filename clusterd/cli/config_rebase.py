@@ -24,7 +24,7 @@ class TextDocument(TypedDict):
 
 
 def fetch_config(session: Session, version: int | None = None) -> TextDocument:
-    """Fetch a configuration version, by default the newest. Raises AnswerFault."""
+    """Fetch a configuration version, by default the newest. Raises ApiError."""
     return cast("TextDocument", session.query("config-show", {"version": version}))
 
 
@@ -33,7 +33,7 @@ def rebase_request(
 ) -> dict[str, Json]:
     """Return the request arguments with the concurrent changes merged in.
 
-    Raises AnswerFault if both sides changed the same setting or if the base version is
+    Raises ApiError if both sides changed the same setting or if the base version is
     no longer stored.
     """
     # Deferred: these load yaml, which is needed only after a conflict.

@@ -46,7 +46,7 @@ def write_private(path: Path, text: str) -> None:
 
 
 def load_draft(name: str) -> Draft:
-    """Load a draft. Raises AnswerFault if it does not exist."""
+    """Load a draft. Raises ApiError if it does not exist."""
     try:
         head, _, text = _path(name).read_text(encoding="utf-8").partition("\n")
     except FileNotFoundError:

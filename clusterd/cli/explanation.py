@@ -67,7 +67,7 @@ def explain_resource(
 ) -> PlacementReport:
     """Explain resource `name`, with its checks on `node` if given.
 
-    `with_what_if` adds the effect of node failures. Raises NoSuchThing.
+    `with_what_if` adds the effect of node failures. Raises UnknownObjectError.
     """
     imagined = scenario.run_scheduler(()).imagined
     decision, words = imagined.decision, imagined.describer

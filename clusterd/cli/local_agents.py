@@ -39,7 +39,7 @@ def resolve_agent(text: str, directories: Sequence[Path]) -> Iterator[LocalAgent
     """Resolve a full agent name, a bare agent type or a file path.
 
     A file need not be installed: inside the context it is available as
-    `ocf:local:FILE`. Raises AnswerFault.
+    `ocf:local:FILE`. Raises ApiError.
     """
     if "/" not in text:
         yield _find_installed(text, tuple(directories))
@@ -58,7 +58,7 @@ def resolve_agent(text: str, directories: Sequence[Path]) -> Iterator[LocalAgent
 
 
 def read_metadata(agent: LocalAgent) -> AgentMetadata:
-    """Run the agent's `meta-data` action and parse it. Raises AnswerFault."""
+    """Run the agent's `meta-data` action and parse it. Raises ApiError."""
     try:
         return load_agent_metadata(agent.name, agent.directories)
     except (AgentUnreadableError, MetadataError) as error:

@@ -163,7 +163,7 @@ def message_option(function: Function[T]) -> Function[T]:
         "--message",
         metavar="TEXT",
         default="",
-        help="Reason for the change; shown in `status`.",
+        help="Reason for the change; shown in `status` or `config log`.",
     )(function)
 
 

@@ -20,7 +20,7 @@ from clusterd.wire.codec import from_data
 
 
 def preview_configuration(session: Session, configuration: Json) -> OutlookDocument:
-    """Return the effects of applying a configuration. Raises AnswerFault."""
+    """Return the effects of applying a configuration. Raises ApiError."""
     return _preview(_with_configuration(live_scenario(session), configuration))
 
 
@@ -29,7 +29,7 @@ def with_config_text(
 ) -> LiveScenario:
     """Return the scenario with another configuration, parsed by the daemon.
 
-    Raises AnswerFault or CommandLineError.
+    Raises ApiError or CommandLineError.
     """
     args: dict[str, Json] = {"text": text, "file": file, "with_configuration": True}
     response = cast("ComparisonDocument", session.change("config-diff", args))
@@ -47,7 +47,7 @@ def _with_configuration(scenario: LiveScenario, configuration: Json) -> LiveScen
 
 
 def preview_state(session: Session, state: Json) -> OutlookDocument:
-    """Return the effects of a changed replicated state. Raises AnswerFault."""
+    """Return the effects of a changed replicated state. Raises ApiError."""
     scenario = live_scenario(session)
     current = scenario.state
     changed = from_data(Replicated, state)

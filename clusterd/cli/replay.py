@@ -44,12 +44,12 @@ class ReplayDocument(SavedInputDocument):
 class Replay:
     """A saved input as a scenario, and whether replaying it gave the same result."""
 
-    scene: LiveScenario
+    scenario: LiveScenario
     document: ReplayDocument
 
 
 def replay(name: str, directory: str | None) -> Replay:
-    """Run the scheduler on a saved input. Raises AnswerFault."""
+    """Run the scheduler on a saved input. Raises ApiError."""
     saved = load_saved_input(name, directory)
     scenario = LiveScenario(title=f"input of transition {name}", state=saved.state)
     transition = to_transition(saved.state, scenario.decide_unchanged())
@@ -58,7 +58,7 @@ def replay(name: str, directory: str | None) -> Replay:
         replayed_by=__version__,
         same=transition_digest(transition) == saved.header.digest,
     )
-    return Replay(scene=scenario, document=document)
+    return Replay(scenario=scenario, document=document)
 
 
 def list_saved_inputs(
@@ -66,7 +66,7 @@ def list_saved_inputs(
 ) -> tuple[list[SavedInputDocument], list[str]]:
     """Return the saved inputs, newest first, and errors for unreadable files.
 
-    Raises AnswerFault.
+    Raises ApiError.
     """
     store = TransitionStore(
         Path(directory) if directory is not None else TRANSITIONS_DIRECTORY
@@ -110,21 +110,21 @@ def _row(saved: SavedInputDocument, calendar: Calendar) -> tuple[Cell, ...]:
 
 
 def load_saved_input(name: str, directory: str | None) -> SavedInput:
-    """Return the saved input of a transition. Raises AnswerFault."""
+    """Return the saved input of a transition. Raises ApiError."""
     path = Path(directory) if directory is not None else TRANSITIONS_DIRECTORY
     try:
         return TransitionStore(path).load(name)
-    except UnknownTransitionError as fault:
+    except UnknownTransitionError as error:
         raise ApiError(
             Fault(
                 code="E-UNKNOWN-TRANSITION",
-                text=str(fault),
+                text=str(error),
                 exit=Exit.NOT_FOUND,
-                hint=_hint(fault, path),
+                hint=_hint(error, path),
             )
         ) from None
-    except SavedInputError as fault:
-        raise ApiError(Fault(code="E-SAVED-INPUT", text=str(fault))) from None
+    except SavedInputError as error:
+        raise ApiError(Fault(code="E-SAVED-INPUT", text=str(error))) from None
     except OSError as error:
         raise _read_error(error) from None
 

@@ -57,7 +57,7 @@ class CibScenario:
     def run_scheduler(
         self, events: Sequence[Event], *, scores: bool = False
     ) -> ScenarioResult:
-        """Inject `events` and run the scheduler. Raises NoSuchThing."""
+        """Inject `events` and run the scheduler. Raises UnknownObjectError."""
         cib = inject(self.cib, events, self.at)
         # Saved CIBs often have their passwords removed.
         decision = decide(cib, self.at, scores=scores, sanitized=True)
@@ -84,7 +84,7 @@ class LiveScenario:
     def run_scheduler(
         self, events: Sequence[Event], *, scores: bool = False
     ) -> ScenarioResult:
-        """Inject `events` and run the scheduler. Raises NoSuchThing."""
+        """Inject `events` and run the scheduler. Raises UnknownObjectError."""
         state, cib = apply_events(self.state, events)
         decision = self._decide(cib, scores=scores)
         words = LiveDescriber(state, decision)
@@ -116,7 +116,7 @@ def cib_scenario(text: bytes, file: str, at: float | None, clock: float) -> CibS
 
 
 def live_scenario(session: Session, at: float | None = None) -> LiveScenario:
-    """Fetch the cluster's state; `at` overrides the time. Raises AnswerFault."""
+    """Fetch the cluster's state; `at` overrides the time. Raises ApiError."""
     status = cast("StatusDocument", session.query("status"))
     replicated = from_data(Replicated, session.query("state"))
     state = replicated.view(

@@ -81,17 +81,17 @@ class Session:
         return LocalClient(self.socket_path, author(), grace)
 
     def query(self, method: str, args: Mapping[str, Json] | None = None) -> Json:
-        """Send a read-only request. Raises AnswerFault."""
+        """Send a read-only request. Raises ApiError."""
         return self.client().request(method, args, self.timeout or TIMEOUT)
 
     def change(self, method: str, args: Mapping[str, Json]) -> Json:
-        """Send a request that changes the cluster. Raises AnswerFault."""
+        """Send a request that changes the cluster. Raises ApiError."""
         return self.client().request(method, args, self.timeout or CHANGE_TIMEOUT)
 
     def stream(
         self, method: str, args: Mapping[str, Json], timeout: float, *, endless: bool
     ) -> Stream:
-        """Open an event stream. Raises AnswerFault."""
+        """Open an event stream. Raises ApiError."""
         return self.client().stream(method, args, timeout, endless=endless)
 
     def print_lines(self, lines: Lines) -> None:
@@ -150,7 +150,7 @@ class Session:
 
     def print_tsv(self, documents: Sequence[Mapping[str, object]]) -> None:
         """Print documents as tab-separated values with a header line."""
-        from clusterd.cli.tsv import format_tsv  # noqa: PLC0415  # Only this format.
+        from clusterd.cli.tsv import format_tsv  # noqa: PLC0415  # Only for tsv.
 
         if documents:
             self.write(format_tsv(documents))

@@ -91,7 +91,7 @@ class SimulationDocument(TypedDict):
 class Simulation(NamedTuple):
     """A scenario, the injected events and the scheduler's decision."""
 
-    scene: Scenario
+    scenario: Scenario
     events: tuple[Event, ...]
     result: ScenarioResult
     codes: Mapping[Action, int]
@@ -106,7 +106,7 @@ class Simulation(NamedTuple):
 def run_simulation(
     scenario: Scenario, events: Sequence[Event], *, scores: bool = False
 ) -> Simulation:
-    """Run the scheduler after injecting `events`. Raises NoSuchThing."""
+    """Run the scheduler after injecting `events`. Raises UnknownObjectError."""
     return Simulation(
         scenario, tuple(events), scenario.run_scheduler(events, scores=scores), {}
     )
@@ -117,7 +117,7 @@ def run_with_failures(
 ) -> tuple[Simulation, Simulation]:
     """Simulate a transition in which `failures` occur, and the next transition.
 
-    Raises NoSuchThing.
+    Raises UnknownObjectError.
     """
     first = run_simulation(scenario, events)
     decision, words = first.decision, first.result.imagined.describer
@@ -136,11 +136,11 @@ def simulation_document(simulation: Simulation) -> SimulationDocument:
     done = [each.action for each in execution.done]
     before = current_locations(world)
     after = locations_after(before, done)
-    times = timeline(execution, simulation.scene.durations)
+    times = timeline(execution, simulation.scenario.durations)
     stuck = (each.action for each in execution.stuck if is_step(each.action))
     nodes = [_node(node, done, after) for node in world.nodes]
     return SimulationDocument(
-        file=simulation.scene.title,
+        file=simulation.scenario.title,
         at=world.now,
         events=list(map(format_event, simulation.events)),
         quorate=world.quorate,
@@ -170,7 +170,7 @@ def simulation_document(simulation: Simulation) -> SimulationDocument:
             *words.blocked_actions(),
         ],
         recheck_at=world.recheck,
-        warnings=[*simulation.scene.warnings, *world.notices],
+        warnings=[*simulation.scenario.warnings, *world.notices],
     )
 
 

@@ -52,13 +52,13 @@ def should_wait(session: Session, wait_for: float | None, *, no_wait: bool) -> b
 def wait_settled(
     session: Session, since_index: int, seconds: float | None
 ) -> WaitResult:
-    """Wait until no operation is pending. Raises AnswerFault (E-TIMEOUT)."""
+    """Wait until no operation is pending. Raises ApiError (E-TIMEOUT)."""
     goal: dict[str, Json] = {"stable": True, "since_index": since_index}
     return wait_goal(session, goal, seconds or WAIT_TIMEOUT)
 
 
 def wait_goal(session: Session, goal: dict[str, Json], seconds: float) -> WaitResult:
-    """Wait for a goal of the `wait` API method. Raises AnswerFault, click.Abort."""
+    """Wait for a goal of the `wait` API method. Raises ApiError, click.Abort."""
     started = time.monotonic()
     events: list[HistoryDocument] = []
     while True:

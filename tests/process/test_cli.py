@@ -56,8 +56,8 @@ def _run(
 @pytest.fixture
 def server(tmp_path: Path) -> Iterator[ApiServerThread]:
     """Serve a settled cluster of three nodes behind a socket."""
-    door = FakeBackend.with_nodes("n1", "n2", "n3")
-    with ApiServerThread(door, str(tmp_path / "api.sock")).serving() as serving:
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    with ApiServerThread(backend, str(tmp_path / "api.sock")).serving() as serving:
         yield serving
     assert serving.faults == []
 
@@ -211,14 +211,14 @@ def test_move_is_rejected_if_resource_would_return(tmp_path: Path) -> None:
         f"nodes: {{n1: {{}}}}\n{CONFIGURATION}"
         "  location:\n    - {resource: vip, node: n1, score: 1000}\n"
     )
-    door = FakeBackend.with_nodes("n1", "n2", text=text)
+    backend = FakeBackend.with_nodes("n1", "n2", text=text)
 
-    with ApiServerThread(door, str(tmp_path / "api.sock")).serving() as server:
+    with ApiServerThread(backend, str(tmp_path / "api.sock")).serving() as server:
         done = _run(server.path, "move", "vip", "n2", "--yes")
 
     assert done.returncode == 1
     assert "Error [E-NOT-STAY]: vip would return to n1 at once." in done.stderr
-    assert door.replicated.status.moves == ()
+    assert backend.replicated.status.moves == ()
 
 
 def test_dry_run_changes_nothing_and_exits_10(server: ApiServerThread) -> None:

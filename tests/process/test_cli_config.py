@@ -25,15 +25,15 @@ def test_invalid_edit_is_reopened_and_then_applied(tmp_path: Path) -> None:
         "exec sed -i 's/^resources:/# Kept.\\nresources:/; s/params:/paramss:/' $1\n"
     )
     editor.chmod(0o755)
-    door = FakeBackend.with_nodes("n1", "n2", "n3")
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
 
-    with ApiServerThread(door, str(tmp_path / "api.sock")).serving() as server:
+    with ApiServerThread(backend, str(tmp_path / "api.sock")).serving() as server:
         code, output = _run_edit(server.path, tmp_path, editor)
 
     assert code == 0, output
     assert "did you mean `params`?" in output
     assert "Edit it again?" in output
-    assert "# Kept.\nresources:" in door.replicated.versions[-1].text
+    assert "# Kept.\nresources:" in backend.replicated.versions[-1].text
     assert not list((tmp_path / "clusterd").glob("edit-*"))
 
 

@@ -95,7 +95,7 @@ def validate(
 
 
 def _run_validate_all(agent: LocalAgent, params: dict[str, str], level: int) -> None:
-    """Run `validate-all`; raises AnswerFault with the agent's reason if it fails."""
+    """Run `validate-all`; raises ApiError with the agent's reason if it fails."""
     operation = Operation(
         operation_id="validate",
         node=NodeName(socket.gethostname()),

@@ -57,7 +57,7 @@ _NAME = click.argument("name", required=False, shell_complete=_complete)
 
 
 def _select_draft(name: str | None) -> Draft:
-    """Return the named draft, or else the active one. Raises AnswerFault."""
+    """Return the named draft, or else the active one. Raises ApiError."""
     chosen = name or active_draft()
     if chosen is None:
         raise CommandLineError(

@@ -129,7 +129,7 @@ def _try_apply(
 
 
 def _run_editor(path: Path, base: int) -> str:
-    """Let the user edit the file and return its text."""
+    """Open the file in the user's editor and return the edited text."""
     try:
         click.edit(filename=str(path))
     except click.ClickException as error:

@@ -101,8 +101,8 @@ def export(session: Session) -> int:
             canonical = canonical_text(text)
             output = canonical.rstrip("\n")
             if session.output == "json":
-                sheet = YamlDocument.of(canonical)
+                document = YamlDocument.of(canonical)
                 # No apiVersion or kind, so that `config apply` accepts it.
-                output = json.dumps(node_to_json(sheet, sheet.root), indent=2)
+                output = json.dumps(node_to_json(document, document.root), indent=2)
     session.write(output)
     return int(Exit.DONE)

@@ -117,10 +117,10 @@ def _add_tree(
     """Add a constraint unless an identical one exists."""
 
     def edit(text: str) -> Iterator[Edit]:
-        sheet = YamlDocument.of(text)
+        document = YamlDocument.of(text)
         if kind == "location":
             yield from declare_nodes(session, text)
-        section = sheet.find(("constraints", kind))
+        section = document.find(("constraints", kind))
         known = section.plain() if section is not None else []
         if not (isinstance(known, list) and plain_of(definition) in known):
             yield Add(("constraints", kind), definition)

@@ -98,7 +98,7 @@ def explain(session: Session, **options: Unpack[ExplainOptions]) -> int:
 def _explain(
     scenario: Scenario, resource: str, why_not_node: str | None, node: str | None
 ) -> PlacementReport:
-    """Build the report. Raises AnswerFault for an unknown resource or node."""
+    """Build the report. Raises ApiError for an unknown resource or node."""
     try:
         report = explain_resource(
             scenario, resource, why_not_node, with_what_if=why_not_node is None
@@ -123,7 +123,7 @@ def _explain(
 def _load_scenario(session: Session, options: ExplainOptions) -> Scenario:
     at = parse_timestamp(options["at"]) if options["at"] is not None else None
     if options["transition"] is not None:
-        return replay(options["transition"], options["saved"]).scene
+        return replay(options["transition"], options["saved"]).scenario
     if options["file"] is not None:
         return _read_cib(options["file"], at)
     return live_scenario(session, at)

@@ -74,7 +74,7 @@ def status(session: Session) -> int:
     help="Show the fencing steps without contacting any device.",
 )
 @session_options()
-def test(session: Session, node: str, dry_run: bool) -> int:  # noqa: FBT001  # click.
+def test(session: Session, node: str, dry_run: bool) -> int:  # noqa: FBT001  # Passed by click.
     """Query the status of NODE's fence devices from every other node.
 
     No node is powered off or reset. Exits with 2 if any query fails.

@@ -145,7 +145,7 @@ def add(
 
 @level.command()
 @click.argument("node", shell_complete=complete_nodes)
-@click.argument("number", metavar="LEVEL", type=_LEVEL, required=False)
+@click.argument("number", metavar="[LEVEL]", type=_LEVEL, required=False)
 @config_edit_options
 @session_options()
 def delete(

@@ -32,7 +32,7 @@ def help_(ctx: click.Context, words: tuple[str, ...]) -> int:
 
 
 def _command_help(context: click.Context, words: tuple[str, ...]) -> str:
-    """Return the help of the command that `words` names. Raises AnswerFault."""
+    """Return the help of the command that `words` names. Raises ApiError."""
     for word in words:
         command = context.command
         subcommand = (

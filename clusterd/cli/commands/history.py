@@ -105,7 +105,7 @@ def _parse_since(since: str | None) -> float:
 
 
 def _expand_names(session: Session, names: tuple[str, ...]) -> frozenset[str]:
-    """Return the names and those of their members. Raises AnswerFault."""
+    """Return the names and those of their members. Raises ApiError."""
     if not names:
         return frozenset()
     document = cast("StatusDocument", session.query("status"))

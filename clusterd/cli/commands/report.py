@@ -54,7 +54,7 @@ def report(session: Session, file: Path | None, *, sanitize: bool) -> int:
 
     Examples:
       clusterctl report
-      clusterctl report /tmp/fault.tar.gz --sanitize
+      clusterctl report /tmp/report.tar.gz --sanitize
     """
     stamp = time.strftime("%Y%m%d-%H%M%S")
     target = file or Path(f"clusterd-report-{stamp}.tar.gz")

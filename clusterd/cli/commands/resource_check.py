@@ -83,7 +83,7 @@ def _run_action(ctx: click.Context, session: Session, name: str, action: str) ->
 
 
 def _reject_if_running_elsewhere(status: StatusDocument, name: str) -> None:
-    """Raise AnswerFault if an exclusive resource is running on another node."""
+    """Raise ApiError if an exclusive resource is running on another node."""
     top = find_top_level(status, name)
     if top is None:
         return
@@ -101,7 +101,7 @@ def _reject_if_running_elsewhere(status: StatusDocument, name: str) -> None:
 
 
 def _configured_primitive(session: Session, name: str) -> Primitive:
-    """Return the resource's configuration. Raises AnswerFault."""
+    """Return the resource's configuration. Raises ApiError."""
     text = fetch_config(session)["text"]
     found = load(text, file="configuration", metadata=None).configuration
     primitives = expand_bundles(found).primitives() if found is not None else ()

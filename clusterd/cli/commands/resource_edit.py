@@ -331,13 +331,13 @@ def _trace_parameter_paths(
     text: str, path: Path, operations: tuple[str, ...]
 ) -> Iterator[Path]:
     """Yield the paths of `trace_ra` parameters; in a list, the last one first."""
-    sheet = YamlDocument.of(text)
-    node = sheet.find(path)
+    document = YamlDocument.of(text)
+    node = document.find(path)
     for entry in node.entries if node is not None else ():
         if operations and entry.key not in operations:
             continue
         several = range(len(entry.value.entries))
         places = [(*path, entry.key), *((*path, entry.key, n) for n in several)]
         for place in reversed(places):
-            if sheet.find((*place, *_TRACE_PARAMETER)) is not None:
+            if document.find((*place, *_TRACE_PARAMETER)) is not None:
                 yield (*place, *_TRACE_PARAMETER)

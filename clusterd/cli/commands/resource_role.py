@@ -51,14 +51,14 @@ def _meta_command(
 
 def _require_promotable(text: str, names: tuple[str, ...]) -> None:
     """Raise CommandLineError unless all these resources are promotable."""
-    sheet = YamlDocument.of(text)
+    document = YamlDocument.of(text)
     for name in (found for each in names for found in match_resources(text, each)):
         path_of(text, name)
         places = [
             *(("clones", each, "promotable") for each in related_resources(text, name)),
             ("bundles", name, "promoted-max"),
         ]
-        if not any(sheet.find(each) for each in places):
+        if not any(document.find(each) for each in places):
             raise CommandLineError(f"{name} is not a promotable clone")
 
 

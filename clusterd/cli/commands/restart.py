@@ -156,7 +156,7 @@ def _restart_on_node(
 
 
 def _running_resource(session: Session, name: str) -> ResourceDocument:
-    """Return the top-level resource. Raises AnswerFault if it is not running."""
+    """Return the top-level resource. Raises ApiError if it is not running."""
     document = cast("StatusDocument", session.query("status"))
     found = find_top_level(document, name)
     if found is not None and found["nodes"]:

@@ -141,7 +141,7 @@ def simulate(session: Session, **options: Unpack[SimulateOptions]) -> int:
     if options["transition"] is not None:
         result = replay(options["transition"], options["saved"])
         replayed = result.document
-        found: list[list[Simulation] | None] = [run.run_scenario(result.scene)]
+        found: list[list[Simulation] | None] = [run.run_scenario(result.scenario)]
     elif named or options["cib_dir"] is not None:
         clock = now_wall()
         found = [run.run_file(path, at, clock) for path in paths]
@@ -306,7 +306,7 @@ def _write(
     try:
         directory.mkdir(parents=True, exist_ok=True)
         for each in simulations:
-            file = each.scene.title
+            file = each.scenario.title
             name = "stdin" if file == "-" else Path(file).stem
             (directory / f"{name}.{suffix}").write_text(text(each) + "\n")
     except OSError as error:

@@ -128,7 +128,7 @@ def _watch(
 def filter_status(document: StatusDocument, names: Sequence[str]) -> StatusDocument:
     """Return the status of only the named nodes and resources; patterns are allowed.
 
-    Raises AnswerFault if a name or pattern matches nothing.
+    Raises ApiError if a name or pattern matches nothing.
     """
     if not names:
         return document

@@ -20,7 +20,6 @@ from clusterd.cli.render.inventory import (
     render_resources,
     state_span,
 )
-from clusterd.cli.render.protection import protection_summary, protection_table
 from clusterd.state.documents import (
     HoldDocument,
     NodeDocument,
@@ -70,6 +69,11 @@ def render_status(document: StatusDocument, layout: StatusLayout) -> Lines:
                 )
             )
         if layout.is_wide and (protection := document.get("protection")):
+            from clusterd.cli.render.protection import (  # noqa: PLC0415  # Only -o wide.
+                protection_summary,
+                protection_table,
+            )
+
             parts.append(protection_table(protection, layout.width))
             parts.append(protection_summary(protection, layout.width))
     lines = parts[0]

@@ -20,12 +20,12 @@ def _healthy(_: FakeBackend) -> None:
     pass
 
 
-def _cut_off(door: FakeBackend) -> None:
-    door.has_quorum, door.freshness = False, 67.0
+def _cut_off(backend: FakeBackend) -> None:
+    backend.has_quorum, backend.freshness = False, 67.0
 
 
-def _lost(door: FakeBackend) -> None:
-    door.lose("n2")
+def _lost(backend: FakeBackend) -> None:
+    backend.lose("n2")
 
 
 SCENARIOS: dict[str, tuple[Callable[[FakeBackend], None], tuple[str, ...]]] = {
@@ -68,9 +68,9 @@ SCENARIOS: dict[str, tuple[Callable[[FakeBackend], None], tuple[str, ...]]] = {
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_error_output_matches_golden(name: str, tmp_path: Path) -> None:
     prepare, lines = SCENARIOS[name]
-    door = FakeBackend.with_nodes("n1", "n2", "n3")
-    prepare(door)
-    with ApiServerThread(door, str(tmp_path / "api.sock")).serving() as server:
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    prepare(backend)
+    with ApiServerThread(backend, str(tmp_path / "api.sock")).serving() as server:
         results = console(server.path, tmp_path, *lines)
 
     shown = "\n".join(

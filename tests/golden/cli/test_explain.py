@@ -32,35 +32,37 @@ def _is_golden(output: str, name: str) -> bool:
     return golden.read_text() == f"{output}\n"
 
 
-def _door() -> FakeBackend:
+def _backend() -> FakeBackend:
     return FakeBackend.with_nodes("n1", "n2", "n3")
 
 
-def _scenario(door: FakeBackend) -> LiveScenario:
-    state = door.state().view(has_quorum=door.has_quorum, now_wall=door.now_wall())
-    return LiveScenario(title="prod", state=state, history=door.state().history)
+def _scenario(backend: FakeBackend) -> LiveScenario:
+    state = backend.state().view(
+        has_quorum=backend.has_quorum, now_wall=backend.now_wall()
+    )
+    return LiveScenario(title="prod", state=state, history=backend.state().history)
 
 
-def _banned(door: FakeBackend) -> None:
+def _banned(backend: FakeBackend) -> None:
     ban = Hold(
         kind=HoldKind.BAN,
         resource=ResourceName("vip"),
         node=NodeName("n2"),
         author="bob",
         message="bad cable",
-        since_wall=door.wall,
+        since_wall=backend.wall,
     )
-    door.commit(SetHold(hold=ban))
+    backend.commit(SetHold(hold=ban))
 
 
-def _lost(door: FakeBackend) -> None:
-    door.lose("n1")
+def _lost(backend: FakeBackend) -> None:
+    backend.lose("n1")
 
 
-def _failed(door: FakeBackend) -> None:
-    door.failing = {("n2", "vip", "start")}
-    door.lose("n1")
-    door.settle()
+def _failed(backend: FakeBackend) -> None:
+    backend.failing = {("n2", "vip", "start")}
+    backend.lose("n1")
+    backend.settle()
 
 
 def _healthy(_: FakeBackend) -> None:
@@ -72,10 +74,10 @@ SCENARIOS = {"well": _healthy, "banned": _banned, "lost": _lost, "failed": _fail
 
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_explain_matches_golden(name: str) -> None:
-    door = _door()
-    SCENARIOS[name](door)
+    backend = _backend()
+    SCENARIOS[name](backend)
 
-    found = explain_resource(_scenario(door), "vip", None, with_what_if=True)
+    found = explain_resource(_scenario(backend), "vip", None, with_what_if=True)
 
     output = plain_text(render_explanation(found, None, time.gmtime, 80))
     assert _is_golden(output, f"explain_{name}")
@@ -83,10 +85,10 @@ def test_explain_matches_golden(name: str) -> None:
 
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_why_not_matches_golden(name: str) -> None:
-    door = _door()
-    SCENARIOS[name](door)
+    backend = _backend()
+    SCENARIOS[name](backend)
 
-    found = explain_resource(_scenario(door), "vip", "n2", with_what_if=False)
+    found = explain_resource(_scenario(backend), "vip", "n2", with_what_if=False)
 
     output = plain_text(render_why_not(found.why_not, 80, is_live=True))
     assert _is_golden(output, f"why_not_{name}")
@@ -96,7 +98,7 @@ def test_why_not_matches_golden(name: str) -> None:
 def test_simulate_matches_golden(lost: list[str]) -> None:
     events = [NodeEvent(change=NodeChange.FAIL, node=each) for each in lost]
 
-    found = simulation_document(run_simulation(_scenario(_door()), events))
+    found = simulation_document(run_simulation(_scenario(_backend()), events))
 
     name = "_".join(["simulate", *lost])
     assert _is_golden(plain_text(render_simulation(found, 80)), name)

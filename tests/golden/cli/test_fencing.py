@@ -43,12 +43,12 @@ fencing-levels:
 """
 
 
-def _render(door: FakeBackend) -> str:
+def _render(backend: FakeBackend) -> str:
     async def ask() -> FencingDocument:
         asked = RequestContext(
             request=Request(verb="fencing"),
             caller=Caller(role=Role.ADMIN, origin="here"),
-            backend=door,
+            backend=backend,
             deadline=asyncio.get_running_loop().time() + 5.0,
         )
         return cast("FencingDocument", await METHODS["fencing"].run(asked, None))
@@ -56,31 +56,31 @@ def _render(door: FakeBackend) -> str:
     return plain_text(render_fencing_status(asyncio.run(ask()), 100))
 
 
-def _fencing(number: int, ended: float, door: FakeBackend) -> Fencing:
+def _fencing(number: int, ended: float, backend: FakeBackend) -> Fencing:
     return Fencing(
         number=number,
         target=NodeName("n2"),
         action=FenceAction.REBOOT,
         reason="n2 is lost and may still run db",
         state=FencingState.FAILED if ended else FencingState.PENDING,
-        began_wall=door.wall - 60.0,
+        began_wall=backend.wall - 60.0,
         ended_wall=ended,
         detail="ipmi2: reboot from n1 failed: login failed" if ended else "",
     )
 
 
 def test_levels_watchdog_and_unfenceable_node_match_golden() -> None:
-    door = FakeBackend.with_nodes("n1", "n2", "n3", "n4", text=SITE)
+    backend = FakeBackend.with_nodes("n1", "n2", "n3", "n4", text=SITE)
     members = [
         replace(each, watchdog=6.0 if each.name == "n3" else 0.0)
-        for each in door.replicated.members
+        for each in backend.replicated.members
     ]
-    fencings = (_fencing(1, door.wall - 4.0, door), _fencing(2, 0.0, door))
-    door.replicated = replace(
-        door.replicated, members=tuple(members), fencings=fencings
+    fencings = (_fencing(1, backend.wall - 4.0, backend), _fencing(2, 0.0, backend))
+    backend.replicated = replace(
+        backend.replicated, members=tuple(members), fencings=fencings
     )
 
-    assert _is_golden(_render(door), CASES / "fencing_status.txt")
+    assert _is_golden(_render(backend), CASES / "fencing_status.txt")
 
 
 def test_ipmi_howto_matches_actual_output() -> None:
@@ -88,9 +88,9 @@ def test_ipmi_howto_matches_actual_output() -> None:
     (text,) = re.findall(r"```yaml\n(.*?)```", page, re.DOTALL)
     (shown,) = re.findall(r"```text\n(.*?)```", page, re.DOTALL)
     nodes = frozenset(map(NodeName, ("node1", "node2", "node3")))
-    door = FakeBackend.with_nodes(*sorted(nodes), text=text)
+    backend = FakeBackend.with_nodes(*sorted(nodes), text=text)
 
     assert check_fencing(
         load(text, file="page", metadata=None), text, "page", {}, nodes
     ).configuration
-    assert _render(door).startswith(shown.rstrip())
+    assert _render(backend).startswith(shown.rstrip())

@@ -55,55 +55,55 @@ def test_fixed_document_matches_golden(case: Path) -> None:
     assert _is_golden(output, case.with_suffix(".txt"))
 
 
-def _all_well(door: FakeBackend) -> None:
-    door.wall += 3600
+def _all_well(backend: FakeBackend) -> None:
+    backend.wall += 3600
 
 
-def _node_lost(door: FakeBackend) -> None:
-    door.wall += 60
-    door.lose("n2")
-    door.wall += 3
+def _node_lost(backend: FakeBackend) -> None:
+    backend.wall += 60
+    backend.lose("n2")
+    backend.wall += 3
 
 
-def _recovered_elsewhere(door: FakeBackend) -> None:
-    door.lose("n1")
-    door.settle()
-    door.wall += 30
+def _recovered_elsewhere(backend: FakeBackend) -> None:
+    backend.lose("n1")
+    backend.settle()
+    backend.wall += 30
 
 
-def _held(door: FakeBackend) -> None:
+def _held(backend: FakeBackend) -> None:
     standby = Hold(
         kind=HoldKind.STANDBY,
         node=NodeName("n3"),
         author="alice",
         message="kernel update",
-        since_wall=door.wall,
-        until_wall=door.wall + 7200,
+        since_wall=backend.wall,
+        until_wall=backend.wall + 7200,
     )
     maintenance = Hold(
         kind=HoldKind.MAINTENANCE,
         resource=ResourceName("vip"),
         author="bob",
-        since_wall=door.wall,
+        since_wall=backend.wall,
     )
-    door.commit(SetHold(hold=standby))
-    door.commit(SetHold(hold=maintenance))
-    door.settle()
-    door.wall += 600
+    backend.commit(SetHold(hold=standby))
+    backend.commit(SetHold(hold=maintenance))
+    backend.settle()
+    backend.wall += 600
 
 
-def _start_failed_everywhere(door: FakeBackend) -> None:
-    names = [each.name for each in door.replicated.members]
-    door.failing = {(name, "vip", "start") for name in names}
-    door.lose("n1")
-    door.settle()
-    door.wall += 5
+def _start_failed_everywhere(backend: FakeBackend) -> None:
+    names = [each.name for each in backend.replicated.members]
+    backend.failing = {(name, "vip", "start") for name in names}
+    backend.lose("n1")
+    backend.settle()
+    backend.wall += 5
 
 
-def _no_quorum(door: FakeBackend) -> None:
-    door.has_quorum = False
-    door.freshness = 71.0
-    door.wall += 71
+def _no_quorum(backend: FakeBackend) -> None:
+    backend.has_quorum = False
+    backend.freshness = 71.0
+    backend.wall += 71
 
 
 SCENARIOS = {
@@ -118,10 +118,10 @@ SCENARIOS = {
 
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_scenario_status_matches_golden(name: str) -> None:
-    door = FakeBackend.with_nodes("n1", "n2", "n3")
-    SCENARIOS[name](door)
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    SCENARIOS[name](backend)
 
-    document = status_document(door.state(), door.live(), door.now_wall())
+    document = status_document(backend.state(), backend.live(), backend.now_wall())
 
     assert _is_golden(_render(document), CASES / f"story_{name}.txt")
 
@@ -129,9 +129,9 @@ def test_scenario_status_matches_golden(name: str) -> None:
 @pytest.mark.parametrize("name", SCENARIOS)
 @pytest.mark.parametrize("by", GROUPINGS)
 def test_status_fits_80_columns(name: str, by: Grouping) -> None:
-    door = FakeBackend.with_nodes("n1", "n2", "n3")
-    SCENARIOS[name](door)
-    document = status_document(door.state(), door.live(), door.now_wall())
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    SCENARIOS[name](backend)
+    document = status_document(backend.state(), backend.live(), backend.now_wall())
 
     output = plain_text(
         render_status(document, StatusLayout(calendar=time.gmtime, by=by))
@@ -141,32 +141,32 @@ def test_status_fits_80_columns(name: str, by: Grouping) -> None:
 
 
 def test_wide_status_and_history_match_golden() -> None:
-    door = FakeBackend.with_nodes("n1", "n2", "n3")
-    document = status_document(door.state(), door.live(), door.now_wall() + 90)
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    document = status_document(backend.state(), backend.live(), backend.now_wall() + 90)
 
     wide = render_status(
         document, StatusLayout(calendar=time.gmtime, width=120, is_wide=True)
     )
     by_node = render_status(document, StatusLayout(calendar=time.gmtime, by="node"))
-    history = render_history(history_since(door.state()), time.gmtime)
+    history = render_history(history_since(backend.state()), time.gmtime)
 
     output = plain_text((*wide, BLANK_LINE, *by_node, BLANK_LINE, *history))
     assert _is_golden(output, CASES / "wide_and_history.txt")
 
 
 def test_health_matches_golden() -> None:
-    door = FakeBackend.with_nodes("n1", "n2", "n3")
-    well = asyncio.run(door.collect_vitals())
-    sick = door.vitals(NodeName("n2"))
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    well = asyncio.run(backend.collect_vitals())
+    sick = backend.vitals(NodeName("n2"))
     assert sick is not None
-    door.unfit["n2"] = replace(
+    backend.unfit["n2"] = replace(
         sick, links={NodeName("n1"): "connection refused"}, is_synchronised=False
     )
-    door.unfit["n3"] = None
-    found = [well, asyncio.run(door.collect_vitals())]
+    backend.unfit["n3"] = None
+    found = [well, asyncio.run(backend.collect_vitals())]
 
     outputs = [
-        plain_text(render_health(health_document(door.state(), each), 80))
+        plain_text(render_health(health_document(backend.state(), each), 80))
         for each in found
     ]
 

@@ -12,7 +12,7 @@ from tests.fakes.backend import FakeBackend
 @pytest.fixture
 def server(tmp_path: Path) -> Iterator[ApiServerThread]:
     """Serve a settled cluster of three nodes behind a socket."""
-    door = FakeBackend.with_nodes("n1", "n2", "n3")
-    with ApiServerThread(door, str(tmp_path / "api.sock")).serving() as serving:
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    with ApiServerThread(backend, str(tmp_path / "api.sock")).serving() as serving:
         yield serving
     assert serving.faults == []

@@ -216,8 +216,8 @@ def test_new_pin_replaces_old_and_safe_stop_is_idempotent(
 def test_shutdown_lock_holds_resource_until_reboot_or_unpin(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    door = server.backend
-    home = next(node for node, name in door.running if name == "vip")
+    backend = server.backend
+    home = next(node for node, name in backend.running if name == "vip")
 
     _, down = console(
         server.path,
@@ -225,9 +225,9 @@ def test_shutdown_lock_holds_resource_until_reboot_or_unpin(
         "property set shutdown-lock=true shutdown-lock-limit=2h",
         f"standby {home} --until-reboot --override last-home --wait",
     )
-    server.on_loop(lambda: door.lose(home))
+    server.on_loop(lambda: backend.lose(home))
     (waiting,) = console(server.path, tmp_path, "status")
-    server.on_loop(lambda: door.come_back(home))
+    server.on_loop(lambda: backend.come_back(home))
     (back,) = console(server.path, tmp_path, "status")
 
     assert down.code == 0, down.stderr

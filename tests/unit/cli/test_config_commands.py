@@ -179,17 +179,17 @@ def test_exported_commands_recreate_configuration(
 ) -> None:
     wanted = load(example.read_text(), file=str(example), metadata=None).configuration
     assert wanted is not None
-    door = FakeBackend.with_nodes("node1", "node2", "node3", text="")
+    backend = FakeBackend.with_nodes("node1", "node2", "node3", text="")
     lines = [
         each.removeprefix("clusterctl ")
         for each in export_commands(example.read_text())
     ]
 
-    with ApiServerThread(door, str(tmp_path / "api.sock")).serving() as serving:
+    with ApiServerThread(backend, str(tmp_path / "api.sock")).serving() as serving:
         results = console(serving.path, tmp_path, *lines)
 
     assert [each.stderr for each in results if each.code] == []
-    made = door.replicated.configuration
+    made = backend.replicated.configuration
     assert diff(made, wanted) == ()
 
 

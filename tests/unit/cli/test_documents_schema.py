@@ -21,9 +21,9 @@ def _fits(document: object) -> bool:
 
 
 def _status() -> StatusDocument:
-    door = FakeBackend.with_nodes("n1", "n2", "n3")
-    door.lose("n1")
-    return status_document(door.state(), door.live(), door.now_wall())
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    backend.lose("n1")
+    return status_document(backend.state(), backend.live(), backend.now_wall())
 
 
 def test_document_and_list_match_schema() -> None:

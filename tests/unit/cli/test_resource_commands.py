@@ -83,16 +83,18 @@ def test_bundle_create_update_and_delete(
 def test_operation_show_accepts_name_or_id_and_prints_reason(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    door = server.backend
-    member = door.replicated.members[0]
+    backend = server.backend
+    member = backend.replicated.members[0]
     hanging = Operation(
         operation_id="7.1", node=NodeName("n1"), session=member.session,
         instance=InstanceName("vip"), operation="stop", timeout=60.0, transition="7-1",
     )  # fmt: skip
-    door.is_working = False
+    backend.is_working = False
     summary = ("stop vip on n1: it moves", "start vip on n2: it moves")
-    door.commit(
-        Intend(operations=(hanging,), transition="7-1", summary=summary, wall=door.wall)
+    backend.commit(
+        Intend(
+            operations=(hanging,), transition="7-1", summary=summary, wall=backend.wall
+        )
     )
 
     shown, by_id, data, nothing, unknown = console(

@@ -14,9 +14,9 @@ from tests.fakes.backend import FakeBackend
 
 
 def _document() -> StatusDocument:
-    door = FakeBackend.with_nodes("n1", "n2", "n3")
-    door.lose("n3")
-    return status_document(door.state(), door.live(), door.now_wall())
+    backend = FakeBackend.with_nodes("n1", "n2", "n3")
+    backend.lose("n3")
+    return status_document(backend.state(), backend.live(), backend.now_wall())
 
 
 def test_node_filter_keeps_only_that_node_and_its_problems() -> None:

@@ -57,13 +57,13 @@ def test_named_replicas_run_only_after_finalize() -> None:
 def test_finalize_requires_all_nodes_and_is_idempotent(
     server: ApiServerThread, tmp_path: Path
 ) -> None:
-    door = server.backend
-    door.replicated = replace(door.replicated, format=0)
-    door.unfit = {"n3": None}
+    backend = server.backend
+    backend.replicated = replace(backend.replicated, format=0)
+    backend.unfit = {"n3": None}
     pending, refused = console(
         server.path, tmp_path, "cluster upgrade", "cluster upgrade finalize"
     )
-    door.unfit = {}
+    backend.unfit = {}
     health, due, done, again, after = console(
         server.path,
         tmp_path,
@@ -80,13 +80,13 @@ def test_finalize_requires_all_nodes_and_is_idempotent(
     assert "clusterctl cluster upgrade finalize" in due.stdout
     assert (due.code, done.code, again.code, after.code) == (10, 0, 0, 0)
     assert "already finalized" in again.stdout
-    assert door.replicated.format == FORMAT
+    assert backend.replicated.format == FORMAT
 
 
 def test_finalize_reads_the_agents_declarations_again(server, tmp_path):
     """Format 1 cannot store them, and the unchanged text would never be applied."""
-    door = server.backend
-    load_without_metadata = door.load_configuration
+    backend = server.backend
+    load_without_metadata = backend.load_configuration
 
     async def load_with_declaration(text, file):
         loaded = await load_without_metadata(text, file)
@@ -95,9 +95,9 @@ def test_finalize_reads_the_agents_declarations_again(server, tmp_path):
         declared = replace(loaded.configuration, resources=resources)
         return replace(loaded, configuration=declared)
 
-    door.load_configuration = load_with_declaration
-    door.replicated = replace(door.replicated, format=1)
+    backend.load_configuration = load_with_declaration
+    backend.replicated = replace(backend.replicated, format=1)
 
     console(server.path, tmp_path, "cluster upgrade finalize")
 
-    assert door.replicated.configuration.resources[0].declared_release == "fence"
+    assert backend.replicated.configuration.resources[0].declared_release == "fence"

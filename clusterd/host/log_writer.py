@@ -27,7 +27,7 @@ class LogWriter:
     """Owns the store from here on; make it inside the running loop.
 
     `on_saved(tickets)` is called in the loop, in the order of the saves;
-    `on_failed(fault)` at most once, and then no `on_saved` any more.
+    `on_failed(error)` at most once, and then no `on_saved` any more.
     """
 
     def __init__(
@@ -59,8 +59,8 @@ class LogWriter:
         try:
             while self._write_batch(self._next_batch()):
                 pass
-        except StorageError as fault:
-            self._call_in_loop(partial(self._on_failed, fault))
+        except StorageError as error:
+            self._call_in_loop(partial(self._on_failed, error))
         except BaseException as error:
             # A bug of ours: it must end the process as well, not hang it.
             bug = StorageIOError(self._store.path, repr(error), hint="report this")

@@ -215,8 +215,8 @@ def _parse_header(path: Path, line: bytes) -> SavedHeader:
         )
     try:
         return decode(SavedHeader, line)
-    except DecodingError as fault:
-        raise CorruptInputError(path, f"its first line is damaged: {fault}") from None
+    except DecodingError as error:
+        raise CorruptInputError(path, f"its first line is damaged: {error}") from None
 
 
 def _parse_state(path: Path, header: SavedHeader, payload: bytes) -> ClusterState:

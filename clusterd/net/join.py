@@ -146,8 +146,8 @@ async def _try_members(
             causes[address] = "no answer"
         except OSError as error:
             causes[address] = _describe_connect_error(error)
-        except NetworkError as fault:
-            if isinstance(fault, (FingerprintMismatchError, CertificateError)):
+        except NetworkError as error:
+            if isinstance(error, (FingerprintMismatchError, CertificateError)):
                 raise
             causes[address] = fault.text
         else:
@@ -197,8 +197,8 @@ async def _send_join_request(
             response = response_from_bytes(data)
         except grpc.aio.AioRpcError as error:
             raise _to_join_error(address, error) from None
-        except WireError as fault:
-            raise JoinError(f"{address}: {fault}", "do the versions fit?") from None
+        except WireError as error:
+            raise JoinError(f"{address}: {error}", "do the versions fit?") from None
     if isinstance(response, JoinRefused):
         raise JoinRefusedError(response.reason, response.hint)
     return response

@@ -232,8 +232,8 @@ class PeerNetwork:
         except grpc.aio.AioRpcError as error:
             cause = describe_rpc_error(error, peer.address, self._local)
             raise PeerUnreachableError(to, cause) from None
-        except WireError as fault:
-            raise PeerUnreachableError(to, f"it answers nonsense: {fault}") from None
+        except WireError as error:
+            raise PeerUnreachableError(to, f"it answers nonsense: {error}") from None
 
     def statistics(self) -> Mapping[NodeName, PeerStatistics]:
         """Return the counters of every peer there was since the start."""

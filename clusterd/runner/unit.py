@@ -110,10 +110,10 @@ def _run_action(bus: "Bus", name: str, action: str, script: str) -> int:
                 return _run_script(script, action)
             return _report_not_installed(action, f"{name}: systemd says {state}")
         code: int = getattr(_Resource(bus, name, unit, script), action)()
-    except SystemdError as fault:
-        if fault.name.endswith(("NoSuchUnit", "LoadFailed", "InvalidName")):
-            return _report_not_installed(action, f"{name}: {fault}")
-        return _exit_with_reason(f"{name}: {fault}", failed)
+    except SystemdError as error:
+        if error.name.endswith(("NoSuchUnit", "LoadFailed", "InvalidName")):
+            return _report_not_installed(action, f"{name}: {error}")
+        return _exit_with_reason(f"{name}: {error}", failed)
     except TimeoutError:
         bus.withdraw()
         signal.pause()  # It is for the runner to say that the time is up.

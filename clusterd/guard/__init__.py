@@ -1,1 +1,1 @@
-"""The dead man's switch: takes exclusive things away when the lease ends."""
+"""The guard process: stops exclusive resources when this node's lease expires."""

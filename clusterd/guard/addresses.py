@@ -22,12 +22,12 @@ from clusterd.netlink.addresses import Address, ConfiguredAddress, Removal
 from clusterd.netlink.route import FOREVER
 
 MIN_REMAINING_LEASE = 0.050
-"""Seconds of lease an address must have left to be worth bringing up."""
+"""Seconds of lease that must remain for an address to be added."""
 
 _MAX_REQUEST_TIME = 0.010
 """Seconds after which a kernel request counts as interrupted and is repeated."""
 _REQUEST_TIME_PER_ADDRESS = 0.000_02
-"""Added to that for each address in a filter update."""
+"""Added to `_MAX_REQUEST_TIME` for each address in a filter update."""
 _ATTEMPTS = 3
 _ADDRESSES_PER_SLACK, _SLACK_MAX = 250, 2
 """Behind a filter, lifetimes get an extra second per so many addresses, up to a limit.
@@ -107,12 +107,12 @@ class LeasedAddresses:
 
     @property
     def held(self) -> tuple[Hold, ...]:
-        """What is held, oldest first."""
+        """The held addresses, oldest first."""
         return tuple(self._held.values())
 
     @property
     def expected(self) -> Mapping[str, str]:
-        """The addresses that foreign agents may add now, each with its instance."""
+        """The addresses that third-party agents may add, with their instances."""
         return dict(self._expected)
 
     def holds(self, wanted: Hold) -> bool:
@@ -163,12 +163,14 @@ class LeasedAddresses:
             self._admit(ip, until)
         except OSError as error:
             del self._expected[ip]
-            raise AddressRefusedError(f"cannot guard {ip}: {error.strerror}") from None
+            raise AddressRefusedError(
+                f"cannot add {ip} to the nftables filter: {error.strerror}"
+            ) from None
         if self._host:
             self._host.before_agent(ip, request.nic)
 
     def release_expected(self) -> None:
-        """Release what was expected: the agents that could add it are gone."""
+        """Release all expected addresses; their agents have been killed."""
         for ip in self.expected:
             with suppress(OSError):
                 self.release(ip)
@@ -200,7 +202,9 @@ class LeasedAddresses:
         self._expected.pop(ip, None)
         if self._clock() >= until:
             self.release(ip)
-            raise AddressRefusedError("the lease ended while the address was added")
+            raise AddressRefusedError(
+                "the lease expired while the address was being added"
+            )
 
     def release(self, ip: str, nic: str = "") -> None:
         """Remove a resource's address if it is present. Raises OSError.
@@ -236,9 +240,9 @@ class LeasedAddresses:
             self._host.suspend(ips)
 
     def renew(self, until: float) -> tuple[Hold, ...]:
-        """Hold everything until `until`; return what could not be held any longer."""
+        """Extend all addresses to `until`; return those that were lost."""
         if self._clock() >= until:
-            return ()  # Too late; the caller lets go of everything.
+            return ()  # Too late; the caller releases everything.
         try:
             self._renew_filter(until)
         except OSError:
@@ -277,7 +281,7 @@ class LeasedAddresses:
             except OSError:
                 stuck.append(each)
         for ip in self._expected:
-            with suppress(OSError):  # Whoever kills their agents checks again.
+            with suppress(OSError):  # The kill pass for their agents retries.
                 self._delete(ip, "")
         self._forget_holds(gone)
         return tuple(stuck)
@@ -305,7 +309,7 @@ class LeasedAddresses:
         remaining = until - self._clock()
         if remaining < MIN_REMAINING_LEASE:
             raise AddressRefusedError(
-                f"this node has no valid lease (it ended {-remaining:.2f} s ago)"
+                f"this node has no valid lease (it expired {-remaining:.2f} s ago)"
                 if until
                 else "this node has no lease yet"
             )

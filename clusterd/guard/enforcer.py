@@ -1,7 +1,7 @@
-"""The guard's decision logic: one lease, the resources under it, and its end.
+"""The guard's state machine: track the lease and release resources when it ends.
 
-It does no I/O of its own: requests come in as types, answers go out as objects, and
-what the daemon must hear without asking is collected in `events`.
+It does no I/O itself. Requests arrive as dataclasses, responses are JSON objects, and
+events for the daemon are collected in `events`.
 """
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
@@ -34,17 +34,17 @@ _OK: JsonObject = {"ok": True}
 
 
 class StateStore(Protocol):
-    """What the switch needs of `clusterd.guard.state_file.StateFile`."""
+    """The part of `clusterd.guard.state_file.StateFile` that the enforcer uses."""
 
     def save(self, state: GuardState) -> None:
-        """Remember what is held."""
+        """Save the guard's state."""
 
     def save_deadline(self, until: float) -> None:
-        """Remember the end of the lease."""
+        """Save the lease's expiry time."""
 
 
 class AddressHolder(Protocol):
-    """What the switch needs of `clusterd.guard.addresses.LeasedAddresses`, which has the contracts."""
+    """The part of `guard.addresses.LeasedAddresses` that the enforcer uses."""
 
     @property
     def held(self) -> tuple[Hold, ...]:
@@ -52,7 +52,7 @@ class AddressHolder(Protocol):
 
     @property
     def expected(self) -> Mapping[str, str]:
-        """The addresses that foreign agents may add now, each with its instance."""
+        """The addresses that third-party agents may add, with their instances."""
 
     def holds(self, wanted: Hold) -> bool:
         """Return whether `hold` would change nothing."""
@@ -69,7 +69,7 @@ class AddressHolder(Protocol):
         """Let an agent add or remove an address. Raises Refused."""
 
     def release_expected(self) -> None:
-        """Release what was expected."""
+        """Release all expected addresses."""
 
     def hold(self, wanted: Hold, until: float) -> None:
         """Add an address, or take over one that is up. Raises Refused."""
@@ -81,7 +81,7 @@ class AddressHolder(Protocol):
         """Make the addresses of these instances permanent, and stop managing them."""
 
     def renew(self, until: float) -> tuple[Hold, ...]:
-        """Hold everything until `until`; return what was lost."""
+        """Extend all addresses to `until`; return those that were lost."""
 
     def final_renewal_time(self, until: float) -> float | None:
         """Return when lifetimes must be renewed once more."""
@@ -92,20 +92,20 @@ class AddressHolder(Protocol):
 
 @dataclass(slots=True)
 class Statistics:
-    """How punctual we are. Times in seconds."""
+    """Counters and worst-case latencies of the guard, in seconds."""
 
     renewals: int = 0
     late_renewals: int = 0
-    """Came when the lease before them had already ended."""
+    """Renewals that arrived after the previous lease had expired."""
     releases: int = 0
     worst_delay: float = 0.0
-    """From the daemon's send to our looking at it, or from a deadline to acting."""
+    """From the daemon's send to our read, or from a deadline to our action."""
     worst_renewal: float = 0.0
-    """What a renewal took."""
+    """The longest time that a renewal took."""
 
 
 class LeaseEnforcer:
-    """Holds by the lease, lets go at its end."""
+    """Keeps addresses up during the lease and releases everything at its end."""
 
     def __init__(
         self,
@@ -123,12 +123,14 @@ class LeaseEnforcer:
         self._host = host
         self._clock = clock
         self.watchdog = watchdog
-        """Its timeout in seconds; 0: there is none."""
+        """The watchdog timeout in seconds; 0 if there is no watchdog."""
         self._leased: Mapping[str, str] = {}
-        """What the last lease named that was in force when it was sent: only that can
-        have been begun."""
+        """The instances in the last lease that was valid when it was sent.
+
+        Only these can have been started.
+        """
         self._needs_reset = False
-        """A lease ended over class `fence`: the watchdog starves until the reset."""
+        """The lease ended with a class `fence` resource: starve the watchdog."""
         self._lease = Lease(until=0.0, session=0)
         self._forfeited = 0
         self._released = 0
@@ -136,9 +138,9 @@ class LeaseEnforcer:
         self._in_force = False
         self._final_renewal_at: float | None = None
         self._release: SessionRelease | None = None
-        """Of the last session, until a new one begins."""
+        """The release of the last session, kept until a new session begins."""
         self._is_release_reported = True
-        """The daemon was told of the end of the release since it last asked."""
+        """Whether `released` was sent since a release was last requested."""
         self._stuck_addresses: Sequence[str] = ()
         self._reported_stuck: Sequence[str] = ()
         self._retry_at = 0.0
@@ -146,7 +148,7 @@ class LeaseEnforcer:
         self.events: list[JsonObject] = []
 
     def resume(self, state: GuardState) -> None:
-        """Take over from an earlier guard, with the deadline it had."""
+        """Continue from a previous guard's state, with the same deadline."""
         self._lease = state.lease
         self._forfeited, self._released = state.forfeited, state.released
         self._in_force = state.lease.session > state.forfeited
@@ -171,7 +173,7 @@ class LeaseEnforcer:
         return due
 
     def tick(self) -> None:
-        """Do what is due by now: end the lease, renew lifetimes, or go on releasing."""
+        """Expire the lease, renew lifetimes or continue a release, if due."""
         now = self._clock()
         if self._in_force:
             self._check_lease(now)
@@ -182,24 +184,24 @@ class LeaseEnforcer:
 
     @property
     def is_overdue(self) -> bool:
-        """Tell whether something is left for which the watchdog must starve."""
+        """Whether the watchdog must be starved because a resource may be active."""
         release = self._release
         return self._needs_reset or (release is not None and release.is_overdue)
 
     @property
     def is_holding(self) -> bool:
-        """Tell whether anything runs under the lease, or is still being released."""
+        """Whether anything runs under the lease or is still being released."""
         if not self._in_force:
             return not self._is_release_reported
         return any(r != GuardRule.SUSPENDED for r in self._lease.exclusive.values())
 
     @property
     def is_releasing(self) -> bool:
-        """Tell whether a release is in progress and has not got stuck."""
+        """Whether a release is in progress and is not stuck."""
         return not self._is_release_reported and not self._reported_stuck
 
     def attached_event(self) -> JsonObject:
-        """Return what a daemon that just connected must know."""
+        """Return the `attached` event for a daemon that has just connected."""
         return {
             "event": "attached",
             "enforcement": self._enforcement.value,
@@ -210,7 +212,7 @@ class LeaseEnforcer:
         }
 
     def handle(self, request: Request) -> JsonObject | None:
-        """Carry out a request; None when nothing is answered."""
+        """Execute a request; return the response, if it has one."""
         match request:
             case Attach():
                 return self.attached_event()
@@ -230,10 +232,11 @@ class LeaseEnforcer:
                 return self._status(request.resource)
 
     def track_lease(self, lease: Lease) -> None:
-        """Note what may have been begun under a lease; also if a newer one followed.
+        """Record what a lease allowed to start, even if a newer one follows it.
 
-        The daemon starts what it names without waiting for us. When it asks about a
-        session that is over, it names what it never began: that means nothing.
+        The daemon starts resources without waiting for the guard. A lease that had
+        expired when it was sent only requests a release, so nothing was started under
+        it.
         """
         sent = self._clock() if lease.sent is None else lease.sent
         if lease.until <= sent:
@@ -244,7 +247,7 @@ class LeaseEnforcer:
             self._needs_reset = True
 
     def report_lost(self, lost: Iterable[Hold]) -> None:
-        """Record that these addresses are gone, and not by our doing."""
+        """Report addresses that disappeared without the guard removing them."""
         gone = list(lost)
         self.events += [
             {"event": "lost", "resource": each.resource, "address": each.address.ip}
@@ -269,18 +272,18 @@ class LeaseEnforcer:
         if lease.sent is not None:
             self._observe_delay(now - lease.sent)
         if lease.session < self._lease.session and self._in_force:
-            # A daemon that is behind. What it names belongs to the new session.
+            # From a daemon whose log lags; these resources belong to the new session.
             return
         self._asked = lease.asked
         if lease.session > self._lease.session and self._in_force:
-            # What the former session held may belong to another node already.
+            # The old session's resources may already run on another node.
             self._end_session()
         if not self._is_release_reported:
             # The release in progress would kill or stop what a new session starts.
             self._forfeited = max(self._forfeited, lease.session)
         if lease.session <= self._forfeited:
-            # The daemon starts a resource without waiting for us. If we stood still,
-            # we released less than there was.
+            # The daemon starts resources without waiting for us. If we were frozen,
+            # this lease may name some that the first release missed.
             self.track_lease(lease)
             self._release_resources(_to_unreleased(lease, self._clock()))
             return
@@ -319,7 +322,7 @@ class LeaseEnforcer:
             self._try_save(self._save_state)
 
     def _renew_kernel_timers(self) -> None:
-        """Wind up what the kernel has of us; let go if that came too late."""
+        """Extend the kernel's timers; end the session if that finished too late."""
         started = self._clock()
         self.report_lost(self._addresses.renew(self._lease.until))
         now = self._clock()
@@ -334,8 +337,10 @@ class LeaseEnforcer:
 
     def _hold(self, wanted: Hold | Expect) -> JsonObject:
         if wanted.session is not None and wanted.session != self._lease.session:
-            # An agent that hung since: by now the address may belong elsewhere.
-            reason = f"it was ordered in session {wanted.session}, which is over"
+            # The agent hung since an earlier session; the address may have moved.
+            reason = (
+                f"the operation belongs to session {wanted.session}, which has ended"
+            )
             return {"ok": False, "reason": reason}
         try:
             if isinstance(wanted, Expect):
@@ -345,7 +350,7 @@ class LeaseEnforcer:
                 self._addresses.check(wanted, self._until)
                 if self._addresses.holds(wanted):
                     return _OK
-                # Noted first: an address that is up and not noted would outlive us.
+                # Save first: a restarted guard would miss an unsaved address.
                 self._save_state(wanted)
                 self._addresses.hold(wanted, self._until)
                 self._suspend()
@@ -353,7 +358,7 @@ class LeaseEnforcer:
             self._try_save(self._save_state)
             return {"ok": False, "reason": str(refusal)}
         except OSError as error:
-            return {"ok": False, "reason": f"cannot remember it: {error.strerror}"}
+            return {"ok": False, "reason": f"cannot save guard state: {error.strerror}"}
         return _OK
 
     def _release_address(self, unwanted: Release) -> JsonObject:
@@ -366,7 +371,7 @@ class LeaseEnforcer:
         return _OK
 
     def _end_session(self, ended: float | None = None) -> None:
-        """End the session and begin to release all that it had."""
+        """End the session and start releasing its resources."""
         lease = self._lease
         self._in_force = False
         self._final_renewal_at = None
@@ -401,7 +406,7 @@ class LeaseEnforcer:
         self._retry_at = self._clock() + KILL_RETRY_INTERVAL
 
     def _advance(self) -> None:
-        """Go on with the release, and tell the daemon when it is done or stuck."""
+        """Continue the release; tell the daemon when it is done or stuck."""
         release = self._release
         assert release is not None, "a release is in progress"
         release.advance(self._clock())
@@ -448,11 +453,11 @@ class LeaseEnforcer:
         self._store.save_deadline(self._lease.until)
 
     def _try_save(self, save: Callable[[], None]) -> None:
-        """Note what has already happened: a full disk must not stop us here."""
+        """Save state after the fact; a full disk is reported but not fatal."""
         try:
             save()
         except OSError as error:
-            text = f"a new guard would not know what is held: {error.strerror}"
+            text = f"cannot save guard state for a restart: {error.strerror}"
             self.events.append({"event": "trouble", "text": text})
 
     def _observe_delay(self, delay: float) -> None:

@@ -1,4 +1,4 @@
-"""The guard's actions on the real host: kill processes, and start the teardown."""
+"""The guard's actions on the real host: kill processes and start the teardown."""
 
 import os
 import sys
@@ -47,7 +47,7 @@ class LocalHost:
             )
 
     def is_tearing_down(self) -> bool:
-        """Tell whether the teardown process is still running."""
+        """Return whether the teardown process is still running."""
         if self._teardown is not None and os.waitpid(self._teardown, os.WNOHANG)[0]:
             self._teardown = None
         return self._teardown is not None

@@ -1,4 +1,4 @@
-"""Arguments and start of the guard."""
+"""The guard's command line and startup."""
 
 import argparse
 import fcntl
@@ -25,11 +25,11 @@ from clusterd.netlink.addresses import AddressManager
 from clusterd.netlink.nftables import LeaseFilter
 
 EXIT_ALREADY_RUNNING = 3
-"""Exit status when the socket is already served."""
+"""Exit status if another guard holds the socket's lock."""
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Run the guard until SIGTERM; it leaves the kernel's clocks running."""
+    """Run the guard until SIGTERM; the kernel's timers keep running after it."""
     options = _parse_arguments(arguments)
     path: Path = options.socket
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o755)
@@ -41,7 +41,7 @@ def main(arguments: Sequence[str]) -> int:
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
-        _log(f"another guard serves {path}")
+        _log(f"another guard is already running on {path}; exiting")
         return EXIT_ALREADY_RUNNING
     stop = _stop_socket()
     lease_filter = None if options.without_nft else _open_filter()
@@ -62,7 +62,7 @@ def _build_server(
     open_device: Callable[[], Watchdog | None],
     idle_timeout: float,
 ) -> Server:
-    """Wire everything, and take over what an earlier guard held."""
+    """Connect the components and resume from the previous guard's state."""
     network = HostNetwork(path)  # First, so that no removal is missed.
     enforcement = (
         Enforcement.KERNEL_LIFETIME if lease_filter is None else Enforcement.NFT
@@ -93,23 +93,23 @@ def _build_server(
 
 
 def _open_watchdog(device: Path | None, timeout: int) -> Watchdog | None:
-    """Arm the watchdog, if there shall be one and it can be had."""
+    """Arm the watchdog, if one is configured and usable."""
     if device is None:
         return None
     try:
         return Watchdog(device, timeout)
     except OSError as error:
-        _log(f"no watchdog, nothing resets this machine: {device}: {error.strerror}")
+        _log(f"self-fencing disabled: cannot use watchdog {device}: {error.strerror}")
         return None
 
 
 def _open_filter() -> LeaseFilter | None:
-    """Return the packet filter, or None where this kernel cannot do it."""
+    """Return the nftables filter; None if the kernel does not support it."""
     try:
         lease_filter = LeaseFilter()
         lease_filter.probe()
     except OSError as error:
-        _log(f"no nftables, addresses end by their lifetime only: {error.strerror}")
+        _log(f"nftables unavailable, relying on address lifetimes: {error.strerror}")
         return None
     return lease_filter
 
@@ -129,35 +129,38 @@ def _stop_socket() -> socket.socket:
 def _parse_arguments(arguments: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="clusterd-guard",
-        description="Takes exclusive resources away when this node's lease ends.",
+        description="Stop exclusive resources when this node's lease expires.",
     )
     parser.add_argument(
         "--socket",
         type=Path,
         default=Path("/run/clusterd/guard.sock"),
-        help="where to listen (default: %(default)s)",
+        help="path of the control socket (default: %(default)s)",
     )
     parser.add_argument(
         "--cgroup",
         type=Path,
-        help="folder with one cgroup per resource, to kill class `process` by",
+        help="parent cgroup of the resources, used to kill their processes",
     )
     parser.add_argument(
         "--without-nft",
         action="store_true",
-        help="leave nftables alone; addresses then end up to 1.25 s late",
+        help="do not use nftables; addresses may then outlive the lease by 1.25 s",
     )
     parser.add_argument(
-        "--watchdog", type=Path, metavar="DEVICE", help="feed it while all is well"
+        "--watchdog",
+        type=Path,
+        metavar="DEVICE",
+        help="watchdog device for self-fencing",
     )
     parser.add_argument(
-        "--timeout", type=int, default=5, help="of the watchdog, in seconds"
+        "--timeout", type=int, default=5, help="watchdog timeout in seconds"
     )
     parser.add_argument(
         "--patience",
         type=float,
         default=IDLE_TIMEOUT,
-        help="end after so many seconds without a daemon and anything held",
+        help="seconds without a client or a lease after which the guard exits",
     )
     return parser.parse_args(arguments)
 

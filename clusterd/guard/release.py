@@ -27,7 +27,7 @@ _NEVER = float("inf")
 
 
 class Host(Protocol):
-    """What a release needs of the machine; see `guard.host.LocalHost`."""
+    """The host operations that a release needs; see `guard.host.LocalHost`."""
 
     def kill(self, instances: Iterable[str]) -> Sequence[str]:
         """Send SIGKILL without waiting; return those that still had something."""
@@ -39,12 +39,12 @@ class Host(Protocol):
         """Start stopping these, with time limits from `start`. Raises OSError."""
 
     def is_tearing_down(self) -> bool:
-        """Tell whether the teardown is still running."""
+        """Return whether the teardown is still running."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Unreleased:
-    """What an ended lease may have left; a restarted guard continues from this."""
+    """Resources that may outlive an ended lease; saved for a restarted guard."""
 
     ended: float
     """When the lease ended (boot-time seconds)."""
@@ -101,7 +101,7 @@ class SessionRelease:
         self._kill_soon((*killed, *agents), now)
 
     def advance(self, now: float) -> None:
-        """Do what is due."""
+        """Kill, start the teardown or retry, as far as each is due."""
         self._now = now
         self._kill_soon([n for n in self._spared if now >= self._limit(n)], now)
         self._kill(now)
@@ -119,7 +119,7 @@ class SessionRelease:
 
     @property
     def is_done(self) -> bool:
-        """Whether nothing is left that this guard could still end."""
+        """Whether this guard has nothing left to kill or stop."""
         return self.deadline() is None
 
     @property

@@ -1,9 +1,9 @@
-"""The guard's socket: who speaks, in what order, and who is the daemon.
+"""The guard's event loop and control socket.
 
-Whoever attaches or sends a lease is the daemon; the newest one counts, and an
-earlier one is not heard any more: a daemon that wakes after its successor started
-must not end the successor's lease. Messages are read before clocks are looked at,
-and of several leases in a row only the last one counts.
+The newest connection that sends `attach` or a lease is the daemon. Leases from earlier
+ones are rejected, so that an old daemon that thaws cannot end its successor's lease.
+Messages are read before deadlines are checked, and of several queued leases only the
+last is applied.
 """
 
 import os
@@ -33,17 +33,20 @@ from clusterd.host.guard_protocol import (
 from clusterd.host.realtime import BootTimer
 
 IDLE_TIMEOUT = 600.0
-"""Seconds without a connection, and with nothing held, after which it ends."""
+"""Seconds without a client or a lease after which the guard exits."""
 _PEERS_MAX = 64
 _PENDING_EVENTS_MAX = 16
 _BATCH_MAX = 4096
-"""More than a socket holds: a guard that stood still reads all of it before it kills
-anything. Else it would kill for each old lease, and be late for the newest."""
+"""More messages than a socket buffer holds.
+
+A guard that was frozen must read all queued leases first, or it would run a kill pass
+for each stale one and be late for the newest.
+"""
 _CREDENTIALS = struct.Struct("=iII")
 
 
 def listen(path: Path) -> socket.socket:
-    """Return a listening socket at `path`, in place of a stale one."""
+    """Return a socket that listens at `path`, replacing a stale one."""
     listener = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
     listener.settimeout(0)
     beside = path.with_name(f"{path.name}.new")
@@ -54,13 +57,13 @@ def listen(path: Path) -> socket.socket:
     finally:
         os.umask(before)
     listener.listen(_PEERS_MAX)
-    # Who connects finds a socket that listens, never half of one.
+    # Renamed into place, so that clients never see a socket that is not listening.
     beside.replace(path)
     return listener
 
 
 class Server:
-    """Feeds the switch from the socket, the timer and the kernel's notices."""
+    """Drives the `LeaseEnforcer` from client requests, a timer and netlink."""
 
     def __init__(
         self,
@@ -79,7 +82,7 @@ class Server:
         self._feeder = feeder
         self._idle_timeout = idle_timeout
         self._idle_exit_at: float | None = None
-        """When it ends, if it stays without connections and holds nothing."""
+        """When the guard exits if it stays idle."""
         self._timer = BootTimer()
         self._peers: set[socket.socket] = set()
         self._daemon: socket.socket | None = None
@@ -104,14 +107,14 @@ class Server:
         )
 
     def _step(self, stop: socket.socket) -> bool:
-        """Wait and do what is due; False when it is time to end."""
+        """Run one loop iteration; return False if the guard should exit."""
         self._update_idle_timer()
         due = (self._enforcer.deadline(), self._feeder.deadline(), self._idle_exit_at)
         self._timer.set(min((at for at in due if at is not None), default=None))
         ready = [key.fileobj for key, _ in self._selector.select()]
         if stop in ready:
             return False
-        # Before any renewal: it must not bring back what somebody took away.
+        # Before any renewal, which would re-add an address that was removed externally.
         self._enforcer.report_lost(
             self._addresses.handle_removals(self._network.removals())
         )
@@ -127,7 +130,7 @@ class Server:
         return self._idle_exit_at is None or boot_time() < self._idle_exit_at
 
     def _update_idle_timer(self) -> None:
-        """Begin to count when nobody needs this guard; a daemon starts another one."""
+        """Start or cancel the idle timeout; the next daemon starts a new guard."""
         is_leased = self._enforcer.deadline() is not None
         if self._peers or is_leased or self._enforcer.is_overdue:
             self._idle_exit_at = None
@@ -150,15 +153,15 @@ class Server:
         self._handle_readable(peer)
 
     def _refusal(self, peer: socket.socket) -> str:
-        """Return why `peer` may not speak here; empty when it may."""
+        """Return why the connection is refused; empty if it is accepted."""
         if not _is_trusted(peer):
-            return "only root may speak to the guard"
+            return "permission denied: only root may connect to the guard"
         if len(self._peers) >= _PEERS_MAX:
-            return f"{_PEERS_MAX} connections are open already"
+            return f"too many connections to the guard (limit {_PEERS_MAX})"
         return ""
 
     def _handle_readable(self, peer: socket.socket) -> None:
-        """Read all that `peer` has sent so far, and answer."""
+        """Read and handle all queued requests from `peer`."""
         lease: Lease | None = None
         for datagram in self._read(peer):
             try:
@@ -231,7 +234,7 @@ class Server:
         peer.close()
 
     def _send_events(self) -> None:
-        """Pass on what happened; what nobody hears now is told to the next daemon."""
+        """Send events to the daemon; keep the newest ones while none is attached."""
         self._pending_events += self._enforcer.events
         self._enforcer.events.clear()
         while self._daemon is not None and self._pending_events:
@@ -251,7 +254,7 @@ def _send(peer: socket.socket, message: JsonObject) -> bool:
 
 
 def _is_trusted(peer: socket.socket) -> bool:
-    """Root, or whoever runs the guard (without root it protects nothing anyway)."""
+    """Accept root, and the guard's own user for unprivileged runs."""
     raw = peer.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size)
     _, user, _ = _CREDENTIALS.unpack(raw)
     return user in {0, os.geteuid()}

@@ -1,8 +1,8 @@
-"""What a restarted guard must know: what it holds, and until when.
+"""The guard's state files, from which a restarted guard resumes the lease.
 
-Two files beside the socket, in a folder that a reboot empties. The deadline has
-its own, because it changes several times a second: 8 bytes written in place cost
-a microsecond. Both are worthless after a reboot, and carry the boot's identity.
+They are beside the socket, in a directory that is emptied at reboot. The deadline has
+its own file because it changes several times a second, and writing 8 bytes in place
+takes a microsecond. The state records the boot ID and is ignored after a reboot.
 """
 
 import contextlib
@@ -31,10 +31,10 @@ _BOOT = Path("/proc/sys/kernel/random/boot_id")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GuardState:
-    """What was in force: addresses by resource, exclusive instances, deadline.
+    """The lease, the addresses under it, and any unfinished release.
 
-    `forfeited`: the newest session that gets nothing any more; `released`: the
-    newest one of which certainly nothing is left. `expected`: as of `Grip`.
+    `forfeited` is the newest session whose leases are refused, and `released` the
+    newest one whose resources are all gone. `expected` is `LeasedAddresses.expected`.
     """
 
     held: tuple[Hold, ...] = ()
@@ -51,7 +51,7 @@ class GuardState:
 
 
 class StateFile:
-    """The two files, `<socket>.held` and `<socket>.until`."""
+    """Reads and writes `<socket>.held` (JSON) and `<socket>.until` (a double)."""
 
     def __init__(self, socket_path: Path) -> None:
         self._held = socket_path.with_name(f"{socket_path.name}.held")
@@ -63,19 +63,19 @@ class StateFile:
         )
 
     def load(self) -> GuardState:
-        """Return what the guard before us knew; nothing if that is unreadable."""
+        """Return the previous guard's state; an empty one if it is unreadable."""
         try:
             return self._read()
         except (OSError, ValueError, TypeError, KeyError, struct.error):
-            # Lifetimes and timeouts in the kernel end without our help.
+            # The kernel's timers still remove the addresses.
             return GuardState()
 
     def save_deadline(self, until: float) -> None:
-        """Remember the end of the lease."""
+        """Save the lease's expiry time."""
         os.pwrite(self._until, _DEADLINE.pack(until), 0)
 
     def save(self, state: GuardState) -> None:
-        """Remember what is held; called before it is taken and after it is gone."""
+        """Save the state; call it before adding an address and after removing one."""
         content = {
             "boot": self._boot,
             "held": [hold_object(each) for each in state.held],
@@ -97,7 +97,7 @@ class StateFile:
         write_atomically(self._held, json.dumps(content).encode(), durable=False)
 
     def close(self) -> None:
-        """Close the files; they stay."""
+        """Close the deadline file; both files remain."""
         os.close(self._until)
 
     def _read(self) -> GuardState:

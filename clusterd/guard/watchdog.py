@@ -1,34 +1,34 @@
-"""When the watchdog is fed: as long as nothing is left that only a reset ends.
+"""Feed the hardware watchdog unless a resource can only be stopped by a reset.
 
-A guard that stands still feeds nothing, so the machine resets with everything that
-nobody could take away: that is what the wait for class `fence` counts on.
+A frozen guard stops feeding too, so the machine resets. The cluster's recovery delay
+for resources of release class `fence` relies on this.
 """
 
 from collections.abc import Callable
 from typing import Protocol
 
 FEEDS_PER_TIMEOUT = 4
-"""Feedings in one timeout."""
+"""How often the watchdog is fed within one timeout."""
 
 
 class WatchdogDevice(Protocol):
-    """What is needed of `clusterd.host.watchdog.Watchdog`."""
+    """The part of `clusterd.host.watchdog.Watchdog` that the feeder uses."""
 
     timeout: int
 
     def feed(self) -> None:
-        """Give it another `timeout` seconds."""
+        """Restart the timeout."""
 
     def disarm(self) -> None:
-        """Send it to sleep."""
+        """Disarm and close the device."""
 
 
 class WatchdogFeeder:
-    """Feeds one watchdog, or none. Times are on the boot-time clock.
+    """Feeds the watchdog, if there is one. Times are boot-time seconds.
 
-    Opening the device feeds it, so it is opened at the first feeding: a guard that
-    replaces one that was starving the watchdog leaves it closed. `timeout` applies
-    until then.
+    Opening the device feeds it, so it is not opened before the first feed: a guard that
+    replaces one that was starving the watchdog must leave it closed. The `timeout`
+    argument applies until then.
     """
 
     def __init__(
@@ -43,14 +43,14 @@ class WatchdogFeeder:
         self._next_feed = clock()
         self._is_starving = False
         self.timeout = timeout
-        """Seconds until the machine resets when nobody feeds; 0: it never does."""
+        """Seconds without a feed until the machine resets; 0: no watchdog."""
 
     def deadline(self) -> float | None:
-        """Return when to call `keep_time` at the latest."""
+        """Return when `tick` must be called next."""
         return None if self._device is None or self._is_starving else self._next_feed
 
     def tick(self, *, is_overdue: bool) -> None:
-        """Feed if it is time, and nothing should be gone that is still there."""
+        """Feed the watchdog if a feed is due, unless a release is overdue."""
         self._is_starving = is_overdue
         if is_overdue:
             return

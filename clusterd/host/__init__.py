@@ -1,1 +1,1 @@
-"""Everything we ask of this machine: files, database, addresses, processes."""
+"""Local I/O: files, the Raft log database, processes, cgroups and systemd units."""

@@ -1,7 +1,7 @@
-"""Agents as files: where they are and what they say of themselves.
+"""Locate agent executables, build their command lines and run `meta-data`.
 
-Source: OCF RA API 1.1: an agent `ocf:PROVIDER:TYPE` is the file `PROVIDER/TYPE`
-below a folder of the path list; the first folder that has it wins.
+Source: OCF RA API 1.1. The agent `ocf:PROVIDER:TYPE` is the file `PROVIDER/TYPE` in the
+first directory of the search path that contains it.
 """
 
 import os
@@ -20,19 +20,19 @@ UNIT_PROGRAM = "clusterd.runner.unit"
 """Module that carries out actions on systemd units, as an init script would."""
 
 BUILTIN_AGENT_DIRECTORY = Path(sys.prefix, "lib/ocf/resource.d")
-"""Where the installation of this program puts its own agents."""
+"""The directory in which clusterd installs its own agents."""
 
 DEFAULT_AGENT_DIRECTORIES = (BUILTIN_AGENT_DIRECTORY, Path("/usr/lib/ocf/resource.d"))
-"""The OCF path list: what this package ships, then what the host has."""
+"""The OCF search path: clusterd's agents, then the system's."""
 
 METADATA_TIMEOUT = 20.0
-"""Seconds; the slowest of 154 agents needs one."""
+"""Seconds; the slowest of 154 tested agents needs one second."""
 
 _SCRIPT_HEAD_BYTES = 64 << 10
 
 
 class AgentUnreadableError(Exception):
-    """An agent does not say what it is: missing, not executable, hanging or failing."""
+    """An agent is missing, not executable, or its `meta-data` fails or hangs."""
 
     def __init__(self, name: AgentName, reason: str) -> None:
         super().__init__(f"agent `{name}`: {reason}")
@@ -40,16 +40,16 @@ class AgentUnreadableError(Exception):
 
 
 def find_agent(name: AgentName, directories: Sequence[Path]) -> Path | None:
-    """Return the agent's file (executable or not); None if there is none.
+    """Return the agent's file, executable or not; None if there is none.
 
-    `folders` are for `ocf` agents; the file of a systemd unit is the unit's own.
+    `directories` is the OCF search path. For a systemd unit, return its unit file.
     """
     if not _is_safe_file_name(name.provider, name.type):
         return None
     if name.standard == "systemd":
         return find_unit(name.type)
     if name.standard == "service":
-        # The unit where systemd runs and has one, else the init script.
+        # Prefer the systemd unit, and fall back on the init script.
         script = Path(lsb.DIRECTORY, name.type)
         return find_unit(name.type) or (script if script.exists() else None)
     candidates = candidate_paths(name, directories)
@@ -57,28 +57,28 @@ def find_agent(name: AgentName, directories: Sequence[Path]) -> Path | None:
 
 
 def candidate_paths(name: AgentName, directories: Sequence[Path]) -> list[Path]:
-    """Return where the agent's file may be, the best place first."""
+    """Return the paths at which the agent may be, in order of precedence."""
     match name.standard:
         case "ocf":
             return [directory / name.provider / name.type for directory in directories]
         case "lsb":
             return [Path(lsb.DIRECTORY, name.type)]
         case "fence":
-            # One's own lie beside the other agents, as of a provider `fence`.
+            # Custom fence agents are in the OCF search path, as provider `fence`.
             own = [directory / "fence" for directory in directories]
             candidates = [*own, *map(Path, fence.DIRECTORIES)]
-            is_named_so = name.type.startswith(fence.PREFIX)  # Not any program there.
-            return [directory / name.type for directory in candidates if is_named_so]
+            has_prefix = name.type.startswith(fence.PREFIX)  # Excludes `reboot` etc.
+            return [directory / name.type for directory in candidates if has_prefix]
         case _:
             return []
 
 
 def not_found_message(name: AgentName, directories: Sequence[Path]) -> str:
-    """Say where an agent was looked for in vain: `not found in ...`."""
+    """Return a message that says where the agent was searched for."""
     if name.standard in ("systemd", "service"):
         if not is_systemd_running():
-            return "not found: systemd does not run here"
-        return "not found: systemd has no unit of this name"
+            return "not found: systemd is not running on this node"
+        return "not found: no such systemd unit"
     if name.standard == "ocf":
         return f"not found in {', '.join(map(str, directories))}"
     candidates = [str(each.parent) for each in candidate_paths(name, directories)]
@@ -88,7 +88,7 @@ def not_found_message(name: AgentName, directories: Sequence[Path]) -> str:
 def agent_argv(
     name: AgentName, directories: Sequence[Path], action: str
 ) -> tuple[str, ...] | None:
-    """Return what to execute for an action; None if the agent is not here."""
+    """Return the command line for an action; None if the agent is missing."""
     file = find_agent(name, directories)
     if file is None:
         return None
@@ -105,7 +105,7 @@ def agent_argv(
 
 
 def list_agents(directories: Sequence[Path]) -> tuple[AgentName, ...]:
-    """Return every executable agent, sorted; names with a dot in front are hidden."""
+    """Return all executable OCF agents, sorted; dotfiles are skipped."""
     found = {
         AgentName("ocf", file.parent.name, file.name)
         for directory in directories
@@ -118,9 +118,9 @@ def list_agents(directories: Sequence[Path]) -> tuple[AgentName, ...]:
 
 
 def command_line(file: Path, action: str) -> tuple[str, ...]:
-    """Return how to execute an agent by hand.
+    """Return the command line that runs an agent without the runner.
 
-    One that is written on our kit gets the interpreter that has the kit.
+    An agent that uses the SDK gets this interpreter, which has the SDK installed.
     """
     if uses_sdk(file):
         return (sys.executable, str(file), action)
@@ -128,7 +128,7 @@ def command_line(file: Path, action: str) -> tuple[str, ...]:
 
 
 def uses_sdk(file: Path) -> bool:
-    """Tell whether the agent is a Python program that imports `clusterd.ocf`."""
+    """Return whether the agent is a Python script that imports `clusterd.ocf`."""
     try:
         with file.open("rb") as text:
             start = text.read(_SCRIPT_HEAD_BYTES)
@@ -140,10 +140,10 @@ def uses_sdk(file: Path) -> bool:
 def read_metadata(
     name: AgentName, directories: Sequence[Path], timeout: float = METADATA_TIMEOUT
 ) -> str:
-    """Run `meta-data` of an agent and return its XML; raises AgentUnreadable.
+    """Run the agent's `meta-data` action and return the XML.
 
-    Waits for at most `limit` seconds: from a program with a loop, call it in a
-    thread.
+    Blocks for up to `timeout` seconds, so call it in a thread from an event loop.
+    Raises AgentUnreadableError.
     """
     file = find_agent(name, directories)
     if file is None:
@@ -186,11 +186,11 @@ def _run_metadata_action(
             xml, stderr = agent.communicate(stdin, timeout=timeout)
         except subprocess.TimeoutExpired:
             os.killpg(agent.pid, signal.SIGKILL)
-            reason = f"`meta-data` took longer than {timeout:g} s"
+            reason = f"`meta-data` timed out after{timeout:g} s"
             raise AgentUnreadableError(name, reason) from None
     if agent.returncode != 0:
-        lines = stderr.decode(errors="replace").strip().splitlines() or ["no reason"]
-        reason = f"`meta-data` failed with {agent.returncode}: {lines[-1]}"
+        lines = stderr.decode(errors="replace").strip().splitlines() or ["no output"]
+        reason = f"`meta-data` failed with exit code {agent.returncode}: {lines[-1]}"
         raise AgentUnreadableError(name, reason)
     return xml.decode(errors="replace")
 

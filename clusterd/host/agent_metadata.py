@@ -1,4 +1,4 @@
-"""What agents of all standards say of themselves, or their files say for them."""
+"""Load agent metadata for every standard: ocf, fence, lsb, systemd and service."""
 
 import os
 from collections.abc import Sequence
@@ -24,9 +24,9 @@ _TEXT_MAX = 1 << 20
 def load_agent_metadata(
     name: AgentName, directories: Sequence[Path], timeout: float = METADATA_TIMEOUT
 ) -> AgentMetadata:
-    """Return the metadata of an agent; `ocf` and `fence` agents are executed for it.
+    """Return an agent's metadata; `ocf` and `fence` agents are executed.
 
-    Raises AgentUnreadable, or MetadataError where it makes no sense.
+    Raises AgentUnreadableError, or MetadataError if the metadata is invalid.
     """
     if name.standard in ("ocf", "fence"):
         metadata = parse_metadata(read_metadata(name, directories, timeout), name)
@@ -38,7 +38,10 @@ def load_agent_metadata(
 
 
 def metadata_from_file(name: AgentName, file: Path) -> AgentMetadata:
-    """Return what an init script or a unit's file says; raises AgentUnreadable."""
+    """Derive metadata from an init script or a unit file.
+
+    Raises AgentUnreadableError.
+    """
     try:
         with file.open("rb") as stream:
             text = stream.read(_TEXT_MAX).decode(errors="replace")
@@ -58,7 +61,7 @@ def metadata_from_file(name: AgentName, file: Path) -> AgentMetadata:
 
 
 def list_all_agents(directories: Sequence[Path]) -> tuple[AgentName, ...]:
-    """Return every agent of every standard on this machine, sorted."""
+    """Return the agents of all standards installed on this node, sorted."""
     found = set(list_agents(directories))
     found |= {
         AgentName("lsb", "", each) for each in _list_executables(Path(lsb.DIRECTORY))

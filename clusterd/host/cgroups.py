@@ -1,7 +1,7 @@
-"""A cgroup (v2) per resource: its processes are known for certain, and killed at once.
+"""One cgroup v2 per resource, to list and kill its processes reliably.
 
-No controller is enabled in them: a cgroup that has one may hold no processes beside,
-and then systemd could not start the daemon anew in the cgroup that it gave us.
+No controller is enabled. A cgroup that enables controllers for its children cannot hold
+processes itself, so systemd could not restart the daemon in the service's cgroup.
 """
 
 import contextlib
@@ -14,27 +14,27 @@ RESOURCES = "resources"
 
 
 def create_resources_cgroup(parent: Path | None) -> Path:
-    """Make the folder for those of all resources: in `parent`, or in our own cgroup.
+    """Create the parent of all resource cgroups, in `parent` or our own cgroup.
 
-    Raises OSError with a sentence if there is none that we may divide.
+    Raises OSError if there is no writable cgroup v2.
     """
     chosen = parent or own_cgroup(cgroup_mount_point())
     if not (chosen / "cgroup.procs").exists():
-        raise OSError(f"{chosen} is no cgroup (v2)")
+        raise OSError(f"{chosen} is not a cgroup v2 directory")
     cgroup = chosen / RESOURCES
     cgroup.mkdir(exist_ok=True)
     return cgroup
 
 
 def enter_cgroup(cgroup: Path, pid: int = 0) -> None:
-    """Move a process, and so all its future children, into `folder`; 0: the caller."""
+    """Move a process (0: the caller) into a cgroup, creating it if needed."""
     cgroup.mkdir(exist_ok=True)
     (cgroup / "cgroup.procs").write_text(str(pid), encoding="ascii")
 
 
 @contextlib.contextmanager
 def temporarily_in_cgroup(cgroup: Path) -> Iterator[None]:
-    """Be in `folder` for a moment, so that a child that begins now is born there."""
+    """Move the caller into a cgroup, so that children spawned now start there."""
     home = own_cgroup(cgroup)
     enter_cgroup(cgroup)
     try:
@@ -75,7 +75,7 @@ def is_populated(cgroup: Path) -> bool:
 
 
 def own_cgroup(other: Path) -> Path:
-    """Return the folder of the calling process in the tree that has `other`."""
+    """Return the caller's cgroup in the hierarchy that contains `other`."""
     root = other
     while (root.parent / "cgroup.procs").exists():
         root = root.parent
@@ -85,9 +85,9 @@ def own_cgroup(other: Path) -> Path:
 
 
 def cgroup_mount_point() -> Path:
-    """Return where this machine has its cgroups (v2). Raises OSError."""
+    """Return the mount point of the cgroup v2 hierarchy. Raises OSError."""
     for line in Path("/proc/self/mounts").read_text(encoding="utf-8").splitlines():
         _, cgroup, kind, *_ = line.split()
         if kind == "cgroup2":
             return Path(cgroup)
-    raise OSError("this machine has no cgroups (v2)")
+    raise OSError("no cgroup v2 hierarchy is mounted")

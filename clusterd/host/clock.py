@@ -1,30 +1,30 @@
-"""The two clocks: one to act by, one to tell people."""
+"""The boot-time clock for leases and timeouts, and the wall clock for display."""
 
 import ctypes
 import time
 
 _TIME_ERROR = 5
-"""What adjtimex(2) returns while nothing keeps the clock right."""
+"""The result of adjtimex(2) while the clock is not synchronised."""
 _TIMEX_BYTES = 256
-"""More than `struct timex` has anywhere; all zero: only tell."""
+"""Larger than `struct timex` on any platform. A zeroed struct only queries."""
 
 
 def boot_time() -> float:
-    """Return seconds since the machine booted, suspended time included.
+    """Return CLOCK_BOOTTIME: seconds since boot, including time spent suspended.
 
-    Everything that decides counts in these: they never jump, and a lease does
-    not outlive a suspended machine.
+    All safety decisions use this clock. It never jumps, and a lease expires even while
+    the machine is suspended.
     """
     return time.clock_gettime(time.CLOCK_BOOTTIME)
 
 
 def wall_time() -> float:
-    """Return seconds since 1970 as this machine believes: for people, never safety."""
+    """Return seconds since the Unix epoch; never use it for safety decisions."""
     return time.clock_gettime(time.CLOCK_REALTIME)
 
 
 def is_synchronised() -> bool | None:
-    """Tell whether something keeps the wall clock right; None: it cannot be asked."""
+    """Return whether the wall clock is synchronised (NTP); None if unknown."""
     try:
         state = ctypes.CDLL(None).adjtimex(ctypes.create_string_buffer(_TIMEX_BYTES))
     except (AttributeError, OSError):

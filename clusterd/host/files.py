@@ -1,4 +1,4 @@
-"""Whole files, written safely: a reader sees the old or the new one, never half."""
+"""Atomic and durable file operations."""
 
 import os
 import tempfile
@@ -8,10 +8,10 @@ from pathlib import Path
 def write_atomically(
     path: Path, content: bytes, *, mode: int = 0o600, durable: bool = True
 ) -> None:
-    """Replace `path` by `content`; `durable`: on return it survives a power cut.
+    """Replace `path` atomically; with `durable`, fsync it before returning.
 
-    Written beside the target, synced, renamed over it, and the folder synced.
-    On OSError the former file is untouched and nothing is left behind.
+    Writes a temporary file, renames it over the target and syncs the directory. If the
+    write fails, the old file is untouched and the temporary file is removed.
     """
     descriptor, name = tempfile.mkstemp(prefix=f".{path.name}.", dir=path.parent)
     temporary = Path(name)
@@ -46,13 +46,13 @@ def make_private(path: Path, *, create: bool = False) -> None:
 
 
 def remove_file(path: Path) -> None:
-    """Remove `path` durably; one that is not there is fine."""
+    """Remove `path` if it exists, and sync its directory."""
     path.unlink(missing_ok=True)
     sync_directory(path.parent)
 
 
 def sync_directory(path: Path) -> None:
-    """Make the names in this folder durable: created, renamed and removed ones."""
+    """Fsync a directory, making creations, renames and removals durable."""
     descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
     try:
         os.fsync(descriptor)

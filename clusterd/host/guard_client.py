@@ -1,10 +1,9 @@
-"""The daemon's end of the guard: send leases, hear what the guard did.
+"""The daemon's client for the guard: send leases and receive events.
 
-The guard outlives the daemon, so it is looked for before it is started; one that
-dies is replaced within `CONNECT_EVERY`. Nothing here waits: a lease is sent at
-once or, while there is no connection, as soon as the next guard has answered, and
-only the newest counts. A daemon that cannot reach its guard loses what it holds
-by the clocks of the kernel: that is the guard's design, not a case to handle.
+The guard outlives the daemon, so the client tries to connect before it spawns one, and
+replaces a guard that dies. Nothing here blocks. A lease is sent immediately or, while
+disconnected, as soon as the next guard has answered; only the newest lease is kept. If
+the guard stays unreachable, the kernel's timers remove the leased addresses by design.
 """
 
 import asyncio
@@ -35,32 +34,32 @@ from clusterd.model.note import Level, Note
 from clusterd.model.protection import GuardRule, StopStep
 
 CONNECT_INTERVAL = 0.05
-"""Seconds between attempts to connect while there is no connection."""
+"""Seconds between connection attempts."""
 
 SPAWN_INTERVAL = 1.0
-"""Seconds between attempts to start a guard: one needs 0.1 s to listen."""
+"""Seconds between attempts to spawn a guard; it needs 0.1 s to listen."""
 
 
 class AttachedCallback(Protocol):
-    """Hears of each new connection to a guard."""
+    """Called after each new connection to a guard."""
 
     def __call__(self, *, has_filter: bool, forfeited: int, watchdog: float) -> None:
-        """`has_filter`: nftables works; `forfeited`: gets nothing any more.
+        """Receive the guard's capabilities and state.
 
-        `watchdog`: its timeout in seconds, 0 for none.
+        `has_filter`: nftables is available. `forfeited`: the newest session whose
+        leases the guard refuses. `watchdog`: the watchdog timeout in seconds, 0 for
+        none.
         """
 
 
 class GuardClient:
-    """Keeps one connection to the guard; call `start` inside the running loop.
+    """Maintains the connection to the guard; call `start` in the event loop.
 
-    `on_attached`: (again) connected, and this is how the guard enforces.
-    `on_released(at, session, asked)`: everything exclusive of this session is gone,
-    at this boot-time instant, and the guard grants nothing to it any more; `asked`
-    is that of the newest lease it had read.
-    `on_stalled`: for `patience` seconds it has not answered a lease, so by now the
-    kernel has taken what it held; told once, until it is heard again.
-    `on_note`: what else happened, for the journal.
+    `on_released(at, session, asked)` reports that all exclusive resources of the
+    session were gone at boot time `at`, and that the guard refuses the session from now
+    on; `asked` echoes the newest lease it had read. `on_stalled` is called once when
+    leases have gone unacknowledged for `stall_timeout` seconds, by which time the
+    kernel has removed the addresses. `on_note` receives log messages.
     """
 
     def __init__(
@@ -88,35 +87,35 @@ class GuardClient:
         self._sent: Lease | None = None
         """The last lease that was sent on this connection."""
         self._protocol = 0
-        """Of the guard on this connection; 0 until it has said so."""
+        """The connected guard's protocol version; 0 until it has answered."""
         self.unreleased: tuple[str, ...] = ()
-        """What the guard last reported that it could not end."""
+        """The resources that the guard last reported it could not stop."""
         self._process: int | None = None
         self._retry: asyncio.TimerHandle | None = None
         self._spawn_not_before = 0.0
 
     @property
     def is_connected(self) -> bool:
-        """Tell whether the guard hears us."""
+        """Whether there is a connection to the guard."""
         return self._socket is not None
 
     @property
     def is_outdated(self) -> bool:
-        """Tell whether the guard is of a version that cannot stop through agents."""
+        """Whether the guard is too old to stop resources through their agents."""
         return 0 < self._protocol < PROTOCOL
 
     def start(self) -> None:
-        """Connect, and start the guard if nobody answers; returns at once."""
+        """Connect, spawning a guard if none is listening. Does not block."""
         self._connect()
 
     async def close(self) -> None:
-        """Hang up. The guard goes on, and lets go when the lease ends."""
+        """Disconnect. The guard keeps running and enforces the lease."""
         self._disconnect()
 
     def shut_down_guard(self) -> None:
-        """Let the guard release everything and end: this is no member any more.
+        """Make the guard release everything and exit; this node left the cluster.
 
-        The connection is over with it; call `close` afterwards.
+        This also disconnects. Call `close` afterwards.
         """
         self._lease = None
         if self._socket is not None:
@@ -132,9 +131,9 @@ class GuardClient:
         asked: float = 0.0,
         stops: Mapping[ResourceName, StopStep] | None = None,
     ) -> None:
-        """Tell the guard that the lease is valid until then (boot-time seconds).
+        """Tell the guard that the lease is valid until `until` (boot time).
 
-        An `until` in the past releases everything in `exclusive` at once.
+        An `until` in the past releases everything in `exclusive` immediately.
         """
         self._lease = Lease(
             until=until,
@@ -149,11 +148,11 @@ class GuardClient:
     def _check_stall(self) -> None:
         self._unanswered_since = self._unanswered_since or boot_time()
         if self._unanswered_seconds() > self._stall_timeout:
-            self._on_readable()  # It may have been us who stood still.
+            self._on_readable()  # The daemon itself may have been stalled.
         silence = self._unanswered_seconds()
         if silence > self._stall_timeout and not self._is_stalled:
             self._is_stalled = True
-            text = f"the guard has not answered for {silence:.1f} s"
+            text = f"the guard has not acknowledged a lease for {silence:.1f} s"
             self._log(Level.ERROR, "guard-stalled", text)
             self._on_stalled()
 
@@ -191,10 +190,10 @@ class GuardClient:
         self._retry = loop.call_later(delay, self._connect)
 
     def _spawn(self) -> None:
-        """Start a guard in a session of its own; it inherits our priority.
+        """Spawn a guard in its own session; it inherits our priority.
 
-        By posix_spawn: the loop stands still for less than a millisecond, and
-        nobody is asked to wait for a process that shall outlive us.
+        posix_spawn blocks the loop for less than a millisecond, and unlike `subprocess`
+        it leaves no object that waits for a process which is meant to outlive us.
         """
         self._reap()
         now = boot_time()
@@ -213,12 +212,16 @@ class GuardClient:
                 setsigmask=(),
             )
         except OSError as error:
-            self._log(Level.ERROR, "guard-not-started", str(error))
+            self._log(
+                Level.ERROR, "guard-not-started", f"cannot start the guard: {error}"
+            )
         else:
-            self._log(Level.INFO, "guard-started", f"process {self._process}")
+            self._log(
+                Level.INFO, "guard-started", f"started the guard (pid {self._process})"
+            )
 
     def _reap(self) -> None:
-        """Collect the exit status of a guard of ours that has ended."""
+        """Collect the exit status if the guard that we spawned has exited."""
         if self._process is None:
             return
         try:
@@ -228,10 +231,12 @@ class GuardClient:
         if ended:
             self._process = None
             code = os.waitstatus_to_exitcode(status)
-            self._log(Level.WARNING, "guard-ended", f"the guard ended ({code})")
+            self._log(
+                Level.WARNING, "guard-ended", f"the guard exited with status {code}"
+            )
 
     def _flush(self) -> None:
-        """Send the newest lease, if the guard reads; the next one comes soon."""
+        """Send the newest lease; if that fails, the next renewal follows soon."""
         if self._lease is None or not self._protocol:
             return
         lease = replace(self._lease, sent=boot_time())
@@ -246,7 +251,7 @@ class GuardClient:
         try:
             send_message(self._socket, message)
         except BlockingIOError:
-            # Frozen with a full buffer. The next renewal is the next attempt.
+            # The guard is frozen and its buffer is full. The next renewal retries.
             return False
         except OSError:
             self._on_connection_lost()
@@ -267,7 +272,11 @@ class GuardClient:
             try:
                 self._handle_event(parse_object(datagram))
             except (GuardProtocolError, ValueError) as error:
-                self._log(Level.ERROR, "guard-misunderstood", str(error))
+                self._log(
+                    Level.ERROR,
+                    "guard-misunderstood",
+                    f"invalid message from the guard: {error}",
+                )
 
     def _handle_event(self, event: JsonObject) -> None:
         self._unanswered_since = None
@@ -291,21 +300,35 @@ class GuardClient:
                 )
             case {"event": "stuck", "resources": resources}:
                 self.unreleased = _names(resources)
-                self._log(Level.ERROR, "guard-stuck", f"cannot end {resources}")
+                self._log(
+                    Level.ERROR, "guard-stuck", f"the guard cannot stop {resources}"
+                )
             case {"event": "lost", "resource": name, "address": ip}:
-                self._log(Level.WARNING, "address-lost", f"{ip} of `{name}` vanished")
+                self._log(
+                    Level.WARNING,
+                    "address-lost",
+                    f"address {ip} of `{name}` disappeared",
+                )
             case {"event": "trouble", "text": str() as text}:
                 self._log(Level.WARNING, "guard-trouble", text)
             case {"event": "superseded"}:
-                self._log(Level.ERROR, "guard-taken", "another daemon leads the guard")
+                self._log(
+                    Level.ERROR, "guard-taken", "another daemon took over the guard"
+                )
             case _:
-                self._log(Level.WARNING, "guard-answer", f"not understood: {event}")
+                self._log(
+                    Level.WARNING, "guard-answer", f"unknown guard message: {event}"
+                )
 
     def _on_connection_lost(self) -> None:
-        """Drop the connection and look for the guard again."""
+        """Close the connection and schedule a reconnect."""
         self._disconnect()
-        self._log(Level.WARNING, "guard-lost", "the connection to the guard ended")
-        # Not at once: a guard that is ending still accepts, and would again.
+        self._log(
+            Level.WARNING,
+            "guard-lost",
+            "lost the connection to the guard; reconnecting",
+        )
+        # Not synchronously: an exiting guard still accepts, so this could recurse.
         self._connect_later(0.0)
 
     def _log(self, level: Level, name: str, text: str) -> None:

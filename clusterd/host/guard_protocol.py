@@ -1,8 +1,8 @@
-"""What is said to the guard and what it answers: one JSON object per datagram.
+"""The guard's protocol: one JSON object per datagram.
 
 The socket is a Unix SOCK_SEQPACKET, so one message is one datagram and order is
-kept. JSON because agents in any language can speak it. Parsing happens here and
-once; inside, only these types are seen. Times are boot-time seconds.
+kept. JSON lets agents in any language use it. Messages are parsed here into the
+dataclasses below, whose field names are frozen. Times are boot-time seconds.
 
     daemon:  {"verb": "attach"}
              {"verb": "lease", "session": 3, "until": 812.5,
@@ -10,15 +10,15 @@ once; inside, only these types are seen. Times are boot-time seconds.
              {"verb": "end"}
     agents:  {"verb": "hold", "resource": "vip", "address": "192.0.2.9",
               "prefix": 24, "nic": "eth0", "label": "", "session": 3}
-             and if they are not as usual: "scope": 253, "metric": 50,
+             optional: "scope": 253, "metric": 50,
               "preferred": false, "noprefixroute": true
              {"verb": "release", "resource": "vip", "address": "192.0.2.9"}
     runner:  {"verb": "expect", "resource": "vip", "address": "192.0.2.9", "session": 3}
-    anybody: {"verb": "status"}, with "resource": "vip" for that instance alone
+    any:     {"verb": "status"}, with "resource": "vip" for that instance alone
 
 Since protocol 2, which `attached` announces: a lease may have "stops", or
 "unchanged": true in place of "exclusive" and "stops"; and a message above `LARGEST`
-travels in a memory file whose descriptor is passed with the datagram.
+is sent in a memfd whose descriptor is passed with the datagram.
 """
 
 import json
@@ -33,7 +33,7 @@ from clusterd.model.protection import StopStep
 from clusterd.netlink.addresses import Address, canonical
 
 MAX_DATAGRAM_BYTES = 60_000
-"""Bytes of one datagram."""
+"""The largest message that is sent inline."""
 
 PROTOCOL = 2
 
@@ -41,27 +41,28 @@ JsonObject: TypeAlias = Mapping[str, object]
 
 
 class Enforcement(Enum):
-    """Who takes an address away when the guard itself cannot."""
+    """The kernel mechanism that disables an address if the guard cannot."""
 
     NFT = "nft"
-    """An nftables timeout: silent within 0.1 s of the end of the lease."""
+    """An nftables timeout: traffic stops within 0.1 s of the lease's end."""
     KERNEL_LIFETIME = "kernel-lifetime"
-    """Only the address's lifetime, in whole seconds: gone within 1.25 s."""
+    """Only the address lifetime, in whole seconds: removed within 1.25 s."""
 
 
 class GuardProtocolError(ValueError):
-    """A datagram is not one of the messages; the sentence says where and why."""
+    """A datagram is not a valid guard message."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Lease:
-    """From the daemon: the lease is valid until `until`; in the past: release now.
+    """From the daemon: the lease is valid until `until`; if past, release now.
 
-    `session`: whose lease it is; one that was released is never granted again,
-    and a new one begins with nothing held. `exclusive` maps an instance to its
-    `GuardRule`, and `stops` a resource to its place in the stop order. `sent`: when
-    this was sent, to measure how late the guard is; None when not known. `asked`:
-    repeated in `released` when everything named here is gone; 0 for no question.
+    `session` is the node's membership session. A released session is never granted
+    again, and a new one starts with nothing held. `exclusive` maps each instance to its
+    `GuardRule`, and `stops` each resource to its position in the stop order. `sent` is
+    the send time, if known, and measures the guard's latency. A non-zero `asked`
+    requests a confirmation: it is echoed in `released` once everything named here is
+    gone.
     """
 
     until: float
@@ -74,9 +75,9 @@ class Lease:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Hold:
-    """From an agent: bring this address up, and keep it as long as the lease.
+    """From an agent: add this address and keep it while the lease is valid.
 
-    `session`: whose lease the agent was started under; None: it does not say.
+    `session` is the session in which the agent was started; None if not stated.
     """
 
     resource: str
@@ -86,9 +87,9 @@ class Hold:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Expect:
-    """From the runner: an agent that knows of no lease is about to add this address.
+    """From the runner: a third-party agent is about to add this address.
 
-    `Hold` or `Release` follows when it has ended. `session`: as with `Hold`.
+    `Hold` or `Release` follows when the agent has exited. `session`: as in `Hold`.
     """
 
     resource: str
@@ -100,7 +101,7 @@ class Expect:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Release:
-    """From an agent: take this address away now; fine when it is not there."""
+    """From an agent: remove this address now; succeeds if it is absent."""
 
     resource: str
     ip: str
@@ -110,20 +111,20 @@ class Release:
 
 @dataclass(frozen=True, slots=True)
 class Attach:
-    """From the daemon: it leads from now on, and asks how the guard enforces."""
+    """From the daemon: take over the guard and request its capabilities."""
 
 
 @dataclass(frozen=True, slots=True)
 class End:
-    """From the daemon: let go of everything and end; this is no member any more."""
+    """From the daemon: release everything and exit; the node left the cluster."""
 
 
 @dataclass(frozen=True, slots=True)
 class StatusRequest:
-    """From anybody: what is held, until when, how punctual is the guard."""
+    """From any client: report the addresses, the deadline and latency figures."""
 
     resource: str = ""
-    """Limit the answer to this instance."""
+    """Limit the response to this instance."""
 
 
 Request: TypeAlias = Attach | Lease | End | Hold | Expect | Release | StatusRequest
@@ -141,7 +142,7 @@ def send_message(connection: socket.socket, message: bytes) -> None:
 
 
 def receive_message(connection: socket.socket) -> bytes:
-    """Return the next message; empty when the peer has hung up. Raises OSError."""
+    """Return the next message; empty at end of file. Raises OSError."""
     datagram, descriptors, _, _ = socket.recv_fds(connection, MAX_DATAGRAM_BYTES, 1)
     if not descriptors:
         return datagram
@@ -203,7 +204,7 @@ def lease_datagram(lease: Lease, previous: Lease | None = None) -> bytes:
 
 
 def has_same_resources(one: Lease, other: Lease) -> bool:
-    """Tell whether two leases name the same resources with the same rules."""
+    """Return whether two leases name the same resources with the same rules."""
     return (one.exclusive, one.stops) == (other.exclusive, other.stops)
 
 
@@ -297,7 +298,7 @@ def _parse_rules(found: object) -> Mapping[str, str]:
 
 def _parse_seconds(value: object, name: str) -> float:
     is_number = isinstance(value, int | float) and not isinstance(value, bool)
-    # A NaN would compare false with every clock, so never end.
+    # NaN compares false with every time, so such a lease would never expire.
     if not is_number or not abs(value) < 1e12:  # type: ignore[arg-type]
         raise GuardProtocolError(f"`{name}` is not a number of seconds")
     return float(value)  # type: ignore[arg-type]
@@ -310,14 +311,14 @@ def _parse_integer(value: object, name: str, maximum: float = float("inf")) -> i
         or not 0 <= value <= maximum
     ):
         upper = "" if maximum == float("inf") else f" to {maximum}"
-        raise GuardProtocolError(f"`{name}` is not a whole number from 0{upper}")
+        raise GuardProtocolError(f"`{name}` is not an integer from 0{upper}")
     return value
 
 
 def _parse_string(found: JsonObject, name: str) -> str:
     value = found.get(name)
     if not isinstance(value, str) or not value or "\0" in value:
-        raise GuardProtocolError(f"`{name}` is missing or not a text")
+        raise GuardProtocolError(f"`{name}` is missing or not a string")
     return value
 
 
@@ -334,7 +335,7 @@ def _parse_address(found: JsonObject) -> Address:
     bits = 128 if ":" in ip else 32
     label = found.get("label") or ""
     if not isinstance(label, str) or len(label.encode()) > 15:
-        raise GuardProtocolError("`label` is not a text of at most 15 bytes")
+        raise GuardProtocolError("`label` is not a string of at most 15 bytes")
     return Address(
         ip=ip,
         prefix=_parse_integer(found.get("prefix"), "prefix", bits),

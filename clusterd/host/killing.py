@@ -1,9 +1,9 @@
-"""Kill the processes of resources and remove their belongings, without blocking.
+"""Kill resources by force: their processes, units and addresses. Never blocks.
 
 A process belongs to an instance if it is in the instance's cgroup, has the marker
 `CLUSTERD_RESOURCE=<instance>` in its environment, or has the instance's timer slack
-(`descent`). All three are checked, because a process may have been moved to another
-cgroup or started with an empty environment.
+(`process_tracking`). All three are checked, because a process may have been moved to
+another cgroup or started with an empty environment.
 """
 
 import contextlib

@@ -1,16 +1,14 @@
-"""The consensus log and its companions on disk: one SQLite file, records checksummed.
+"""The Raft log, hard state and snapshot in one SQLite file, with checksums.
 
-SQLite keeps transactions whole (WAL, synchronous FULL: a commit returns after the
-sync); the checksums find what disks do to bytes at rest. One row, the head, says
-what must be there, so that a record that vanished is found as well as one that
-changed. Contents are opaque here; `clusterd.wire.raft` gives them meaning.
+SQLite makes transactions atomic and durable (WAL, synchronous FULL); the checksums
+detect corruption on disk. The `head` row records which records must exist, so a missing
+record is detected as well as a modified one. Record contents are opaque here;
+`clusterd.wire.raft` encodes them.
 
-    head      hard state, index of the snapshot, first and last index of the log
-    entries   one row per log entry
-    snapshot  the newest one
-    identity  who this node is
+Tables: `head` (hard state, snapshot index, first and last log index), `entries` (one
+row per log entry), `snapshot` (the newest one) and `identity` (of this node).
 
-A `LogStore` belongs to one thread at a time. Who saves from an event loop wants
+Only one thread may use a `LogStore` at a time. From an event loop, write through
 `clusterd.host.log_writer`.
 """
 
@@ -33,7 +31,7 @@ from clusterd.host.storage_errors import (
 )
 
 FORMAT = 1
-"""The version of the layout below; a file of another version is refused."""
+"""The schema version; a file with any other version is rejected."""
 
 _APPLICATION = 0x636C7573
 _WAL_LIMIT_BYTES = 4 << 20
@@ -59,7 +57,7 @@ _Row: TypeAlias = tuple[object, object, object]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Record:
-    """Something with a place in the log: an entry, or the snapshot of its index."""
+    """A log entry or snapshot, with its log index."""
 
     index: int
     data: bytes
@@ -67,13 +65,13 @@ class Record:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Save:
-    """What is to be made durable as one.
+    """Changes that are made durable atomically.
 
     `entries` are contiguous and replace everything from the first one's index on.
-    `compact_to`: entries up to this index are dropped; the snapshot covers them.
-    `replaces_log`: the snapshot came from the leader and stands for the whole log,
-    also for entries beyond it, which contradict it; `entries` go behind it. One
-    beyond the end of the log always does.
+    `compact_to` drops entries up to that index, which the snapshot must cover.
+    `replaces_log` means that the snapshot came from the leader and replaces the whole
+    log, including conflicting entries beyond it; `entries` then follow it. A snapshot
+    beyond the end of the log always replaces it.
     """
 
     hard_state: bytes | None = None
@@ -85,10 +83,10 @@ class Save:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TruncatedTail:
-    """Entries at the very end that were unreadable, with nothing valid after them.
+    """The range of unreadable entries that was dropped from the end of the log.
 
-    They may have been acknowledged: whoever loads them must not vote before it
-    knows that a majority has at least as much.
+    They may have been acknowledged, so the node must not vote until it knows that a
+    majority has at least as much.
     """
 
     first: int
@@ -97,9 +95,9 @@ class TruncatedTail:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StoredLog:
-    """What was on disk. `entries` begin right after the snapshot (or at 1).
+    """The loaded contents. `entries` start right after the snapshot, or at 1.
 
-    `hard_state` and `identity` are None until they were first saved.
+    `hard_state` and `identity` are None if they were never saved.
     """
 
     hard_state: bytes | None = None
@@ -111,7 +109,7 @@ class StoredLog:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Head:
-    """`compacted`: entries up to here are gone; `last` equals it when none is left."""
+    """Entries up to `compacted` are gone; `last` equals it if none is left."""
 
     hard_state: bytes | None = None
     snapshot: int = 0
@@ -136,15 +134,15 @@ class _Head:
 
 
 class LogStore:
-    """One open file. Every error is a `StorageFault`."""
+    """An open log database. All I/O errors are raised as `StorageError`."""
 
     def __init__(self, path: Path, *, create: bool = True) -> None:
-        """Open `path`; with `create` a missing one is made, else `MissingLog`."""
+        """Open `path`; raise MissingLogError if it is missing and not `create`."""
         self._path = path
         self._head = _Head()
         with self._translate_errors():
             if not create and not (path.exists() and path.stat().st_size):
-                raise MissingLogError(path, "there is no log here")
+                raise MissingLogError(path, "the Raft log is missing or empty")
             # The log holds agent parameters. SQLite gives new companion files the
             # mode of the database; those of an earlier run are corrected here.
             make_private(path, create=True)
@@ -162,19 +160,19 @@ class LogStore:
 
     @property
     def path(self) -> Path:
-        """Where the file is."""
+        """The path of the database file."""
         return self._path
 
     def close(self) -> None:
-        """Close the file; everything saved is in it."""
+        """Close the database."""
         self._database.close()
 
     def load(self) -> StoredLog:
-        """Return what is stored, every record verified.
+        """Return the stored data after verifying every record.
 
-        Unreadable entries at the end, with nothing valid after them, are cut off
-        and told (`Stored.cut`). Anything else that is wrong is `CorruptedLog`:
-        never is something returned that was not saved.
+        Unreadable entries at the end of the log are dropped and reported in
+        `StoredLog.truncated`. Any other damage raises CorruptedLogError; data that was
+        not saved is never returned.
         """
         with self._translate_errors():
             self._check_structure()
@@ -192,7 +190,7 @@ class LogStore:
             )
 
     def save(self, save: Save) -> None:
-        """Make `save` durable; after an error nothing of it is."""
+        """Make `save` durable; after an error none of it is stored."""
         self.save_all([save])
 
     def save_all(self, saves: Sequence[Save]) -> None:
@@ -205,14 +203,14 @@ class LogStore:
         self._head = head
 
     def save_identity(self, identity: bytes) -> None:
-        """Remember who this node is."""
+        """Store this node's identity."""
         with self._translate_errors(), self._transaction():
             self._put("identity", 1, identity)
 
-    # How a save changes the tables.
+    # Writing.
 
     def _apply(self, head: _Head, save: Save) -> _Head:
-        """Carry out one save inside the transaction; return the head after it."""
+        """Apply one save inside the transaction; return the new head."""
         hard_state = head.hard_state if save.hard_state is None else save.hard_state
         kept, compacted, last = head.snapshot, head.compacted, head.last
         if save.snapshot is not None:
@@ -251,10 +249,10 @@ class LogStore:
         row = (index, data, _checksum(table, index, data))
         self._database.execute(_PUT[table], row)
 
-    # How records are read and judged.
+    # Reading and verification.
 
     def _check_structure(self) -> None:
-        """Let SQLite look for damage between the records."""
+        """Run SQLite's integrity check, which covers the pages between records."""
         output = self._database.execute("PRAGMA quick_check(1)").fetchone()
         if output != ("ok",):
             raise CorruptedLogError(
@@ -307,14 +305,14 @@ class LogStore:
                 raise CorruptedLogError(
                     self._path,
                     f"entry {expected}",
-                    f"it is damaged or missing, and entry {record.index} is valid",
+                    f"damaged or missing, but the later entry {record.index} is valid",
                 )
             if record is not None:
                 yield record
                 expected += 1
 
     def _truncate_unreadable_tail(self, last: int) -> TruncatedTail | None:
-        """Drop what the head promises beyond `last` and cannot be read."""
+        """Drop the entries after `last` that the head lists but cannot be read."""
         if last >= self._head.last:
             return None
         truncated = TruncatedTail(first=last + 1, last=self._head.last)
@@ -330,13 +328,13 @@ class LogStore:
         self._head = head
         return truncated
 
-    # The file itself.
+    # Opening and transactions.
 
     def _prepare(self) -> None:
-        """Set the file up for us, and make the tables of a new one."""
+        """Configure the connection, and create the tables of a new database."""
         run = self._database.execute
-        # Exclusive: a second daemon on the same file fails at once, and no shared
-        # memory file is needed beside it.
+        # With an exclusive lock, a second daemon on this file fails immediately, and
+        # SQLite needs no shared-memory file.
         run("PRAGMA locking_mode = EXCLUSIVE")
         run("PRAGMA trusted_schema = OFF")
         run("PRAGMA cell_size_check = ON")
@@ -351,10 +349,13 @@ class LogStore:
                 self._create()
                 return
         if application != _APPLICATION:
-            raise NotADatabaseError(self._path, "a database, but not one of clusterd")
+            raise NotADatabaseError(
+                self._path, "an SQLite file, but not a clusterd log"
+            )
         if found != FORMAT:
             raise UnknownFormatError(
-                self._path, f"format {found}; this program knows format {FORMAT}"
+                self._path,
+                f"log has format {found}; this version reads format {FORMAT}",
             )
         self._head = self._read_head()
 
@@ -374,7 +375,7 @@ class LogStore:
             self._database.execute("COMMIT")
         except BaseException:
             if self._database.in_transaction:
-                with contextlib.suppress(sqlite3.Error):  # The first error counts.
+                with contextlib.suppress(sqlite3.Error):  # Raise the first error.
                     self._database.execute("ROLLBACK")
             raise
 
@@ -383,17 +384,17 @@ class LogStore:
         try:
             yield
         except (sqlite3.Error, OSError, struct.error, UnicodeError) as error:
-            # UnicodeError: SQLite quotes from a damaged schema in its own words.
+            # UnicodeError: SQLite's message may quote bytes of a damaged schema.
             raise to_storage_error(self._path, error) from error
 
 
 def _checksum(table: str, index: int, data: bytes) -> int:
-    """Cover the place too: a record that wandered elsewhere is no record."""
+    """Include table and index, so that a misplaced record is detected too."""
     return zlib.crc32(data, zlib.crc32(f"{table} {index} ".encode()))
 
 
 def _verify_row(table: str, row: _Row) -> Record | None:
-    """Return the record of a row; None when it is not what was written."""
+    """Return the record in a row; None if its type or checksum is wrong."""
     index, data, checksum = row
     if not isinstance(index, int) or not isinstance(data, bytes):
         return None

@@ -1,9 +1,8 @@
-"""Saves for an event loop: a thread that syncs, and tells which tickets are safe.
+"""Write the Raft log in a background thread, with group commit.
 
-What was queued while one sync ran goes into the next transaction together (group
-commit): the more there is to do, the cheaper each save. The first failure is the
-last word: nothing is written after it, because a failed sync may have lost what
-an earlier one promised. The caller ends the process.
+Saves queued during one fsync share the next transaction, so each save gets cheaper
+under load. Nothing is written after the first failure, because a failed fsync may have
+lost data that an earlier one reported as durable. The caller must then exit.
 """
 
 import asyncio
@@ -20,14 +19,14 @@ from clusterd.host.storage_errors import StorageError, StorageIOError
 _Job: TypeAlias = tuple[int, Save]
 
 BATCH_MAX = 256
-"""Saves in one transaction."""
+"""The maximum number of saves in one transaction."""
 
 
 class LogWriter:
-    """Owns the store from here on; make it inside the running loop.
+    """Takes ownership of a `LogStore`; create it in the running event loop.
 
-    `on_saved(tickets)` is called in the loop, in the order of the saves;
-    `on_failed(error)` at most once, and then no `on_saved` any more.
+    `on_saved(correlation_ids)` is called in the loop, in the order of the saves.
+    `on_failed(error)` is called at most once, and no `on_saved` follows it.
     """
 
     def __init__(
@@ -47,11 +46,11 @@ class LogWriter:
         self._thread.start()
 
     def save(self, correlation_id: int, save: Save) -> None:
-        """Queue a save; never waits. After a failure it is refused silently."""
+        """Queue a save without blocking. After a failure it is ignored."""
         self._jobs.put((correlation_id, save))
 
     async def close(self) -> None:
-        """Write what is queued, then close the store."""
+        """Write the queued saves, then close the store."""
         self._jobs.put(None)
         await asyncio.to_thread(self._thread.join)
 
@@ -62,8 +61,10 @@ class LogWriter:
         except StorageError as error:
             self._call_in_loop(partial(self._on_failed, error))
         except BaseException as error:
-            # A bug of ours: it must end the process as well, not hang it.
-            bug = StorageIOError(self._store.path, repr(error), hint="report this")
+            # A bug must also make the daemon exit rather than hang.
+            bug = StorageIOError(
+                self._store.path, repr(error), hint="report this as a bug in clusterd"
+            )
             self._call_in_loop(partial(self._on_failed, bug))
             raise
         finally:
@@ -71,7 +72,7 @@ class LogWriter:
                 self._store.close()
 
     def _next_batch(self) -> list[_Job | None]:
-        """Wait for a job and take all that are there."""
+        """Wait for a job and return it with the others that are queued."""
         batch = [self._jobs.get()]
         with contextlib.suppress(queue.Empty):
             while len(batch) < BATCH_MAX:
@@ -79,7 +80,7 @@ class LogWriter:
         return batch
 
     def _write_batch(self, batch: list[_Job | None]) -> bool:
-        """Write what comes before the end mark; False when that was there."""
+        """Write the batch; return False if it contains the end marker, None."""
         jobs = [each for each in batch if each is not None]
         if jobs:
             self._store.save_all([save for _, save in jobs])
@@ -88,5 +89,5 @@ class LogWriter:
         return len(jobs) == len(batch)
 
     def _call_in_loop(self, call: Callable[[], None]) -> None:
-        with contextlib.suppress(RuntimeError):  # The loop is closed: nobody asks.
+        with contextlib.suppress(RuntimeError):  # The loop is already closed.
             self._loop.call_soon_threadsafe(call)

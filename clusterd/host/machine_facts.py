@@ -1,7 +1,7 @@
-"""What a machine says of itself, for whoever shall find a fault. Bounded, no secrets.
+"""Collect system diagnostics for `clusterctl report`, with secrets masked.
 
-A program of its own, so that a daemon with real-time priority need not wait for it,
-nor lend it that priority: `python -m clusterd.host.machine_facts` prints JSON.
+`python -m clusterd.host.machine_facts` prints them as JSON. It is a separate process so
+that the real-time daemon neither blocks on the commands nor runs them at its priority.
 """
 
 import contextlib
@@ -14,9 +14,9 @@ import sys
 from clusterd.host.masking import mask_secrets
 
 COMMAND_TIMEOUT = 5.0
-"""For each program; all of them run at once."""
+"""Seconds for each command; they all run in parallel."""
 MAX_OUTPUT_CHARACTERS = 1_000_000
-"""Of each text: its end, where the newest stands."""
+"""Longer output is cut at the start, to keep the newest lines."""
 _JOURNAL = "journalctl --unit=clusterd --lines=5000 --no-pager --output=short-iso"
 _PROGRAMS = (
     "uname -a",
@@ -34,7 +34,7 @@ _PROGRAMS = (
 
 
 def machine_facts() -> dict[str, str]:
-    """Return what each program that is here printed, by the name of a file."""
+    """Return the output of each installed diagnostic command, by file name."""
     started = {
         _file_name(argv): _start(argv)
         for argv in map(str.split, _PROGRAMS)
@@ -48,7 +48,7 @@ def _file_name(argv: list[str]) -> str:
 
 
 def _start(argv: list[str]) -> subprocess.Popen[str]:
-    return subprocess.Popen(  # noqa: S603  # Fixed words.
+    return subprocess.Popen(  # noqa: S603  # Constant arguments.
         argv,
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
@@ -64,12 +64,12 @@ def _collect_output(program: subprocess.Popen[str]) -> str:
     except subprocess.TimeoutExpired:
         program.kill()
         output, _ = program.communicate()
-        output += f"\n(stopped after {COMMAND_TIMEOUT:g} s)\n"
+        output += f"\n(killed after {COMMAND_TIMEOUT:g} s)\n"
     return output[-MAX_OUTPUT_CHARACTERS:]
 
 
 def main() -> None:
-    """Print the facts as JSON, without the priority of whoever asks."""
+    """Drop to low priority and print the diagnostics as JSON."""
     with contextlib.suppress(OSError):
         os.sched_setscheduler(0, os.SCHED_OTHER, os.sched_param(0))
         os.nice(10)

@@ -1,11 +1,11 @@
-"""Record the systemd unit or foreign address of a resource, and end it by force.
+"""Record the systemd unit or IP address that a resource owns, and force it down.
 
-Neither is found by following the agent's processes. The runner records it before the
-agent can bring it up, and the guard reads the record when the lease ends.
+Neither can be found by following the agent's processes. The runner records it before
+the agent can bring it up, and the guard reads the record when the lease ends.
 
 A record is `unit NAME` or `address IP`. This format is frozen, because runners and
-guards of different versions work together during an upgrade. Anything else that is
-known about an address goes into a second file, `INSTANCE.address`.
+guards of different versions work together during an upgrade. Further details of an
+address go into a second file, `INSTANCE.address`.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -25,7 +25,7 @@ _DETAILS = ".address"
 
 
 class OwnedObjects:
-    """One record per instance, in a directory that a reboot empties."""
+    """One record per instance, in a directory that is emptied at reboot."""
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
@@ -40,7 +40,7 @@ class OwnedObjects:
     def record_call(
         self, instance: str, argv: Sequence[str], environment: Mapping[str, str]
     ) -> None:
-        """Record what this agent call may bring up. Raises OSError."""
+        """Record the unit or address that this call may bring up. Raises OSError."""
         file = self._directory / file_name(instance)
         if unit := unit_of(argv, environment):
             _write(file, f"{_UNIT}{unit}")
@@ -57,11 +57,14 @@ class OwnedObjects:
             file.unlink(missing_ok=True)
 
     def remove(self, instance: str) -> bool:
-        """Remove it by force; return False if something was left, or on an error."""
+        """Force an instance's unit or address down; True if it was already gone."""
         return not self.remove_all([instance])
 
     def remove_all(self, instances: Iterable[str]) -> set[str]:
-        """Remove all by force; return the instances that had something, or failed."""
+        """Force the units and addresses of these instances down.
+
+        Returns the instances that still had one, or for which the removal failed.
+        """
         remaining = set()
         local_ips = cache(_local_ips)  # One dump, however many addresses are gone.
         for instance in instances:

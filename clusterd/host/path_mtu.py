@@ -1,7 +1,8 @@
-"""Echo requests (ICMP) that may not be broken up tell whether full packets arrive.
+"""Detect path MTU black holes with ICMP echo requests that cannot be fragmented.
 
-A switch or tunnel that drops large packets lets heartbeats through and stops the
-log: the worst kind of half a connection. Sources: RFC 792, RFC 4443, RFC 1191.
+A switch or tunnel that drops large packets passes heartbeats but blocks log
+replication, so the peer looks healthy while it falls behind. Sources: RFC 792, RFC
+4443, RFC 1191.
 """
 
 import asyncio
@@ -15,28 +16,28 @@ from contextlib import contextmanager
 _IP_MTU_DISCOVER, _IP_PMTUDISC_PROBE, _IP_MTU = 10, 3, 14
 _IPV6_MTU_DISCOVER, _IPV6_PMTUDISC_PROBE, _IPV6_MTU = 23, 3, 24
 _HEADERS = {4: 20 + 8, 6: 40 + 8}
-"""Bytes of IP and ICMP in front of what an echo carries."""
+"""Bytes of IP and ICMP headers before the echo payload, by IP version."""
 _REQUESTS = {4: 8, 6: 128}
 _REPLIES = {4: 0, 6: 129}
 
 
 class PingUnavailableError(Exception):
-    """It cannot be said: nobody answers echo requests there, or we may not ask."""
+    """The host does not answer pings, or this process may not send them."""
 
 
-async def find_dropped_packet_size(host: str, timeout: float) -> int | None:
-    """Return the size in bytes of full packets that do not reach `host`.
+async def find_dropped_packet_size(host: str, seconds: float) -> int | None:
+    """Return the MTU if packets of that size do not reach `host`, else None.
 
-    None: they do. `patience` in seconds, for each of two requests. Raises NoEcho.
+    `seconds` is the timeout for each of two pings. Raises PingUnavailableError.
     """
     try:
         address = ipaddress.ip_address(await _resolve(host))
         with _socket(address.version, str(address)) as connection:
             full = _mtu(connection, address.version)
-            if not await _echo(connection, address.version, 0, timeout):
-                raise PingUnavailableError(f"{host} answers no echo request")
+            if not await _echo(connection, address.version, 0, seconds):
+                raise PingUnavailableError(f"{host} does not answer ICMP echo requests")
             carried = full - _HEADERS[address.version]
-            if await _echo(connection, address.version, carried, timeout):
+            if await _echo(connection, address.version, carried, seconds):
                 return None
             return full
     except OSError as error:
@@ -54,7 +55,7 @@ def _socket(version: int, address: str) -> Iterator[socket.socket]:
     family = socket.AF_INET if version == 4 else socket.AF_INET6
     protocol = socket.IPPROTO_ICMP if version == 4 else socket.IPPROTO_ICMPV6
     with socket.socket(family, socket.SOCK_RAW, protocol) as connection:
-        connection.settimeout(0)  # The loop waits.
+        connection.settimeout(0)  # Non-blocking.
         if version == 4:
             connection.setsockopt(
                 socket.IPPROTO_IP, _IP_MTU_DISCOVER, _IP_PMTUDISC_PROBE
@@ -74,13 +75,13 @@ def _mtu(connection: socket.socket, version: int) -> int:
 
 
 async def _echo(
-    connection: socket.socket, version: int, size: int, timeout: float
+    connection: socket.socket, version: int, size: int, seconds: float
 ) -> bool:
-    """Send one request with `size` bytes; tell whether its answer came."""
-    mark = os.urandom(4)  # Identifier and sequence: others may ask as well.
+    """Send one echo request with `size` bytes; return whether it was answered."""
+    mark = os.urandom(4)  # ICMP identifier and sequence number.
     loop = asyncio.get_running_loop()
     try:
-        async with asyncio.timeout(timeout):
+        async with asyncio.timeout(seconds):
             await loop.sock_sendall(connection, _request(version, mark, size))
             while True:
                 reply = await loop.sock_recv(connection, 65_536)
@@ -88,7 +89,7 @@ async def _echo(
                     reply = reply[(reply[0] & 15) * 4 :]
                 if reply[:1] == bytes([_REPLIES[version]]) and reply[4:8] == mark:
                     return True
-    except (TimeoutError, OSError):  # OSError: too long for the own interface.
+    except (TimeoutError, OSError):  # OSError: larger than the interface's MTU.
         return False
 
 

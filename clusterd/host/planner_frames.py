@@ -22,10 +22,10 @@ LAYOUT_MARKER = b"\0layout\0"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PlanRequest:
-    """Plan this state; the answer carries the number.
+    """A request to plan a transition for `state`; the response echoes `number`.
 
-    `transition`: the id the plan will have in history; it is saved under that. Empty:
-    nobody will carry it out, so nobody will want to see it again.
+    `transition` is the ID under which the input is saved and shown in history. It is
+    empty for a dry run, which is not saved.
     """
 
     number: int
@@ -35,7 +35,7 @@ class PlanRequest:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LoadRequest:
-    """Read this configuration; the fields are the arguments of `config.loader.load`."""
+    """A request to parse a configuration with `config.loader.load`."""
 
     number: int
     text: str
@@ -50,9 +50,10 @@ Request = PlanRequest | LoadRequest
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PlanAnswer:
-    """What was asked for, or the fault of a planner with a bug, as a traceback.
+    """The planner's response.
 
-    `result`: a `Transition`, or what `config.loader.load` returns; None: a fault.
+    `result` is a `Transition` or the result of `config.loader.load`. If the planner
+    raised an exception, `result` is None and `fault` holds the traceback.
     """
 
     number: int

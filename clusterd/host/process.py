@@ -1,9 +1,9 @@
-"""Agents in their own process groups: start, end, and where they live.
+"""Start, kill and reap agent processes, each in its own process group.
 
-What is executed is started by `launch`: `vfork` shares the caller's memory until the
-exec, where a `fork` would copy its tables first (four times the CPU, measured). What
-goes on as this program is forked by `fork`. Nothing here is heavy to import.
-Source of the surroundings of an agent: OCF RA API 1.1, OCF.md section 1.
+`launch` executes a program with vfork, which avoids copying the caller's page tables
+(fork was measured at four times the CPU). `fork` runs Python code in a copy of the
+caller. This module must stay cheap to import. The process attributes follow OCF RA API
+1.1.
 """
 
 import contextlib
@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import NoReturn
 
 UMASK = 0o026
-"""What agents find under Pacemaker; some rely on it."""
+"""The umask that agents get under Pacemaker; some rely on it."""
 
 _MAX_ERROR_BYTES = 256
 
@@ -24,15 +24,15 @@ _SIGNALS_TO_RESET = (
     *(signal.SIGPIPE, signal.SIGXFSZ, signal.SIGHUP),
     *(signal.SIGINT, signal.SIGTERM, signal.SIGCHLD),
 )
-"""What Python or whoever started us may have set to be ignored; exec would keep it."""
+"""Python or our parent may ignore these, and exec would preserve that."""
 
 
 @dataclass(frozen=True, slots=True)
 class Child:
-    """A started agent: its pid (and group), and descriptors to be closed by the owner.
+    """A started agent. The caller must close its descriptors.
 
-    `pidfd` is readable once it has exited, the others are non-blocking pipes;
-    `fault` holds what `read_fault` understands if it could not begin; None: it did.
+    `pid` is also its process group. `pidfd` becomes readable when it exits; the others
+    are non-blocking pipes. Only forks have an `error_pipe`; see `read_startup_error`.
     """
 
     pid: int
@@ -44,7 +44,7 @@ class Child:
 
 @dataclass(frozen=True, slots=True)
 class ExitStatus:
-    """How a process ended: exactly one of the two is set."""
+    """How a process ended: exactly one of `status` and `signal` is set."""
 
     status: int | None
     signal: int | None
@@ -53,11 +53,11 @@ class ExitStatus:
 def launch(
     argv: Sequence[str], environment: Mapping[str, str], *, stdin: str = ""
 ) -> Child:
-    """Execute `argv` in a process group of its own; return when it has begun.
+    """Execute `argv` in a new process group; return after the exec.
 
-    `stdin` is what it can read there; nothing: it is `/dev/null`. Raises OSError: with
-    a `filename` if that cannot be executed, without if no process can be made.
-    Signals must be at their defaults or handled here: ignored ones stay ignored.
+    The child reads `stdin` as its standard input, or `/dev/null` if it is empty. Raises
+    OSError, with `filename` set if the exec failed and unset if no process could be
+    created. The caller must not ignore signals, because the child would inherit that.
     """
     opened: list[int] = []
     try:
@@ -67,7 +67,7 @@ def launch(
             _stdin_memfd(stdin) if stdin else os.open(os.devnull, os.O_RDONLY)
         )
         stdout, their_stdout, stderr, their_stderr, their_stdin = opened
-        started = subprocess.Popen(  # noqa: S603  # No shell is the point.
+        started = subprocess.Popen(  # noqa: S603  # No shell involved.
             argv,
             env=environment,
             stdin=their_stdin,
@@ -93,11 +93,10 @@ def launch(
 def fork(
     body: Callable[[], NoReturn], prepare: Callable[[], None], keep: int = 2
 ) -> Child:
-    """Run `body` in a copy of this process, in a process group of its own.
+    """Run `prepare`, then `body`, in a fork with its own process group.
 
-    Only descriptors 0 to 2 and `keep` are open there. `prepare` runs before anything
-    else. The caller must be small and without threads. Raises OSError if no process
-    can be made.
+    Only descriptors 0 to 2 and `keep` stay open for `body`. The caller must be small
+    and single-threaded. Raises OSError if no process can be created.
     """
     pipes: list[tuple[int, int]] = []
     try:
@@ -114,13 +113,13 @@ def fork(
     for read_end, write_end in pipes:
         os.close(write_end)
         os.set_blocking(read_end, False)
-    with contextlib.suppress(OSError):  # The child does the same: whoever is first.
+    with contextlib.suppress(OSError):  # The child does this too; either may win.
         os.setpgid(pid, pid)
     return Child(pid, pidfd, stdout[0], stderr[0], error_pipe[0])
 
 
 def reap(child: Child) -> ExitStatus:
-    """Return how it ended; to be called once, when `pidfd` is readable."""
+    """Return the exit status; call it once, when `pidfd` is readable."""
     seen = os.waitid(os.P_PIDFD, child.pidfd, os.WEXITED)
     assert seen is not None, "without WNOHANG there is always an answer"
     if seen.si_code == os.CLD_EXITED:
@@ -129,7 +128,7 @@ def reap(child: Child) -> ExitStatus:
 
 
 def read_startup_error(child: Child) -> OSError | None:
-    """Return why it could not begin; None if it did."""
+    """Return the error that kept a fork from starting, if any."""
     if child.error_pipe is None:
         return None
     try:
@@ -143,34 +142,34 @@ def read_startup_error(child: Child) -> OSError | None:
 
 
 def kill_group(child: Child) -> None:
-    """End the whole process group now; only before `reap`, or it hits a stranger."""
+    """Send SIGKILL to the process group. After `reap` its ID may be reused."""
     with contextlib.suppress(ProcessLookupError):
         os.killpg(child.pid, signal.SIGKILL)
 
 
 def file_name(instance: str) -> str:
-    """Return the name of the file or cgroup of `instance`; `unquote` reads it back."""
+    """Escape an instance name as a file or cgroup name; `unquote` reverses it."""
     for each in "%/.":  # The kernel's own files in a cgroup all have a dot.
         instance = instance.replace(each, f"%{ord(each):02X}")
     return instance
 
 
 def process_start_time(pid: int) -> int | None:
-    """Return when the process started, in clock ticks since boot; None if it is gone.
+    """Return a process's start time in clock ticks since boot; None if gone.
 
-    A pid together with this names one process for ever.
+    Together with the pid it identifies a process even if the pid is reused.
     """
     try:
         stat = Path(f"/proc/{pid}/stat").read_text(encoding="utf-8", errors="replace")
     except OSError:
         return None
-    # The command stands in brackets and may itself hold blanks and brackets.
+    # The command name is in parentheses and may contain spaces and parentheses.
     words = stat.rpartition(")")[2].split()
     return None if words[0] in ("Z", "X") else int(words[19])
 
 
 def is_python_script_using(package: str, program: bytes) -> bool:
-    """Tell whether a program's text is for plain `python3` and names `package`."""
+    """Return whether a script runs under plain `python3` and names `package`."""
     first, _, rest = program.partition(b"\n")
     words = first.removeprefix(b"#!").split()
     named = words[-1].rpartition(b"/")[2] if words else b""
@@ -180,7 +179,7 @@ def is_python_script_using(package: str, program: bytes) -> bool:
 def _open_pidfd(pid: int) -> int:
     try:
         return os.pidfd_open(pid)
-    except OSError:  # No descriptor left: better no agent than one nobody watches.
+    except OSError:  # Out of descriptors: kill the agent rather than lose track of it.
         os.kill(pid, signal.SIGKILL)
         os.waitpid(pid, 0)
         raise
@@ -203,15 +202,14 @@ def _run_child(
     except OSError as error:
         text_from_child = f"{error.errno} {error.strerror}".encode()[:_MAX_ERROR_BYTES]
         os.write(error_pipe, text_from_child)
-    finally:  # This copy of the caller must never go on as if it were the caller.
+    finally:  # The child must never return into the caller's code.
         os._exit(127)
 
 
 def _stdin_memfd(text: str) -> int:
-    """Return a descriptor to read `text` from.
+    """Return a memfd that contains `text`.
 
-    Memory of this process alone: no file, no argument, and unlike a pipe nobody has to
-    keep writing it.
+    This keeps passwords out of files and arguments and, unlike a pipe, needs no writer.
     """
     descriptor = os.memfd_create("stdin")
     os.write(descriptor, text.encode("utf-8", "surrogateescape"))
@@ -234,10 +232,10 @@ def _set_up_child(stdout: int, stderr: int) -> None:
 
 
 def machine_boot_id() -> str:
-    """Return a word that changes when everything that runs here has started anew.
+    """Return an ID that changes when this machine or container restarts.
 
-    The kernel's boot, and the start of process 1: in a container that is what ends
-    with all the others.
+    It combines the kernel's boot ID with the start time of process 1, because a
+    container restarts without a new boot ID.
     """
     boot = Path("/proc/sys/kernel/random/boot_id").read_text(encoding="ascii")
     first = Path("/proc/1/stat").read_text(encoding="utf-8", errors="replace")

@@ -1,10 +1,11 @@
-"""Recognise what an agent started, whatever it did to look like somebody else.
+"""Attribute processes to resources by timer slack or environment marker.
 
-Databases are started through `runuser -`: that empties the environment and, where
-systemd runs, moves the process into a cgroup of its user. What the kernel hands down
-through all of it is the timer slack: by how many nanoseconds a timer may be late.
-Agents begin with one of their resource's own, 50 to 100 microseconds; 50 are usual.
-Source: prctl(2), PR_SET_TIMERSLACK; proc(5).
+Databases are often started through `runuser -`, which clears the environment and, under
+systemd, moves the process into its user's cgroup. The timer slack (how many nanoseconds
+a timer may fire late) is inherited through all of that. So each resource gets a unique
+slack between 50 and 100 microseconds; the kernel's default is 50.
+
+Sources: prctl(2), PR_SET_TIMERSLACK; proc(5).
 """
 
 import contextlib
@@ -26,28 +27,28 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 class TimerSlacks:
-    """The slack of each resource, noted in a folder that a reboot empties.
+    """The timer slack assigned to each instance, stored until the next reboot.
 
-    Each is a link named after the instance, which leads to its number: it is there as
-    a whole or not at all for the others who read the folder, and it never changes.
+    Each entry is a symlink from the instance name to the number. Symlinks are created
+    atomically, so other processes never read a partial entry. Entries never change.
     """
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
         self._slacks: dict[str, int] = {}
-        """What was read so far, by instance."""
+        """Cache of the entries read so far, by instance."""
         self._spawner = directory.with_suffix(".spawner")
         self._is_registered = False
 
     def get(self, instance: str) -> int | None:
-        """Return the slack of what belongs to an instance; None: it has none."""
+        """Return an instance's timer slack; None if it has none."""
         if instance not in self._slacks:
             with contextlib.suppress(FileNotFoundError):
                 self._read(file_name(instance))
         return self._slacks.get(instance)
 
     def instances_by_slack(self) -> dict[int, str]:
-        """Return the instance of every slack."""
+        """Return all assignments, as a map from slack to instance."""
         with contextlib.suppress(FileNotFoundError):
             for name in os.listdir(self._directory):  # noqa: PTH208  # At each start.
                 if unquote(name) not in self._slacks:
@@ -59,7 +60,10 @@ class TimerSlacks:
 
     @contextlib.contextmanager
     def inherited_by_children(self, instance: str) -> Iterator[None]:
-        """Let what this thread starts now belong to `instance`. Raises OSError."""
+        """Give processes spawned by this thread the instance's slack.
+
+        Raises OSError.
+        """
         slack = self.get(instance) or self._allocate(instance)
         self._register_spawner()
         _libc.prctl(_PR_SET_TIMERSLACK, slack, 0, 0, 0)
@@ -69,7 +73,7 @@ class TimerSlacks:
             _libc.prctl(_PR_SET_TIMERSLACK, _DEFAULT_SLACK, 0, 0, 0)
 
     def is_spawner(self, pid: int) -> bool:
-        """Tell whether a process has a slack only to hand it down: it is the runner."""
+        """Return whether this is the runner, which has a slack only to pass it on."""
         try:
             return self._spawner.read_bytes() == _identity(pid)
         except OSError:
@@ -94,7 +98,7 @@ class TimerSlacks:
         return slack_of(pid) == slack or not procfs.threads(pid)
 
     def _allocate(self, instance: str) -> int:
-        """Note a slack that no other instance has, nor, most likely, another node."""
+        """Assign a slack unique on this node, and likely among nodes on a host."""
         self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         taken = self.instances_by_slack()
         first = crc32(str(self._directory).encode())
@@ -129,13 +133,13 @@ class ProcessOwners:
 
 
 def _identity(pid: int) -> bytes:
-    """Return the pid and start time of a process; a reused pid has another one."""
+    """Return the pid and start time, which together survive pid reuse."""
     fields = procfs.read(pid, "stat").rpartition(b")")[2].split()  # From field 3.
     return b" ".join([b"%d" % pid, *fields[19:20]])
 
 
 def marker_of(pid: int) -> str:
-    """Return the value of CLUSTERD_RESOURCE that a process inherited, or nothing."""
+    """Return the CLUSTERD_RESOURCE variable of a process; empty if unset."""
     return _marker_in(b"\0" + procfs.read(pid, "environ"))
 
 

@@ -1,8 +1,8 @@
-"""Randomness from the system."""
+"""The production random source; simulations use a seeded one instead."""
 
 import secrets
 
 
 def system_rng(sides: int) -> int:
-    """Return an integer in [0, sides) that nobody can foresee."""
+    """Return an unpredictable integer in [0, sides)."""
     return secrets.randbelow(sides)

@@ -1,8 +1,8 @@
-"""Being on time: real-time priority, locked memory, a timer on the boot clock.
+"""Real-time priority, locked memory, and a timer on the boot-time clock.
 
-All of it is asked for, none of it is required: a container or an unprivileged
-user runs without, and says so. The calls that Python lacks go through ctypes.
-Sources: sched(7), mlockall(2), proc(5), timerfd_create(2).
+Priority and memory locking are best effort: in a container or without privileges the
+process logs what is missing and runs anyway. System calls that Python lacks go through
+ctypes. Sources: sched(7), mlockall(2), proc(5), timerfd_create(2).
 """
 
 import ctypes
@@ -14,7 +14,7 @@ import time
 from pathlib import Path
 
 PRIORITY = 10
-"""SCHED_RR: above everything ordinary, below the kernel's own threads (50)."""
+"""SCHED_RR priority: above normal processes, below kernel threads (50)."""
 
 _MCL_CURRENT, _MCL_FUTURE = 1, 2
 _TFD_NONBLOCK, _TFD_CLOEXEC = os.O_NONBLOCK, os.O_CLOEXEC
@@ -25,9 +25,9 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 
 def enable_realtime() -> tuple[str, ...]:
-    """Take real-time priority, lock all memory, and be the last one killed.
+    """Set real-time priority, lock memory and opt out of the OOM killer.
 
-    Returns a sentence for each thing that was not permitted.
+    Returns a message for each step that failed.
     """
     missing = []
     for attempt, name in (
@@ -38,17 +38,17 @@ def enable_realtime() -> tuple[str, ...]:
         try:
             attempt()
         except OSError as error:
-            missing.append(f"no {name}: {error.strerror}")
+            missing.append(f"running without {name}: {error.strerror}")
     gc.collect()
-    gc.freeze()  # What lives now lives on: never look at it again.
+    gc.freeze()  # Exclude long-lived objects from later collections.
     return tuple(missing)
 
 
 class BootTimer:
-    """Becomes readable at an instant of the boot-time clock, after a sleep too.
+    """A timerfd on CLOCK_BOOTTIME, which keeps running during suspend.
 
-    Poll's own time-out counts CLOCK_MONOTONIC, which stands still while the
-    machine is suspended; a deadline must not.
+    A poll timeout uses CLOCK_MONOTONIC, which stops while the machine is suspended and
+    so cannot enforce a lease deadline.
     """
 
     def __init__(self) -> None:
@@ -67,10 +67,7 @@ class BootTimer:
         os.close(self._descriptor)
 
     def set(self, at: float | None) -> None:
-        """Be readable from `at` on (boot-time seconds), or never if None.
-
-        That it was readable before is forgotten.
-        """
+        """Become readable at boot time `at`, or never; clears an earlier expiry."""
         # Zero would disarm it.
         nanoseconds = 0 if at is None else max(1, round(at * 1_000_000_000))
         spec = _ITIMERSPEC.pack(0, 0, *divmod(nanoseconds, 1_000_000_000))
@@ -86,7 +83,7 @@ def _set_realtime_priority() -> None:
 def _lock_memory() -> None:
     flags = _MCL_CURRENT
     if _lift_memlock_limit():
-        # Under a limit, memory beyond it would be refused to us, not unlocked.
+        # With a limit, MCL_FUTURE would make allocations beyond it fail.
         flags |= _MCL_FUTURE
     if _libc.mlockall(flags):
         raise _error("mlockall")

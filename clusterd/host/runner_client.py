@@ -1,9 +1,9 @@
-"""The daemon's end of the runner: effects become lines, lines become inputs.
+"""The daemon's client for the runner: executor effects in, executor inputs out.
 
-The runner outlives the daemon, so it is looked for before it is started. When the
-connection ends, the executor hears `RunnerLost`; when it is back, `RunnerAttached`
-says what the runner still knows, and the executor asks again for what it misses.
-So an order that meets no connection is simply dropped here.
+The runner outlives the daemon, so the client tries to connect before it spawns one. A
+disconnect is reported as `RunnerLost`. After a reconnect, `RunnerAttached` lists the
+runs that the runner knows, and the executor resends the others. Requests made while
+disconnected can therefore be dropped.
 """
 
 import asyncio
@@ -25,7 +25,7 @@ from clusterd.executor.inputs import (
     RunnerAttached,
     RunnerLost,
 )
-from clusterd.host import runner_protocol as lines
+from clusterd.host import runner_protocol as protocol
 from clusterd.host.agent_files import (
     DEFAULT_AGENT_DIRECTORIES,
     agent_argv,
@@ -40,20 +40,21 @@ from clusterd.model.resource import Release
 Effect: TypeAlias = RunAgent | KillAgent | CollectedAgent | Unwatch
 
 UNSENT_MAX = 16 << 20
-"""Bytes waiting for a runner that does not read; then the connection is given up."""
+"""Bytes buffered for a runner that does not read before we disconnect."""
 
 _BACK_OFF_MIN, _BACK_OFF_MAX = 0.02, 0.2
 _MEASURE_TIMEOUT = 0.4
 _SPAWN_INTERVAL = 1.0
-"""Seconds between two attempts to start a runner: one needs 0.1 s to listen."""
+"""Seconds between attempts to spawn a runner; it needs 0.1 s to listen."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunnerSettings:
-    """How to find the runner and how to start it; see `python -m clusterd.runner`.
+    """The runner's socket and options; see `python -m clusterd.runner --help`.
 
-    `folders`: the OCF path list. `stderr`: where a runner we start complains;
-    None is our own stderr (the journal). `lone`: it ends with us, however we end.
+    `agent_directories` is the OCF search path. `stderr` is the log file of a runner
+    that we spawn; with None it shares our stderr. A `standalone` runner exits when we
+    disconnect.
     """
 
     socket: Path = Path("/run/clusterd/runner.sock")
@@ -86,7 +87,7 @@ class RunnerSettings:
 
 
 class RunnerClient:
-    """Keeps one connection to the runner; call `start` inside the running loop."""
+    """Maintains the connection to the runner; call `start` in the event loop."""
 
     def __init__(
         self,
@@ -103,37 +104,37 @@ class RunnerClient:
         self._spawn_not_before = 0.0
         self._is_shutting_down = False
         self.is_outdated = False
-        """The runner is of a version that neither inspects nor records resources."""
-        self._used: list[lines.Used] = []
-        self._measured: asyncio.Future[tuple[lines.Used, ...]] | None = None
+        """Whether the runner is too old for release evidence and stop records."""
+        self._used: list[protocol.Used] = []
+        self._measured: asyncio.Future[tuple[protocol.Used, ...]] | None = None
 
     @property
     def is_attached(self) -> bool:
-        """Tell whether the runner hears us."""
+        """Whether there is a connection to the runner."""
         return self._writer is not None
 
     def start(self) -> None:
-        """Connect, and start the runner if nobody answers; returns at once."""
+        """Connect, spawning a runner if none is listening. Does not block."""
         self._task = asyncio.create_task(self._stay_connected(), name="runner")
 
     async def close(self) -> None:
-        """Hang up; the runner and what it runs go on."""
+        """Disconnect; the runner and its agents keep running."""
         if self._task is not None:
             self._task.cancel()
             with contextlib.suppress(asyncio.CancelledError):
                 await self._task
 
     def shut_down_runner(self) -> None:
-        """Let the runner leave once nothing is under way (this node is stopping)."""
+        """Make the runner exit once no agent is running."""
         self._is_shutting_down = True
-        self._send(lines.End())
+        self._send(protocol.End())
 
-    async def measure(self) -> tuple[lines.Used, ...]:
-        """Return what each resource uses now; nothing if the runner does not say."""
+    async def measure(self) -> tuple[protocol.Used, ...]:
+        """Return each resource's CPU and memory usage; empty on timeout."""
         if self._measured is None:
             self._measured = asyncio.get_running_loop().create_future()
             self._used = []
-            self._send(lines.Measure())
+            self._send(protocol.Measure())
         try:
             async with asyncio.timeout(_MEASURE_TIMEOUT):
                 return await asyncio.shield(self._measured)
@@ -142,16 +143,16 @@ class RunnerClient:
             return ()
 
     def perform(self, effect: Effect) -> None:
-        """Carry out one effect of the executor; never waits."""
+        """Execute one effect of the executor without blocking."""
         match effect:
             case RunAgent():
                 self._run(effect)
             case KillAgent(run=run):
-                self._send(lines.Kill(run=run))
+                self._send(protocol.Kill(run=run))
             case CollectedAgent(run=run):
-                self._send(lines.Collected(run=run))
+                self._send(protocol.Collected(run=run))
             case Unwatch(instance=instance):
-                self._send(lines.Unwatch(instance=instance))
+                self._send(protocol.Unwatch(instance=instance))
             case _:
                 assert_never(effect)
 
@@ -168,7 +169,7 @@ class RunnerClient:
                 effect.run, f"agent `{name}` {not_found_message(name, directories)}"
             )
             return
-        request = lines.Run(
+        request = protocol.Run(
             run=effect.run,
             argv=argv,
             instance=effect.instance,
@@ -185,15 +186,19 @@ class RunnerClient:
 
     def _fail(self, run: str, reason: str) -> None:
         exited = AgentExited(run=run, errno=ENOENT, error=reason, wall=wall_time())
-        # Not from inside `perform`: the caller is in the middle of its effects.
+        # Deferred, because the caller of `perform` is still processing effects.
         asyncio.get_running_loop().call_soon(self._on_input, exited)
 
-    def _send(self, request: lines.Request) -> None:
+    def _send(self, request: protocol.Request) -> None:
         if self._writer is None:
             return
-        self._writer.write(lines.encode(request))
+        self._writer.write(protocol.encode(request))
         if self._writer.transport.get_write_buffer_size() > UNSENT_MAX:
-            self._log("runner-deaf", Level.ERROR, "the runner does not read")
+            self._log(
+                "runner-deaf",
+                Level.ERROR,
+                "the runner is not reading requests; reconnecting",
+            )
             self._writer.transport.abort()
 
     async def _stay_connected(self) -> None:
@@ -201,7 +206,7 @@ class RunnerClient:
         while True:
             try:
                 reader, writer = await asyncio.open_unix_connection(
-                    self._settings.socket, limit=lines.LINE_MAX
+                    self._settings.socket, limit=protocol.LINE_MAX
                 )
             except OSError:
                 self._spawn()
@@ -221,20 +226,24 @@ class RunnerClient:
         while True:
             try:
                 line = await reader.readline()
-            except (OSError, ValueError):  # Reset, or a line beyond all bounds.
+            except (OSError, ValueError):  # Connection reset, or line too long.
                 return
             if not line.endswith(b"\n"):
                 return
             try:
-                self._handle_message(lines.decode(line))
-            except lines.RunnerProtocolError as error:
-                self._log("runner-garbled", Level.ERROR, str(error))
+                self._handle_message(protocol.decode(line))
+            except protocol.RunnerProtocolError as error:
+                self._log(
+                    "runner-garbled",
+                    Level.ERROR,
+                    f"invalid message from the runner: {error}",
+                )
                 return
 
-    def _handle_message(self, message: lines.Message) -> None:
+    def _handle_message(self, message: protocol.Message) -> None:
         match message:
-            case lines.Hello():
-                self.is_outdated = message.version < lines.VERSION
+            case protocol.Hello():
+                self.is_outdated = message.version < protocol.VERSION
                 self._on_input(
                     RunnerAttached(
                         boot=message.boot,
@@ -242,20 +251,22 @@ class RunnerClient:
                         finished=message.finished,
                     )
                 )
-            case lines.Exited():
+            case protocol.Exited():
                 self._on_input(_exited(message))
-            case lines.Noticed(instance=instance, what=what):
+            case protocol.Noticed(instance=instance, what=what):
                 self._on_input(Noticed(instance=InstanceName(instance), what=what))
-            case lines.Used():
+            case protocol.Used():
                 self._used.append(message)
-            case lines.Measured():
+            case protocol.Measured():
                 if self._measured is not None:
                     self._measured.set_result(tuple(self._used))
                     self._measured = None
-            case lines.Trouble(text=text):
+            case protocol.Trouble(text=text):
                 self._log("runner-trouble", Level.WARNING, text)
             case _:
-                raise lines.RunnerProtocolError(f"an order from the runner: {message}")
+                raise protocol.RunnerProtocolError(
+                    f"expected a response, got a request: {message}"
+                )
 
     def _spawn(self) -> None:
         if self._is_shutting_down:
@@ -271,28 +282,30 @@ class RunnerClient:
             text = f"cannot start the runner: {error}"
             self._log("runner-unstarted", Level.ERROR, text)
             return
-        self._log("runner-started", Level.INFO, f"pid {self._pid}")
+        self._log("runner-started", Level.INFO, f"started the runner (pid {self._pid})")
 
     def _reap(self) -> None:
-        """Take note of the end of the runner that we started, if it has ended."""
+        """Collect the exit status if the runner that we spawned has exited."""
         if self._pid is None:
             return
         try:
             pid, status = os.waitpid(self._pid, os.WNOHANG)
-        except ChildProcessError:  # Somebody who reaps everything was faster.
+        except ChildProcessError:  # Already reaped elsewhere.
             self._pid = None
             return
         if pid:
             self._pid = None
             ended = os.waitstatus_to_exitcode(status)
-            self._log("runner-died", Level.ERROR, f"the runner ended with {ended}")
+            self._log(
+                "runner-died", Level.ERROR, f"the runner exited with status {ended}"
+            )
 
     def _log(self, name: str, level: Level, text: str) -> None:
         self._on_note(Note(name=name, level=level, text=text))
 
 
-def _exited(message: lines.Exited) -> AgentExited:
-    lost = f"[{message.lost_bytes} bytes left out]\n" if message.lost_bytes else ""
+def _exited(message: protocol.Exited) -> AgentExited:
+    lost = f"[{message.lost_bytes} bytes omitted]\n" if message.lost_bytes else ""
     return AgentExited(
         run=message.run,
         status=message.status,
@@ -311,9 +324,9 @@ def _exited(message: lines.Exited) -> AgentExited:
 
 
 def _start_runner(settings: RunnerSettings) -> int:
-    """Start a runner in a session of its own: it stays when the daemon goes.
+    """Spawn a runner in its own session, so that it outlives the daemon.
 
-    posix_spawn, because the daemon never forks (D4).
+    The daemon has gRPC threads and must never fork, hence posix_spawn.
     """
     argv = settings.command()
     actions: list[tuple[int, int, str, int, int] | tuple[int, int, int]] = [

@@ -1,9 +1,9 @@
-"""What daemon and runner say to each other: one JSON object per line.
+"""The protocol between daemon and runner: one JSON object per line.
 
-Both ends use this file, so it imports nothing that a small process would mind.
-The first field of each line, `is`, names the type; all others are the fields of
-the dataclass. Unknown fields are ignored and missing ones have defaults, so that
-a new daemon can talk to the runner that its predecessor started.
+The key `is` holds the lower-cased class name, and the other keys are the dataclass
+fields, so these names are frozen. Unknown fields are ignored and missing ones take
+their defaults, so that a new daemon can use the runner that its predecessor started.
+The runner imports this module, so it must stay cheap to import.
 """
 
 import json
@@ -20,7 +20,7 @@ VERSION = 2
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Run:
-    """Run `argv`; a `run` that is already known is not run again."""
+    """Request: run `argv`. A known `run` ID is not run again."""
 
     run: str
     argv: tuple[str, ...]
@@ -33,50 +33,50 @@ class Run:
     forced: bool = False
     """Kill every process of the instance first."""
     stdin: str = field(default="", repr=False)
-    """What the agent reads there: parameters of fence agents, passwords among them."""
+    """The agent's standard input: fence agent parameters, including passwords."""
     inspect: bool = False
     """This is a start or probe of an exclusive resource: report release evidence."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Kill:
-    """End the process group of this run now."""
+    """Request: kill the process group of this run."""
 
     run: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Collected:
-    """Forget the result of this run."""
+    """Request: discard the result of this run; the daemon has stored it."""
 
     run: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Unwatch:
-    """Say nothing any more about this instance."""
+    """Request: stop watching this instance's processes and address."""
 
     instance: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class List:
-    """Say `Hello` again."""
+    """Request: send `Hello` again."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Measure:
-    """Say what resources use: a `Used` for each, then `Measured`."""
+    """Request: send a `Used` for each resource, then `Measured`."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class End:
-    """Leave once nothing is running and nothing waits to be collected."""
+    """Request: exit once no agent is running."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Hello:
-    """Who the runner is, what it runs and what waits to be collected."""
+    """The runner's identity, its active runs and its uncollected results."""
 
     boot: str
     version: int = VERSION
@@ -87,11 +87,10 @@ class Hello:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Exited:
-    """A run has ended; said again to every new connection until `Collected`.
+    """The result of a run; resent on every new connection until `Collected`.
 
-    `status`, `signal` and `errno` as in `executor.inputs.AgentExited`; `error`
-    where `errno` does not say enough;
-    `lost_bytes` of output were dropped to stay within bounds.
+    `status`, `signal` and `errno` are as in `executor.inputs.AgentExited`. `error` adds
+    detail to `errno`. `lost_bytes` counts the output that was dropped.
     """
 
     run: str
@@ -116,7 +115,7 @@ class Exited:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Noticed:
-    """Something that belongs to this instance went away."""
+    """Event: a watched process exited, or an address or link was lost."""
 
     instance: str
     what: str
@@ -124,7 +123,7 @@ class Noticed:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Used:
-    """What the processes of this instance use: seconds of CPU, bytes of memory."""
+    """Resource usage of one instance: CPU seconds and bytes of memory."""
 
     instance: str
     pids: tuple[int, ...] = ()
@@ -134,12 +133,12 @@ class Used:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Measured:
-    """All `Used` were said."""
+    """Marks the end of a series of `Used` messages."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Trouble:
-    """Something for the journal that belongs to no result."""
+    """A warning for the daemon's log that is not part of a run's result."""
 
     text: str
 
@@ -178,25 +177,25 @@ _VALIDATORS: dict[object, Callable[[object], bool]] = {
 
 
 class RunnerProtocolError(ValueError):
-    """A line is not a message of this protocol."""
+    """A line is not a valid runner message."""
 
 
 def encode(message: Message) -> bytes:
     """Return the message as one line, newline included."""
-    # Not `asdict`: it copies every value, which costs more than all the rest.
+    # `asdict` deep-copies every value, which would dominate the cost.
     values = {each.name: getattr(message, each.name) for each in fields(message)}
     values["is"] = type(message).__name__.lower()
     return json.dumps(values, separators=(",", ":")).encode() + b"\n"
 
 
 def decode(line: bytes) -> Message:
-    """Read one line; raises Garbled with a sentence that says what is wrong."""
+    """Parse one line. Raises RunnerProtocolError."""
     try:
         values = json.loads(line)
     except ValueError as error:
         raise RunnerProtocolError(f"not JSON: {error}") from error
     if not isinstance(values, dict) or str(values.get("is")) not in _TYPES:
-        raise RunnerProtocolError(f"no message I know: {line[:80]!r}")
+        raise RunnerProtocolError(f"unknown message type: {line[:80]!r}")
     kind = _TYPES[values["is"]]
     given: dict[str, Any] = {}
     for each in fields(kind):

@@ -1,6 +1,6 @@
-"""Secrets of this machine: one file each, readable by root alone.
+"""This node's secret store: one file per secret, readable only by root.
 
-A parameter `secret:NAME` stands for what the file NAME says.
+A parameter value `secret:NAME` refers to the content of the file NAME.
 """
 
 from collections.abc import Iterable
@@ -13,27 +13,30 @@ PREFIX = "secret:"
 
 
 class SecretUnavailableError(Exception):
-    """A secret cannot be read; the text says why."""
+    """A secret is missing, unreadable, not private, or has an invalid name."""
 
 
 def read_secret(directory: Path, name: str) -> str:
-    """Return what a secret says. Raises NoSecret."""
+    """Return the value of a secret. Raises SecretUnavailableError."""
     file = _file(directory, name)
     try:
         if file.stat().st_mode & 0o077:
             raise SecretUnavailableError(
-                f"{file} can be read by others: chmod 600 {file}"
+                f"{file} is accessible to other users; run: chmod 600 {file}"
             )
         return file.read_text(encoding="utf-8").rstrip("\n")
     except (OSError, UnicodeDecodeError) as error:
-        reason = error.strerror if isinstance(error, OSError) else "no text"
+        reason = error.strerror if isinstance(error, OSError) else "not valid UTF-8"
         raise SecretUnavailableError(
-            f"no secret `{name}` on this node: {file}: {reason}"
+            f"cannot read secret `{name}` on this node: {file}: {reason}"
         ) from None
 
 
 def write_secret(directory: Path, name: str, value: str | None) -> None:
-    """Keep a secret, or forget it. Raises OSError, NoSecret."""
+    """Store a secret, or delete it if `value` is None.
+
+    Raises OSError or SecretUnavailableError.
+    """
     file = _file(directory, name)
     if value is None:
         file.unlink(missing_ok=True)
@@ -43,7 +46,7 @@ def write_secret(directory: Path, name: str, value: str | None) -> None:
 
 
 def missing_secrets(directory: Path, values: Iterable[str]) -> tuple[str, ...]:
-    """Return which secrets these parameters need and this machine does not have."""
+    """Return the secrets that these values refer to and this node cannot read."""
     names = {e.removeprefix(PREFIX) for e in values if e.startswith(PREFIX)}
     return tuple(sorted(name for name in names if not _has(directory, name)))
 
@@ -58,5 +61,5 @@ def _has(directory: Path, name: str) -> bool:
 
 def _file(directory: Path, name: str) -> Path:
     if not name or "/" in name or name.startswith("."):
-        raise SecretUnavailableError(f"`{name}` cannot be the name of a secret")
+        raise SecretUnavailableError(f"`{name}` is not a valid secret name")
     return directory / name

@@ -1,8 +1,8 @@
-"""One operation on this machine, without a cluster.
+"""Run one agent operation on this node without a cluster.
 
-The daemon's own parts do it: its executor decides what the agent is told and what
-its answer means, and a runner of its own runs it. Only the log is missing, and a stop
-that fails is called once: whoever asks wants to know what the agent said.
+It uses the daemon's executor and a runner, so the agent gets the same environment and
+its result is interpreted in the same way. There is no Raft log, and a failed stop is
+not retried, because the caller wants the agent's own result.
 """
 
 import asyncio
@@ -31,10 +31,11 @@ from clusterd.model.status import Operation
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StandaloneResult:
-    """What came of it, with all that the agent printed (bounded by the runner).
+    """The result of the operation, with the agent's (bounded) output.
 
-    `status` is the agent's own exit status; None: it did not exit by itself.
-    `environment` is what the executor told the agent, without the runner's share.
+    `status` is the agent's exit status; None if it did not exit by itself.
+    `environment` holds the variables set by the executor, without those the runner
+    adds.
     """
 
     result: OperationResult
@@ -50,13 +51,12 @@ def run_standalone(
     settings: RunnerSettings,
     extra: Mapping[str, str] | None = None,
 ) -> StandaloneResult:
-    """Carry out `operation` and wait for its end; a recurring one runs once.
+    """Run `operation` in a temporary runner; a recurring one runs once.
 
-    `settings.socket` is not used: this runner is nobody else's. `extra` wins over
-    the environment of the executor.
+    `settings.socket` is ignored. `extra` overrides the executor's environment.
     """
     with tempfile.TemporaryDirectory(prefix="clusterd-run-") as directory:
-        # Not our stderr: the runner may stay a moment longer than we do.
+        # The runner may outlive us briefly, so it must not share our stderr.
         place = Path(directory)
         own = replace(
             settings,
@@ -73,15 +73,16 @@ def run_with_runner(
     settings: RunnerSettings,
     extra: Mapping[str, str] | None = None,
 ) -> StandaloneResult:
-    """Do the same by the runner at `settings.socket`: it is started, and it stays.
+    """Run `operation` in the runner at `settings.socket`, which stays running.
 
-    Not for a runner that serves a daemon: that one would be hung up on.
+    The runner is started if needed. Do not use a daemon's runner: it accepts only one
+    connection and would disconnect the daemon.
     """
     return asyncio.run(_StandaloneRun(operation, settings, extra or {}).run())
 
 
 class _StandaloneRun:
-    """The daemon reduced to one operation."""
+    """Connects an executor to a runner for a single operation."""
 
     def __init__(
         self, operation: Operation, settings: RunnerSettings, extra: Mapping[str, str]
@@ -97,7 +98,10 @@ class _StandaloneRun:
         self._notes: list[Note] = []
 
     async def run(self, *, is_last: bool = False) -> StandaloneResult:
-        """Run it, then let the runner go if this was its last; interrupted, kill it."""
+        """Run the operation; kill the agent if cancelled.
+
+        With `is_last`, shut the runner down afterwards.
+        """
         self._client.start()
         try:
             self._handle_input(Begin(operation=self._operation))
@@ -113,7 +117,7 @@ class _StandaloneRun:
         return self._build_result(self._result)
 
     async def _wait(self) -> None:
-        """Wait for the result, or for the instant at which the machine wants to act."""
+        """Wait for the result or for the executor's next deadline."""
         deadline = self._machine.deadline()
         delay = None if deadline is None else max(0.0, deadline - boot_time())
         try:

@@ -1,15 +1,4 @@
-"""What can be wrong with a database of ours, each with place, cause and a way out.
-
-StorageFault
-├── MissingLog       it should be there and is not
-├── NotADatabase     the file is something else
-├── UnknownFormat    written by another version
-├── CorruptedLog     ours, and damaged
-├── StorageBusy      another process has it open
-├── StorageDenied    we may not read or write it
-├── StorageFull      no space left
-└── StorageBroken    the disk or file system failed
-"""
+"""Errors of the Raft log database, each with a path, a cause and a hint."""
 
 import errno
 import os
@@ -18,7 +7,7 @@ from pathlib import Path
 
 
 class StorageError(Exception):
-    """A database cannot be used. After one during a write, end the process."""
+    """The database cannot be used. After a failed write, the daemon must exit."""
 
     hint = ""
 
@@ -32,32 +21,32 @@ class StorageError(Exception):
 
 
 class MissingLogError(StorageError):
-    """A member's log is not where it was."""
+    """A cluster member's log file does not exist or is empty."""
 
     hint = (
-        "mount its folder, or take this node out of the cluster and let it join again;"
+        "mount the data directory, or remove this node from the cluster and join again;"
         " a voter that starts with an empty log may vote twice"
     )
 
 
 class NotADatabaseError(StorageError):
-    """The file exists and is not one of ours."""
+    """The file exists but is not a clusterd log."""
 
-    hint = "check the data folder in the settings of this node"
+    hint = "check this node's data directory (`clusterd --data`)"
 
 
 class UnknownFormatError(StorageError):
-    """The file has a format version that this program does not know."""
+    """The file has a schema version that this version does not support."""
 
     hint = "start the version of clusterd that wrote it, or a newer one"
 
 
 class CorruptedLogError(StorageError):
-    """The file is ours and what it says is provably wrong; `place` says where."""
+    """The log is damaged; `location` names the affected record."""
 
     hint = (
-        "the other voters have all of it: move this file away, take this node out of"
-        " the cluster and let it join again"
+        "the other voters have a full copy: move this file away, remove this node from"
+        " the cluster and join again"
     )
 
     def __init__(self, path: Path, location: str, cause: str) -> None:
@@ -68,25 +57,25 @@ class CorruptedLogError(StorageError):
 class StorageBusyError(StorageError):
     """Another process has the file open."""
 
-    hint = "is a second clusterd running with the same data folder?"
+    hint = "is a second clusterd running with the same data directory?"
 
 
 class StorageDeniedError(StorageError):
-    """The file or its folder must not be read or written by us."""
+    """The file or its directory cannot be read or written."""
 
-    hint = "check owner and mode of the folder, and whether it is mounted read-only"
+    hint = "check the directory's owner and mode, and whether it is mounted read-only"
 
 
 class StorageFullError(StorageError):
-    """There is no space left."""
+    """The file system is full, or the quota is exhausted."""
 
     hint = "free some space on that file system, then start clusterd again"
 
 
 class StorageIOError(StorageError):
-    """The disk or the file system failed."""
+    """The disk or the file system reported an I/O error."""
 
-    hint = "look for disk errors in the kernel's journal"
+    hint = "look for disk errors in the kernel log"
 
 
 _KINDS: dict[int, type[StorageError]] = {
@@ -113,22 +102,22 @@ _ERRNO: dict[int | None, type[StorageError]] = {
 
 
 def to_storage_error(path: Path, error: Exception) -> StorageError:
-    """Return the fault that an error of SQLite or of the system amounts to.
+    """Translate an SQLite or OS error into a `StorageError`.
 
-    What SQLite finds wrong with the content of a file is `CorruptedLog`.
+    SQLite errors that have no more specific class become `CorruptedLogError`.
     """
     if isinstance(error, StorageError):
         return error
     if isinstance(error, OSError):
         kind = _ERRNO.get(error.errno, StorageIOError)
         return kind(path, error.strerror or str(error))
-    # The low byte is the primary code; the rest says which of its causes.
+    # The low byte is the primary result code; the rest is the extended code.
     code = getattr(error, "sqlite_errorcode", sqlite3.SQLITE_CORRUPT)
     primary = _KINDS.get(code & 0xFF)
     if primary is None:
         return CorruptedLogError(path, "database", str(error))
     if primary is StorageIOError and _is_read_only(path):
-        # A file system that remounted itself after an error, to SQLite just "I/O".
+        # SQLite reports a read-only remount after an error as a plain I/O error.
         return StorageDeniedError(path, "the file system is mounted read-only")
     return primary(path, str(error))
 

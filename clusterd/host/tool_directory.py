@@ -1,7 +1,7 @@
-"""The folder with the helper commands, as agents find it first in their PATH.
+"""Install the helper commands (`crm_attribute` etc.) that agents find in PATH.
 
-Written at each start of the daemon: the program has to know this interpreter, this
-package and this daemon's door, and agents inherit nothing that would tell them.
+The directory is rewritten at every daemon start. The wrapper script embeds the
+interpreter, the package path and the API socket, because agents inherit none of them.
 """
 
 import sys
@@ -13,7 +13,7 @@ _PROGRAM = "clusterd-tool"
 
 
 def write_tool_directory(directory: Path, socket_path: Path) -> None:
-    """Make `folder` offer the tools; what agents are calling now is not disturbed.
+    """Write the wrapper and its symlinks without disturbing running agents.
 
     Raises OSError.
     """
@@ -26,12 +26,12 @@ def write_tool_directory(directory: Path, socket_path: Path) -> None:
     for name in CLUSTER_COMMANDS:
         link = directory / name
         if not link.is_symlink():
-            link.unlink(missing_ok=True)  # Restored by something that copies links.
+            link.unlink(missing_ok=True)  # A restore may have replaced it with a copy.
             link.symlink_to(_PROGRAM)
 
 
 def _wrapper_script(socket_path: Path) -> str:
-    """Return the program; -I and -S spare it 10 ms of looking around."""
+    """Return the script; `-I` and `-S` save 10 ms of interpreter startup."""
     package = str(Path(__file__).resolve().parents[2])
     return (
         f"#!{sys.executable} -IS\n"

@@ -1,7 +1,7 @@
-"""The inputs of the last transitions, so that each can be decided once more.
+"""Store the scheduler inputs of recent transitions, like Pacemaker's pe-input files.
 
-One file for each: a line of JSON that says what it is, then the compressed state. What
-is older than the newest `COUNT_MAX`, or than the newest `BYTES_MAX` bytes, is removed.
+Each file has a JSON header line followed by the compressed cluster state. The oldest
+files are removed beyond `COUNT_MAX` files or `BYTES_MAX` bytes.
 """
 
 import hashlib
@@ -21,7 +21,7 @@ from clusterd.wire.codec import Codec, decode, encode
 from clusterd.wire.errors import DecodingError, UnsupportedVersionError, WireError
 
 TRANSITIONS_DIRECTORY = Path("/var/lib/clusterd/transitions")
-"""Where the daemon keeps them, unless its data is elsewhere."""
+"""The location under the default data directory."""
 FORMAT = 1
 COUNT_MAX = 200
 BYTES_MAX = 64 * 1024 * 1024
@@ -31,11 +31,11 @@ _HEADER_MAX = 64 * 1024
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SavedHeader:
-    """What a file begins with.
+    """The first line of a saved input.
 
-    `name`: the id of the transition in history. `digest`: of the whole transition that
-    `program` decided on (SHA-256 of its canonical form). `size` and `checksum` are
-    those of the bytes that follow.
+    `name` is the transition's ID in history, and `program` the clusterd version that
+    planned it. `digest` is the SHA-256 of the transition's canonical encoding. `size`
+    and `checksum` describe the bytes after this line.
     """
 
     format: int
@@ -51,27 +51,27 @@ class SavedHeader:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SavedInput:
-    """The state a transition was decided from, exactly as it was."""
+    """The exact cluster state from which a transition was planned."""
 
     header: SavedHeader
     state: ClusterState
 
 
 class SavedInputError(Exception):
-    """A saved input cannot be had."""
+    """A saved input cannot be loaded."""
 
 
 class UnknownTransitionError(SavedInputError):
-    """None is saved under that name; `near` are names it may have meant."""
+    """No input is saved under this ID; `suggestions` lists similar IDs."""
 
     def __init__(self, name: str, suggestions: tuple[str, ...]) -> None:
-        super().__init__(f'no input of a transition "{name}" is saved here')
+        super().__init__(f'no saved input for transition "{name}" on this node')
         self.name = name
         self.suggestions = suggestions
 
 
 class CorruptInputError(SavedInputError):
-    """The file is damaged, or not one of ours."""
+    """The file is damaged or is not a saved input."""
 
     def __init__(self, path: Path, cause: str) -> None:
         super().__init__(f"{path}: {cause}")
@@ -80,11 +80,11 @@ class CorruptInputError(SavedInputError):
 
 
 class IncompatibleInputError(SavedInputError):
-    """Another version wrote it, in a form that this one does not read."""
+    """The file was written by another version, in an unsupported format."""
 
 
 class TransitionStore:
-    """The folder with the saved inputs. One process writes, any may read."""
+    """The directory of saved inputs. One process writes; any number may read."""
 
     def __init__(
         self,
@@ -93,7 +93,6 @@ class TransitionStore:
         count_max: int = COUNT_MAX,
         bytes_max: int = BYTES_MAX,
     ) -> None:
-        """Use `folder`; it is made when something is saved."""
         self._directory = directory
         self._count_max = count_max
         self._bytes_max = bytes_max
@@ -105,14 +104,13 @@ class TransitionStore:
         transition: Transition,
         summary: tuple[str, ...] = (),
     ) -> None:
-        """Keep the input of a transition, then remove what is too old or too much.
+        """Save a transition's input atomically, then remove the oldest inputs.
 
-        A reader sees all of it or nothing. Raises OSError; ValueError for a name that
-        is none.
+        Raises OSError, or ValueError if `name` is not a transition ID.
         """
         path = self._path(name)
         if path is None:
-            raise ValueError(f"`{name}` is no id of a transition")
+            raise ValueError(f"`{name}` is not a valid transition ID")
         payload = zlib.compress(encode(state, ClusterState), level=1)
         header = SavedHeader(
             format=FORMAT,
@@ -126,17 +124,17 @@ class TransitionStore:
             checksum=hashlib.sha256(payload).hexdigest(),
         )
         self._directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-        # A sync would hold up those of the log; what a power cut tears is noticed.
+        # An fsync would delay the Raft log's. The checksum detects torn writes.
         whole = encode(header, SavedHeader) + b"\n" + payload
         write_atomically(path, whole, durable=False)
         self._trim()
 
     def names(self) -> tuple[str, ...]:
-        """Return what is saved, the newest first."""
+        """Return the IDs of the saved transitions, newest first."""
         return tuple(path.stem for path in self._files())
 
     def headers(self) -> Iterator[SavedHeader | SavedInputError]:
-        """Yield what is known of each without reading it all, the newest first."""
+        """Yield each file's header, or the error it causes, newest first."""
         for path in self._files():
             try:
                 with path.open("rb") as file:
@@ -164,7 +162,7 @@ class TransitionStore:
         return self._directory / f"{name}.input" if found is not None else None
 
     def _files(self) -> list[Path]:
-        """Return the files, that of the newest transition first."""
+        """Return the files, newest transition first."""
         found = [each for each in self._directory.glob("*.input") if _sort_key(each)]
         return sorted(found, key=_sort_key, reverse=True)
 
@@ -174,7 +172,7 @@ class TransitionStore:
 
     def _trim(self) -> None:
         for torn in self._directory.glob(".*.input.*"):
-            torn.unlink(missing_ok=True)  # Of a writer that died in the middle.
+            torn.unlink(missing_ok=True)  # Left by a writer that crashed.
         budget = self._bytes_max
         removed = False
         for number, path in enumerate(self._files()):
@@ -188,7 +186,7 @@ class TransitionStore:
 
 
 def transition_digest(transition: Transition) -> str:
-    """Return what tells transitions apart: the SHA-256 of every bit of one."""
+    """Return the SHA-256 of a transition's canonical encoding."""
     return hashlib.sha256(_TRANSITIONS.encode(transition)).hexdigest()
 
 
@@ -196,7 +194,7 @@ _TRANSITIONS = Codec[Transition](Transition)
 
 
 def _sort_key(path: Path) -> tuple[int, int] | tuple[()]:
-    """Return the numbers of term and plan; they only ever grow."""
+    """Return the term and plan number, which increase monotonically."""
     found = _NAME.fullmatch(path.stem)
     return (int(found[1]), int(found[2])) if found is not None else ()
 
@@ -207,7 +205,7 @@ def _parse_header(path: Path, line: bytes) -> SavedHeader:
         format_ = data["format"]
     except (ValueError, TypeError, KeyError) as error:
         raise CorruptInputError(
-            path, f"it does not begin as a saved input: {error}"
+            path, f"not a saved transition input: {error}"
         ) from None
     if format_ != FORMAT:
         raise IncompatibleInputError(
@@ -216,19 +214,19 @@ def _parse_header(path: Path, line: bytes) -> SavedHeader:
     try:
         return decode(SavedHeader, line)
     except DecodingError as error:
-        raise CorruptInputError(path, f"its first line is damaged: {error}") from None
+        raise CorruptInputError(path, f"damaged header: {error}") from None
 
 
 def _parse_state(path: Path, header: SavedHeader, payload: bytes) -> ClusterState:
     if len(payload) != header.size:
-        cause = f"{header.size} bytes should follow its first line, {len(payload)} do"
+        cause = f"expected {header.size} bytes after the header, found {len(payload)}"
         raise CorruptInputError(path, cause)
     if hashlib.sha256(payload).hexdigest() != header.checksum:
-        raise CorruptInputError(path, "its checksum is wrong")
+        raise CorruptInputError(path, "checksum mismatch")
     try:
         return decode(ClusterState, zlib.decompress(payload))
     except WireError as error:
         raise IncompatibleInputError(
-            f"{path}: written by version {header.program}, and this is {__version__}:"
+            f"{path}: version {__version__} cannot read this input of {header.program}:"
             f" {error}"
         ) from None

@@ -76,7 +76,7 @@ def remove_drop_in(unit: str) -> bool:
 
 
 def is_resource(unit: str) -> bool:
-    """Tell whether the cluster manages this unit as a resource of its own."""
+    """Return whether the cluster manages this unit as a resource of its own."""
     return any(
         not file.read_text(encoding="utf-8").startswith(_WORKER)
         for file in _own_files(unit)

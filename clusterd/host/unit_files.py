@@ -1,4 +1,4 @@
-"""Where the files of systemd units are. Source: systemd.unit(5), unit load path."""
+"""Locate systemd unit files without D-Bus. Source: systemd.unit(5), load path."""
 
 import os
 import re
@@ -7,7 +7,7 @@ from pathlib import Path
 from clusterd.agents.unit_name import SUFFIXES, full_name, template
 
 RUNTIME_UNIT_DIRECTORY = Path("/run/systemd/system")
-"""Exists exactly where systemd is process 1. Source: sd_booted(3)."""
+"""Exists if and only if systemd is process 1. Source: sd_booted(3)."""
 
 UNIT_DIRECTORIES = (
     Path("/etc/systemd/system"),
@@ -32,12 +32,12 @@ _USES_SYSTEMCTL = re.compile(
 
 
 def is_systemd_running() -> bool:
-    """Tell whether systemd is process 1."""
+    """Return whether systemd is process 1."""
     return RUNTIME_UNIT_DIRECTORY.is_dir()
 
 
 def find_unit(name: str, running: Path = RUNTIME_UNIT_DIRECTORY) -> Path | None:
-    """Return the file of a unit; None where there is none or no systemd runs."""
+    """Return a unit's file; None if it has none or systemd is not running."""
     unit = full_name(name)
     if unit is None or not running.is_dir():
         return None
@@ -47,7 +47,7 @@ def find_unit(name: str, running: Path = RUNTIME_UNIT_DIRECTORY) -> Path | None:
 
 
 def uses_systemctl(program: Path) -> bool:
-    """Tell whether a program is a script that may call `systemctl`."""
+    """Return whether a program is a script that may call `systemctl`."""
     try:
         with program.open("rb") as file:
             is_script = file.peek(2).startswith(b"#!")
@@ -66,12 +66,12 @@ def unit_of_script(script: Path) -> str:
 
 
 def drop_in_directory(unit: str) -> Path:
-    """Return the folder of what overrides a unit until the next boot."""
+    """Return a unit's runtime drop-in directory, which lasts until reboot."""
     return RUNTIME_UNIT_DIRECTORY / f"{unit}.d"
 
 
 def real_name(unit: str) -> str:
-    """Return the unit of which `unit` is an alias, that is a link; else `unit`."""
+    """Resolve a unit alias (a symlink) to the unit's real name."""
     file = find_unit(unit)
     if file is None:
         return unit

@@ -223,7 +223,7 @@ def find_cgroups(units: Iterable[str]) -> Iterator[Path]:
 
 
 def is_populated(group: Path) -> bool:
-    """Tell whether a cgroup or one below it has a process. Raises OSError."""
+    """Return whether a cgroup or one below it has a process. Raises OSError."""
     try:
         return "populated 1" in (group / "cgroup.events").read_text(encoding="ascii")
     except OSError as error:
@@ -233,7 +233,7 @@ def is_populated(group: Path) -> bool:
 
 
 def kill_cgroup(group: Path) -> bool:
-    """Send SIGKILL to a cgroup tree; tell whether it had processes. Raises OSError."""
+    """SIGKILL a cgroup tree; return whether it had processes. Raises OSError."""
     if not is_populated(group):
         return False
     try:

@@ -1,7 +1,8 @@
-"""`/dev/watchdog`: resets this machine unless it is fed in time.
+"""The Linux watchdog device, which resets the machine unless it is fed in time.
 
-Source: Documentation/watchdog/watchdog-api.rst of the kernel. Opening arms it; a
-write feeds it; a `V` before closing disarms it, unless the driver forbids that.
+Opening the device arms it, and any write feeds it. Writing `V` before closing disarms
+it, unless the driver has `nowayout`. Source: the kernel's
+Documentation/watchdog/watchdog-api.rst.
 """
 
 import contextlib
@@ -22,13 +23,13 @@ _INT = struct.Struct("=i")
 
 
 class Watchdog:
-    """An armed watchdog. `timeout`: the seconds it really waits."""
+    """An armed watchdog; `timeout` is the driver's actual timeout in seconds."""
 
     def __init__(self, device: Path, timeout: int) -> None:
-        """Arm it. Raises OSError if it cannot be had or will not say its timeout.
+        """Open and arm the device. Raises OSError if it is unusable.
 
-        Something that is no device (a pipe) takes the timeout for granted: whoever
-        reads it plays the dog.
+        If the path is not a character device (tests use a FIFO), `timeout` is accepted
+        as given.
         """
         self._device = os.open(device, os.O_WRONLY | os.O_CLOEXEC | os.O_NONBLOCK)
         self.timeout = timeout
@@ -42,11 +43,11 @@ class Watchdog:
             raise
 
     def feed(self) -> None:
-        """Give it another `timeout` seconds. Never waits. Raises OSError."""
+        """Restart the timeout without blocking. Raises OSError."""
         os.write(self._device, b"\0")
 
     def disarm(self) -> None:
-        """Send it to sleep, and close it."""
+        """Disarm and close the device (magic close)."""
         try:
             os.write(self._device, b"V")
         finally:
@@ -71,7 +72,7 @@ class Watchdog:
             return False
 
     def _negotiate_timeout(self, timeout: int) -> int:
-        with contextlib.suppress(OSError):  # What counts is what it says next.
+        with contextlib.suppress(OSError):  # The value read back below is used.
             fcntl.ioctl(self._device, _SET_TIMEOUT, _INT.pack(timeout))
         (found,) = _INT.unpack(fcntl.ioctl(self._device, _GET_TIMEOUT, _INT.pack(0)))
         return int(found)

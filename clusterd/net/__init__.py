@@ -1,7 +1,7 @@
-"""Everything we ask of other machines: streams, requests, joining, certificates."""
+"""Networking between nodes: gRPC streams and requests, joining, and TLS."""
 
 import os
 
-# The C core of gRPC writes every failed handshake to stderr, past the journal;
-# what matters of them is told as notes (`net.diagnosis`).
+# gRPC's C core would print every failed handshake to stderr. The relevant failures are
+# logged through `net.grpc_errors` instead.
 os.environ.setdefault("GRPC_VERBOSITY", "NONE")

@@ -1,7 +1,7 @@
-"""`host:port` and what listens where.
+"""Parse and format `host:port` addresses, and derive the service ports.
 
-A member's address is one of these, or several with commas: one for each link, the
-most wanted first.
+A member's address is a comma-separated list with one `host:port` per link, in order of
+preference.
 """
 
 import ipaddress
@@ -9,12 +9,12 @@ import ipaddress
 from clusterd.net.errors import NetworkError
 
 PEER_PORT = 7447
-"""Members listen here; the port after it lets new ones in."""
+"""The default port for traffic between members."""
 
 JOIN_PORT_OFFSET = 1
-"""The enrol port is the one after the peers' port: nothing more to configure."""
+"""The join service listens on the peer port plus one."""
 API_PORT_OFFSET = 2
-"""And the next one is for users who ask from elsewhere."""
+"""The remote API listens on the peer port plus two."""
 
 
 def split_address(address: str) -> tuple[str, int]:
@@ -23,7 +23,7 @@ def split_address(address: str) -> tuple[str, int]:
     host = host.removeprefix("[").removesuffix("]")
     if not colon or not host or not port.isdecimal() or not int(port) < 65536:
         raise NetworkError(
-            f"`{address}` is not an address", "write HOST:PORT, or [IPV6]:PORT"
+            f"invalid address `{address}`", "use HOST:PORT or [IPV6]:PORT"
         )
     return host, int(port)
 
@@ -34,16 +34,16 @@ def format_address(host: str, port: int) -> str:
 
 
 def complete_address(text: str) -> str:
-    """Return what a person wrote with its ports filled in. Raises NetFault.
+    """Add the default port to a user-supplied address. Raises NetworkError.
 
-    Each of the comma-separated addresses may be HOST or HOST:PORT, IPv6 in brackets
-    or not.
+    Each comma-separated part is HOST or HOST:PORT; a bare IPv6 address needs no
+    brackets.
     """
     found = [_complete(each.strip()) for each in text.split(",")]
     twice = next((each for each in found if found.count(each) > 1), None)
     if twice is not None:
         raise NetworkError(
-            f"{twice} is given twice", "each link has an address of its own"
+            f"address {twice} is given twice", "each link needs its own address"
         )
     return ",".join(found)
 
@@ -62,7 +62,7 @@ def _complete(text: str) -> str:
 
 
 def links_of(address: str) -> tuple[str, ...]:
-    """Return each `host:port` of a member's address, the most wanted first."""
+    """Return each `host:port` of a member's address, in order of preference."""
     return tuple(each.strip() for each in address.split(","))
 
 
@@ -72,12 +72,12 @@ def hosts_of(address: str) -> tuple[str, ...]:
 
 
 def join_service_address(peer_address: str) -> str:
-    """Return where the member that others reach at `peer_address` enrols."""
+    """Return the address of a member's join service."""
     host, port = split_address(links_of(peer_address)[0])
     return format_address(host, port + JOIN_PORT_OFFSET)
 
 
 def remote_api_address(peer_address: str) -> str:
-    """Return where the member that others reach at `peer_address` answers users."""
+    """Return the address of a member's remote API."""
     host, port = split_address(links_of(peer_address)[0])
     return format_address(host, port + API_PORT_OFFSET)

@@ -1,4 +1,4 @@
-"""Large consensus messages (snapshots): a call and a connection of their own."""
+"""Transfer large Raft messages (snapshots) in chunks, on a separate connection."""
 
 import asyncio
 
@@ -14,14 +14,11 @@ from clusterd.raft.message import Message
 from clusterd.wire.bulk import ChunkAssembler, chunks
 
 TRANSFER_TIMEOUT = 30.0
-"""Seconds after which a transfer that does not end is given up; Raft sends again."""
+"""Seconds after which a transfer is abandoned; Raft then resends."""
 
 
 async def receive_bulk_message(stream: Stream) -> tuple[Message, int]:
-    """Return the message somebody sends in pieces, and its size in bytes.
-
-    Raises DecodeFault.
-    """
+    """Read a chunked message; return it and its size. Raises DecodingError."""
     assembly = ChunkAssembler()
     while isinstance(data := await stream.read(), bytes):
         assembly.add(data)
@@ -42,14 +39,14 @@ class BulkSender:
         self._sending: asyncio.Task[None] | None = None
 
     def send(self, message: Message) -> None:
-        """Send it, unless one is on its way: then it is lost, and Raft repeats."""
+        """Start a transfer. If one is in progress, drop the message; Raft resends."""
         if self._sending is not None and not self._sending.done():
             self._counters.dropped += 1
             return
         self._sending = asyncio.create_task(self._send(message))
 
     async def stop(self) -> None:
-        """Give up what is on its way."""
+        """Cancel the transfer in progress."""
         if self._sending is not None:
             self._sending.cancel()
             await asyncio.gather(self._sending, return_exceptions=True)
@@ -65,7 +62,9 @@ class BulkSender:
             )
         except (TimeoutError, asyncio.InvalidStateError):
             self._counters.dropped += 1
-            self._quality.last_error = f"{self._address}: a large message got stuck"
+            self._quality.last_error = (
+                f"{self._address}: bulk transfer of a Raft message stalled"
+            )
 
     async def _transfer(self, message: Message) -> None:
         channel = open_channel(self._address, self._peer, self._local.credentials)

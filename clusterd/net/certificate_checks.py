@@ -1,4 +1,4 @@
-"""Is this certificate good, here and now? Faults that say what to do."""
+"""Verify certificates (issuer, validity period, key) and manage the trusted CAs."""
 
 import datetime
 import functools
@@ -23,17 +23,17 @@ from clusterd.net.tls import (
 def check_credentials(
     credentials: Credentials, node: NodeName, now_wall: float
 ) -> None:
-    """Raise CertificateFault unless `node` can live with these credentials now."""
+    """Raise CertificateError unless the credentials are valid for `node` now."""
     certificate = load_certificate(credentials.certificate)
     ca = _issuer(certificate, load_certificates(credentials.trusted_cas))
     found = common_name(credentials.certificate)
     if found != node:
         raise CertificateError(
-            f"the certificate belongs to `{found}`, this node is `{node}`",
-            "give each node its own data folder and certificate",
+            f"the certificate belongs to `{found}`, but this node is `{node}`",
+            "give each node its own data directory and certificate",
         )
     check_issuer(certificate, ca, f"the certificate of `{node}`")
-    check_dates(ca, "the cluster's authority", now_wall)
+    check_dates(ca, "the cluster CA certificate", now_wall)
     check_dates(certificate, f"the certificate of `{node}`", now_wall)
     _check_key(credentials)
 
@@ -44,10 +44,11 @@ def needs_renewal(
     now_wall: float,
     before: timedelta,
 ) -> bool:
-    """Tell whether a new certificate is needed, and the authority can give a good one.
+    """Return whether the node certificate should and can be renewed now.
 
-    `before` its end; or when it has not begun: it was made while the clock was wrong.
-    One of another cluster is no case for that: it lies here by mistake.
+    It should if it expires within `before`, or is not valid yet because it was issued
+    with a wrong clock. It can if `ca` is valid now. A certificate from another cluster
+    is a mistake and is never renewed.
     """
     now = datetime.datetime.fromtimestamp(now_wall, datetime.UTC)
     leaf, signer = map(load_certificate, (credentials.certificate, ca.certificate))
@@ -60,25 +61,25 @@ def needs_renewal(
 
 @functools.lru_cache(maxsize=1024)
 def is_trusted(certificate: bytes, trusted: bytes) -> bool:
-    """Tell whether one of these authorities issued a certificate (both PEM)."""
+    """Return whether a trusted CA issued the certificate (both are PEM)."""
     leaf = load_certificate(certificate)
     return any(_has_issued(each, leaf) for each in load_certificates(trusted))
 
 
 def add_trusted_ca(credentials: Credentials, ca: bytes) -> Credentials:
-    """Return credentials that believe this authority, too."""
+    """Return credentials that also trust this CA certificate."""
     if ca in credentials.trusted_cas:
         return credentials
     return replace(credentials, trusted_cas=credentials.trusted_cas + ca)
 
 
 def trust_only_ca(credentials: Credentials, ca: bytes) -> Credentials:
-    """Return credentials that believe no other authority any more."""
+    """Return credentials that trust only this CA certificate."""
     return replace(credentials, trusted_cas=ca)
 
 
 def with_issuer(credentials: Credentials) -> Credentials:
-    """Return credentials that show their authority, too: for who cannot know it."""
+    """Return credentials whose chain includes the CA, for joining nodes."""
     certificate = load_certificate(credentials.certificate)
     issuer = _issuer(certificate, load_certificates(credentials.trusted_cas))
     chain = credentials.certificate + issuer.public_bytes(serialization.Encoding.PEM)
@@ -88,7 +89,7 @@ def with_issuer(credentials: Credentials) -> Credentials:
 def _issuer(
     certificate: x509.Certificate, trusted: list[x509.Certificate]
 ) -> x509.Certificate:
-    """Return which of these authorities issued it; if none did, the first."""
+    """Return the CA that issued the certificate; the first one if none did."""
     return next((e for e in trusted if _has_issued(e, certificate)), trusted[0])
 
 
@@ -106,23 +107,24 @@ def check_issuer(
     """Raise CertificateFault unless `authority` signed `certificate`."""
     if not _has_issued(ca, certificate):
         raise CertificateError(
-            f"{subject} was not issued by this cluster's authority",
+            f"{subject} was not issued by this cluster's CA",
             "join again with a new token",
         )
 
 
 def check_dates(certificate: x509.Certificate, subject: str, now_wall: float) -> None:
-    """Raise CertificateFault if it has expired, or our clock is before its time."""
+    """Raise CertificateError if the certificate is expired or not yet valid."""
     now = datetime.datetime.fromtimestamp(now_wall, datetime.UTC)
     if now > certificate.not_valid_after_utc:
         raise CertificateError(
-            f"{subject} expired on {certificate.not_valid_after_utc:%Y-%m-%d %H:%M} UTC; "
-            f"this machine's clock says {now:%Y-%m-%d %H:%M} UTC",
+            f"{subject} expired on {certificate.not_valid_after_utc:%Y-%m-%d %H:%M} "
+            f"UTC; this machine's clock says {now:%Y-%m-%d %H:%M} UTC",
             "join again with a new token, or set the clock if it is wrong",
         )
     if now < certificate.not_valid_before_utc:
         raise CertificateError(
-            f"{subject} is valid from {certificate.not_valid_before_utc:%Y-%m-%d %H:%M} "
+            f"{subject} is not valid before "
+            f"{certificate.not_valid_before_utc:%Y-%m-%d %H:%M} "
             f"UTC; this machine's clock says {now:%Y-%m-%d %H:%M} UTC",
             "set the clock of this machine",
         )
@@ -140,4 +142,4 @@ def _check_key(credentials: Credentials) -> None:
     if ours != certified.public_bytes(
         serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo
     ):
-        raise CertificateError("the private key does not belong to the certificate")
+        raise CertificateError("the private key does not match the certificate")

@@ -1,7 +1,6 @@
-"""Certificates and keys in files: `ca.crt`, `ca.key`, `node.crt`, `node.key`.
+"""Load and save the TLS files `ca.crt`, `ca.key`, `node.crt` and `node.key`.
 
-Keys are readable by their owner only, from the first byte on, and are not read
-if anybody else could have read them.
+Key files are created with mode 0600, and are rejected if other users can access them.
 """
 
 import os
@@ -16,7 +15,7 @@ _PUBLIC = 0o644
 
 
 def save_credentials(directory: Path, credentials: Credentials) -> None:
-    """Write what a node shows and believes; durable on return."""
+    """Durably write the node's certificate, its key and the trusted CAs."""
     _create_directory(directory)
     _write(directory / "ca.crt", credentials.trusted_cas, _PUBLIC)
     _write(directory / "node.key", credentials.key, _PRIVATE)
@@ -24,19 +23,19 @@ def save_credentials(directory: Path, credentials: Credentials) -> None:
 
 
 def save_ca(directory: Path, ca: CertificateAuthority) -> None:
-    """Write the authority with its key; durable on return."""
+    """Durably write the CA certificate and key."""
     _create_directory(directory)
     _write(directory / "ca.key", ca.key, _PRIVATE)
     _write(directory / "ca.crt", ca.certificate, _PUBLIC)
 
 
 def save_ca_key(directory: Path, ca: CertificateAuthority) -> None:
-    """Let another authority sign; who is believed, `save_credentials` writes."""
+    """Replace only the signing key; `save_credentials` writes the trusted CAs."""
     _write(directory / "ca.key", ca.key, _PRIVATE)
 
 
 def load_credentials(directory: Path) -> Credentials:
-    """Read what `save_credentials` wrote. Raises CertificateFault."""
+    """Read the node's credentials. Raises CertificateError."""
     return Credentials(
         certificate=_read(directory / "node.crt"),
         key=_read_private(directory / "node.key"),
@@ -45,14 +44,14 @@ def load_credentials(directory: Path) -> Credentials:
 
 
 def load_ca(directory: Path) -> CertificateAuthority:
-    """Read what `save_authority` wrote. Raises CertificateFault."""
+    """Read the CA key and its matching certificate. Raises CertificateError."""
     return find_ca_for_key(
         _read(directory / "ca.crt"), _read_private(directory / "ca.key")
     )
 
 
 def remote_api_context(directory: Path) -> ssl.SSLContext:
-    """Return how to answer users: as this node, and only with a certificate."""
+    """Return the remote API's TLS context, which requires client certificates."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.verify_mode = ssl.CERT_REQUIRED
@@ -61,10 +60,10 @@ def remote_api_context(directory: Path) -> ssl.SSLContext:
 
 
 def reload_context(context: ssl.SSLContext, directory: Path) -> None:
-    """Show and believe what is in the files by now.
+    """Load the current certificate files into a TLS context.
 
-    Authorities that are gone from there stay believed: the log knows each user's
-    certificate, and only those may ask.
+    CAs that were removed from the file stay trusted. That is safe because the API also
+    requires each user's certificate to be registered in the replicated state.
     """
     context.load_cert_chain(directory / "node.crt", directory / "node.key")
     context.load_verify_locations(directory / "ca.crt")
@@ -75,7 +74,7 @@ def _create_directory(directory: Path) -> None:
 
 
 def _write(path: Path, content: bytes, mode: int) -> None:
-    # A crash leaves the old file or the new one, never half of one.
+    # Atomic replacement: a crash leaves the old file or the new one.
     fresh = path.with_name(f".{path.name}.new")
     fresh.unlink(missing_ok=True)
     descriptor = os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
@@ -101,7 +100,7 @@ def _read(path: Path) -> bytes:
         return path.read_bytes()
     except OSError as error:
         raise CertificateError(
-            f"{path}: {error.strerror}", "found or join a cluster first"
+            f"{path}: {error.strerror}", "create or join a cluster first"
         ) from None
 
 
@@ -110,7 +109,7 @@ def _read_private(path: Path) -> bytes:
     mode = path.stat().st_mode & 0o777
     if mode & 0o077:
         raise CertificateError(
-            f"{path}: a private key that others may read (mode {mode:03o})",
-            f"chmod 600 {path}; if others have accounts here, join again",
+            f"{path}: private key is accessible to other users (mode {mode:03o})",
+            f"run `chmod 600 {path}`; if the key may have leaked, join the node again",
         )
     return content

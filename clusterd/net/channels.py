@@ -1,4 +1,4 @@
-"""gRPC channels between members: which options, and why."""
+"""gRPC channel options, server options and TLS credentials."""
 
 import resource
 from collections.abc import Callable
@@ -9,11 +9,13 @@ from clusterd.model.names import NodeName
 from clusterd.net.tls import Credentials
 
 CONNECT_DEADLINE = 2.0
-"""Seconds. Shorter, and a thousand nodes that reconnect at once never finish
-their handshakes (CONSENSUS 1.2)."""
+"""Seconds.
+
+With less, a thousand nodes that reconnect at once never finish their handshakes.
+"""
 
 MESSAGE_MAX = 64 * 1024 * 1024
-"""Bytes of one gRPC message: answers of the API can be large."""
+"""Bytes per gRPC message; API responses can be large."""
 
 HANDSHAKE_TIMEOUT = 5.0
 """Seconds a server allows for a TLS handshake; gRPC's default is two minutes."""
@@ -22,7 +24,7 @@ CONNECTIONS_MAX = 4096
 METADATA_MAX = 8 * 1024
 
 INSTANCE_KEY = "clusterd-instance"
-"""Metadata of calls that begin without a Hello: which life of the daemon asks."""
+"""Metadata for calls without a Hello: the ID of the calling daemon process."""
 
 RAFT_ID_KEY = "clusterd-raft-id"
 """Metadata of every call: the caller's Raft ID. Older daemons do not send it."""
@@ -31,9 +33,9 @@ RAFT_ID_KEY = "clusterd-raft-id"
 def open_channel(
     address: str, peer: NodeName, credentials: Credentials
 ) -> grpc.aio.Channel:
-    """Return a channel to `peer` with a TCP connection of its own.
+    """Return a channel to `peer` that has its own TCP connection.
 
-    Whoever answers at `address` must show a certificate for `peer`.
+    The server at `address` must present a certificate for `peer`.
     """
     current = grpc.ssl_channel_credentials(
         root_certificates=credentials.trusted_cas,
@@ -49,10 +51,10 @@ def _options(peer: NodeName) -> list[tuple[str, str | int]]:
         # Channels to one address would otherwise share a connection, and
         # heartbeats would queue behind a snapshot.
         ("grpc.use_local_subchannel_pool", 1),
-        # A proxy for the web is none for the cluster.
+        # Cluster traffic must not use an HTTP proxy from the environment.
         ("grpc.enable_http_proxy", 0),
         ("grpc.min_reconnect_backoff_ms", int(CONNECT_DEADLINE * 1000)),
-        # Left alone, a channel to a peer that was long away waits two minutes.
+        # By default the back-off grows to two minutes.
         ("grpc.initial_reconnect_backoff_ms", 200),
         ("grpc.max_reconnect_backoff_ms", 1000),
         ("grpc.max_receive_message_length", MESSAGE_MAX),
@@ -63,9 +65,9 @@ def _options(peer: NodeName) -> list[tuple[str, str | int]]:
 def server_credentials(
     newest: Callable[[], Credentials], *, wants_certificate: bool
 ) -> grpc.ServerCredentials:
-    """Return what a server shows: to each that connects, what is newest by then.
+    """Return server credentials that call `newest` for each new connection.
 
-    `wants_certificate`: whoever connects must show one of an authority it believes.
+    With `wants_certificate`, clients must present a certificate from a trusted CA.
     """
     current = newest()
 
@@ -76,7 +78,7 @@ def server_credentials(
 
     return grpc.dynamic_ssl_server_credentials(
         _server_side(current),
-        changed,  # type: ignore[arg-type]  # None means "as before": gRPC's own words.
+        changed,  # type: ignore[arg-type]  # gRPC documents None as "unchanged".
         require_client_authentication=wants_certificate,
     )
 
@@ -91,7 +93,7 @@ def server_options(
     *, message_max: int = MESSAGE_MAX, connections_max: int = CONNECTIONS_MAX
 ) -> list[tuple[str, int]]:
     """Return the options of a gRPC server; the defaults are for the peer port."""
-    # Strangers must not use up the descriptors that the log and the peers need.
+    # Unauthenticated clients must not exhaust the daemon's file descriptors.
     descriptors, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     return [
         (
@@ -100,11 +102,11 @@ def server_options(
         ),
         ("grpc.server_handshake_timeout_ms", int(HANDSHAKE_TIMEOUT * 1000)),
         ("grpc.absolute_max_metadata_size", METADATA_MAX),
-        # Two daemons on one port must be an error, not a lottery.
+        # A second daemon on this port must fail rather than share its connections.
         ("grpc.so_reuseport", 0),
         ("grpc.max_receive_message_length", message_max),
         ("grpc.max_send_message_length", MESSAGE_MAX),
-        # Connections of machines that vanished are found and closed.
+        # Detect and close connections to dead hosts.
         ("grpc.keepalive_time_ms", 10_000),
         ("grpc.keepalive_timeout_ms", 5_000),
         ("grpc.keepalive_permit_without_calls", 1),

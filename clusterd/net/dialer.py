@@ -1,4 +1,4 @@
-"""One stream that we dialled: connect, greet, send, watch for silence, again."""
+"""Maintain one outbound gRPC stream: connect, send, detect timeouts and reconnect."""
 
 import asyncio
 from collections.abc import Callable
@@ -37,14 +37,14 @@ from clusterd.wire.frame import (
 )
 
 BACK_OFF = (0.2, 1.0)
-"""Seconds between attempts, drawn at random: not everybody at the same time."""
+"""Range of seconds between attempts; random, so that nodes do not synchronise."""
 
 _PINGS_PER_SILENCE = 3
 _RTT_INTERVAL = 5.0
-"""Seconds between measurements of the round trip."""
+"""Seconds between round-trip measurements."""
 
 _HANDSHAKE_GRACE = 0.3
-"""Seconds within which a healthy peer has answered our greeting."""
+"""Seconds within which a healthy peer answers Hello."""
 
 _CALL_ENDED = (grpc.aio.UsageError, asyncio.InvalidStateError)
 
@@ -52,15 +52,15 @@ Call: TypeAlias = "grpc.aio.StreamStreamCall[bytes, bytes]"
 
 
 class StreamLostError(Exception):
-    """The stream is not, or no longer, there; the text says why."""
+    """The stream could not be established or has ended."""
 
 
 class _RedialNowError(StreamLostError):
-    """The peer was heard meanwhile: a fresh attempt will be quicker."""
+    """The peer connected to us, so a new attempt will beat the pending one."""
 
 
 class Dialer:
-    """Keeps one stream to one peer alive until it is stopped."""
+    """Keeps one stream to one peer address connected until it is cancelled."""
 
     def __init__(
         self,
@@ -85,25 +85,25 @@ class Dialer:
         self._logged_cause = ""
         self.connected = False
         self.up = asyncio.Event()
-        """It has been up once."""
+        """Set once the stream has connected for the first time."""
 
     def send(self, item: Outgoing, weight: int) -> None:
-        """Send it soon, or lose it; never wait."""
+        """Queue an item without blocking; a full queue drops items."""
         self._counters.dropped += self._queue.put(item, weight)
         self._sent_at = asyncio.get_running_loop().time()
         if isinstance(item, Renew) and self.connected:
             self._quality.record_renewal(item.sequence, self._sent_at)
 
     def set_on_lost(self, call: Callable[[], None]) -> None:
-        """Call this each time the stream is lost after it was up."""
+        """Set the callback for the loss of an established stream."""
         self._on_lost = call
 
     def skip_backoff(self) -> None:
-        """Cut the back-off short: the peer was just heard."""
+        """Reconnect without delay, because the peer has just connected to us."""
         self._redial_now.set()
 
     async def run(self) -> None:
-        """Connect, and connect again, until cancelled."""
+        """Connect and reconnect until cancelled."""
         retrying = AsyncRetrying(
             retry=retry_if_exception_type(StreamLostError),
             wait=wait_random(*BACK_OFF),
@@ -132,7 +132,7 @@ class Dialer:
             cause = describe_rpc_error(error, self._address, self._local)
             raise self._lost(cause, is_refusal=is_refusal(error)) from None
         except (TimeoutError, WireError, StreamLostError, *_CALL_ENDED) as error:
-            raise self._lost(str(error) or f"{self._address}: no answer") from None
+            raise self._lost(str(error) or f"{self._address}: no response") from None
 
     def _lost(self, cause: str, *, is_refusal: bool = False) -> StreamLostError:
         self._counters.dropped += self._queue.clear()
@@ -162,17 +162,19 @@ class Dialer:
                 self._on_lost()
 
     def reset(self) -> None:
-        """Give up the stream as it is, and dial again."""
+        """Close the current stream and reconnect."""
         self._reset.set()
 
     async def _await_reset(self) -> None:
         self._reset.clear()
         await self._reset.wait()
-        raise StreamLostError(f"{self._address}: heartbeats were lost")
+        raise StreamLostError(
+            f"{self._address}: reset because the heartbeat stream was lost"
+        )
 
     async def _abort_on_peer_contact(self) -> None:
-        # After a cut, an attempt may wait for a packet sent before it healed.
-        # The peer reached us, so a fresh attempt will be quicker than this one.
+        # After a partition, an attempt may still wait for a packet that was lost. The
+        # peer has reached us, so a new attempt will be faster.
         await asyncio.sleep(_HANDSHAKE_GRACE)
         self._redial_now.clear()
         await self._redial_now.wait()
@@ -183,7 +185,7 @@ class Dialer:
         await call.write(frame_to_bytes(hello))
         response = frame_from_bytes(await _read_bytes(call))
         if not isinstance(response, Welcome):
-            raise StreamLostError(f"{self._address}: no welcome, but {response}")
+            raise StreamLostError(f"{self._address}: expected Welcome, got {response}")
 
     async def _read(self, call: Call) -> None:
         clock = asyncio.get_running_loop()
@@ -196,7 +198,7 @@ class Dialer:
         self.received_at = asyncio.get_running_loop().time()
         silence = silence_timeout_for(self._kind, self._local)
         await await_silence(lambda: self.received_at, silence)
-        raise StreamLostError(f"{self._address}: silent for {silence:.1f} s")
+        raise StreamLostError(f"{self._address}: nothing received for {silence:.1f} s")
 
     def _handle_frame(self, data: bytes) -> None:
         frame = frame_from_bytes(data)
@@ -211,9 +213,8 @@ class Dialer:
                 self._on_frame(self._peer, frame)
 
     async def _ping(self) -> None:
-        # Renewals and their answers keep a heartbeat stream busy both ways, and
-        # then only the round trip is asked for. On a quiet stream pings tell a
-        # quiet cluster from a dead wire, at both ends.
+        # Renewals and acks keep a heartbeat stream busy, so there pings only measure
+        # the round trip. On an idle stream they let both ends detect a dead link.
         clock = asyncio.get_running_loop()
         step = silence_timeout_for(self._kind, self._local) / _PINGS_PER_SILENCE
         asked_at = -_RTT_INTERVAL
@@ -237,12 +238,12 @@ class Dialer:
             self._log("peer-connected", Level.INFO, text)
 
     def _log_failure(self, cause: str, *, is_refusal: bool) -> None:
-        # Once per cause: a peer that stays away must not fill the log.
+        # Log each cause once, so that a dead peer does not flood the log.
         if cause != self._logged_cause:
             self._logged_cause = cause
             level = Level.ERROR if is_refusal else Level.WARNING
             name = "peer-refuses" if is_refusal else "peer-unreachable"
-            self._log(name, level, f"no stream to `{self._peer}`: {cause}")
+            self._log(name, level, f"no connection to `{self._peer}`: {cause}")
 
     def _log(self, name: str, level: Level, text: str) -> None:
         fields = {"peer": self._peer, "address": self._address}

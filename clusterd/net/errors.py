@@ -1,14 +1,4 @@
-"""What can go wrong with other machines.
-
-NetFault
-├── CertificateFault    a certificate or key cannot be used
-├── PeerUnreachable     a member did not answer a request
-├── BadToken            what was pasted is no token
-└── JoinFault           this machine could not join
-    ├── NobodyReached       no address of the token answered
-    ├── WrongFingerprint    somebody else answered
-    └── Refused             the cluster said no
-"""
+"""Errors of peer connections, certificates and joining."""
 
 from collections.abc import Mapping
 
@@ -16,10 +6,7 @@ from clusterd.model.names import NodeName
 
 
 class NetworkError(Exception):
-    """Another machine, or what it showed us, is not as it should be.
-
-    `hint` is the likely way out, or empty.
-    """
+    """Base class of network and certificate errors; `hint` may suggest a fix."""
 
     def __init__(self, text: str, hint: str = "") -> None:
         super().__init__(text, hint)
@@ -27,25 +14,25 @@ class NetworkError(Exception):
         self.hint = hint
 
     def __str__(self) -> str:
-        """Return the sentence, then the hint."""
+        """Return the message, followed by the hint if there is one."""
         return f"{self.text}; hint: {self.hint}" if self.hint else self.text
 
 
 class CertificateError(NetworkError):
-    """A certificate or key is expired, foreign, unreadable or not private."""
+    """A certificate or key is expired, untrusted, unreadable or not private."""
 
 
 class PeerUnreachableError(NetworkError):
-    """A member did not answer a request; whether it acted on it is unknown."""
+    """A request to a member failed; the member may still have executed it."""
 
     def __init__(self, peer: NodeName, cause: str) -> None:
-        super().__init__(f"`{peer}` did not answer: {cause}")
+        super().__init__(f"request to `{peer}` failed: {cause}")
         self.peer = peer
         self.cause = cause
 
 
 class InvalidTokenError(NetworkError):
-    """What was pasted is not, or not all of, a join token."""
+    """The text is not a complete, valid join token."""
 
 
 class JoinError(NetworkError):
@@ -53,29 +40,29 @@ class JoinError(NetworkError):
 
 
 class NoReachableMemberError(JoinError):
-    """No address of the token could be reached; `causes` says why for each."""
+    """No address in the token could be reached; `causes` has each reason."""
 
     def __init__(self, causes: Mapping[str, str]) -> None:
         lines = "; ".join(f"{address}: {cause}" for address, cause in causes.items())
         super().__init__(
             f"no member could be reached ({lines})",
-            "check that a member runs and that its enrol port is open to this machine",
+            "check that a member is running and its join port (peer port + 1) is open",
         )
         self.causes = causes
 
 
 class FingerprintMismatchError(JoinError):
-    """Whoever answered does not hold the authority the token was made with."""
+    """The server's CA does not match the fingerprint in the token."""
 
     def __init__(self, address: str, expected: str, found: str) -> None:
         super().__init__(
-            f"{address} belongs to another cluster: its authority is {found[:16]}, "
-            f"the token says {expected[:16]}",
-            "make a new token on a member, and check that nobody is in between",
+            f"{address} belongs to another cluster: its CA fingerprint is {found[:16]},"
+            f"but the token expects {expected[:16]}",
+            "create a new token on a member, and rule out a man-in-the-middle attack",
         )
         self.expected = expected
         self.found = found
 
 
 class JoinRefusedError(JoinError):
-    """The cluster said no, for this reason."""
+    """The cluster rejected the join request."""

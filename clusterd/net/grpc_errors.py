@@ -1,4 +1,4 @@
-"""From what gRPC says to what an operator can act upon."""
+"""Translate gRPC errors into messages that an operator can act on."""
 
 import grpc
 
@@ -8,27 +8,27 @@ from clusterd.net.certificate_checks import check_credentials
 from clusterd.net.errors import CertificateError
 from clusterd.net.local_node import LocalNode
 
-_OTHER_CA = "its certificate was issued by another cluster's authority"
+_OTHER_CA = "its certificate was issued by another cluster's CA"
 
-# Fragments of the C core's messages, the telling ones first.
+# Substrings of gRPC's error details, most specific first.
 _CAUSES = (
     ("certificate has expired", "its certificate has expired"),
     (
         "not yet valid",
-        "its certificate is not valid yet: its clock or ours is wrong",
+        "its certificate is not valid yet: check the clocks of both nodes",
     ),
     ("BAD_SIGNATURE", _OTHER_CA),
     ("CERTIFICATE_VERIFY_FAILED", _OTHER_CA),
-    ("Hostname Verification", "another node answers there"),
-    ("WRONG_VERSION_NUMBER", "what answers there does not speak TLS"),
-    ("Connection refused", "connection refused: nothing listens there"),
+    ("Hostname Verification", "its certificate belongs to a different node"),
+    ("WRONG_VERSION_NUMBER", "the service on that port does not use TLS"),
+    ("Connection refused", "connection refused: nothing is listening"),
     ("No route to host", "no route to host"),
     ("Network is unreachable", "network is unreachable"),
-    ("DNS resolution failed", "its host name is unknown"),
-    ("Connection timed out", "no answer"),
-    ("FD shutdown", "no answer"),
+    ("DNS resolution failed", "cannot resolve the host name"),
+    ("Connection timed out", "no response"),
+    ("FD shutdown", "no response"),
 )
-# A gRPC server that rejects a certificate hangs up without an alert.
+# A gRPC server that rejects a certificate closes without a TLS alert.
 _CLOSED_FRAGMENTS = ("Socket closed", "Connection reset", "handshaker shutdown", "EOF")
 
 _REFUSALS = (
@@ -40,7 +40,7 @@ _REFUSALS = (
 
 
 def is_refusal(error: grpc.aio.AioRpcError) -> bool:
-    """Tell whether the peer was reached, knows who asks, and says no."""
+    """Return whether the peer was reached and rejected the call."""
     return error.code() in _REFUSALS
 
 
@@ -52,12 +52,12 @@ def is_removal(error: grpc.aio.AioRpcError) -> bool:
 def describe_rpc_error(
     error: grpc.aio.AioRpcError, address: str, local: LocalNode
 ) -> str:
-    """Return why a call to `address` failed, in words for an operator."""
+    """Return why a call to `address` failed, as a message for operators."""
     details = error.details() or ""
     if is_refusal(error):
-        return f"it refused: {details}"
+        return f"refused by the peer: {details}"
     if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
-        return f"{address}: no answer in time"
+        return f"{address}: request timed out"
     for fragment, message in _CAUSES:
         if fragment in details:
             return f"{address}: {message}"
@@ -71,13 +71,13 @@ def _explain_closed_handshake(local: LocalNode) -> str:
     try:
         check_credentials(local.credentials, local.node, local.wall())
     except CertificateError as error:
-        return f"it rejects our certificate: {error.text}"
+        return f"the peer rejects this node's certificate: {error.text}"
     return (
-        "it hung up during the handshake: it rejects our certificate (another "
-        "cluster, or its clock is wrong), or it is not a member at all"
+        "connection closed during the TLS handshake: the peer rejects this node's"
+        "certificate (different cluster or wrong clock), or is not a cluster member"
     )
 
 
 def sender_mismatch_message(claimed: NodeName, proven: NodeName) -> str:
-    """Return the refusal of a message that names another sender."""
-    return f"this is `{proven}` by its certificate, not `{claimed}`"
+    """Return the error for a message whose sender differs from its certificate."""
+    return f"sender claims to be `{claimed}`, but its certificate is for `{proven}`"

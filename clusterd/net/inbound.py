@@ -1,4 +1,4 @@
-"""Who dialled us: one live daemon per node name, the first one stays."""
+"""Track inbound streams, and reject a second live daemon with the same node name."""
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
@@ -9,18 +9,18 @@ from clusterd.net.streams import StreamKind, StreamQueue
 
 @dataclass(slots=True, eq=False)
 class InboundStream:
-    """One stream somebody dialled to us."""
+    """A stream that a peer opened to this node."""
 
     kind: StreamKind
     address: str
     queue: StreamQueue
-    """What goes back on it."""
+    """The frames to be sent back on this stream."""
     received_at: float = 0.0
     certificate: bytes = b""
-    """What the caller showed (PEM)."""
+    """The peer's certificate (PEM)."""
     close: Callable[[], None] = lambda: None
     pending_renewal: int | None = None
-    """The number of the last renewal on it, while it waits for its answer."""
+    """The sequence number of the last renewal, until it is acknowledged."""
 
 
 @dataclass(slots=True, eq=False)
@@ -32,12 +32,12 @@ class _RemoteDaemon:
 
 
 class InboundStreams:
-    """Knows for each node name which daemon (instance) is alive.
+    """The live daemon instance of each node, with its inbound streams.
 
-    Two daemons with the same name hold the same certificate, so only the
-    instance tells them apart. One is alive while it has a stream and was heard
-    within `silence` seconds: a restarted daemon is let in as soon as its old
-    streams ended, and after a power cut when they have been silent long enough.
+    Two daemons with the same name have the same certificate, so only their instance IDs
+    differ. A daemon is live while it has a stream and sent something within `silence`
+    seconds. A restarted daemon is therefore accepted as soon as its old streams are
+    closed or, after a power cut, have timed out.
     """
 
     def __init__(self, silence: float) -> None:
@@ -45,7 +45,7 @@ class InboundStreams:
         self._daemons: dict[NodeName, _RemoteDaemon] = {}
 
     def duplicate_reason(self, node: NodeName, instance: str, now: float) -> str:
-        """Return why this instance must stay outside; empty if it may come in."""
+        """Return why this instance is rejected as a duplicate; empty if it is not."""
         daemon = self._daemons.get(node)
         if daemon is None or daemon.instance == instance or not daemon.streams:
             return ""
@@ -53,15 +53,15 @@ class InboundStreams:
         if age > self._silence_timeout:
             return ""
         return (
-            f"another daemon called `{node}` is connected from {daemon.address} and "
-            f"was heard {age:.1f} s ago; two machines must not share a name and its "
-            "certificate: stop one of them, and join it under a name of its own"
+            f"another daemon named `{node}` is connected from {daemon.address} and "
+            f"was active {age:.1f} s ago; two machines must not share a node name and"
+            "certificate: stop one of them, and join it under a different name"
         )
 
     def add(
         self, node: NodeName, instance: str, stream: InboundStream, now: float
     ) -> None:
-        """File a stream of a daemon that may come in, and put out an earlier one."""
+        """Register a stream, closing the streams of the node's previous instance."""
         daemon = self._daemons.get(node)
         if daemon is None or daemon.instance != instance:
             for outlived in daemon.streams if daemon is not None else ():
@@ -72,23 +72,23 @@ class InboundStreams:
         daemon.streams.append(stream)
 
     def remove(self, node: NodeName, stream: InboundStream) -> None:
-        """Forget a stream that ended."""
+        """Unregister a stream that has ended."""
         daemon = self._daemons.get(node)
         if daemon is not None and stream in daemon.streams:
             daemon.streams.remove(stream)
 
     def streams(self) -> Iterator[InboundStream]:
-        """Yield all streams that were dialled to us."""
+        """Yield all inbound streams."""
         for daemon in self._daemons.values():
             yield from daemon.streams
 
     def record_activity(
         self, node: NodeName, stream: InboundStream, now: float
     ) -> bool:
-        """Note that something came on this stream just now; False: do not listen.
+        """Record that data arrived on a stream; return False if it is superseded.
 
-        What was still under way when the daemon ended may be read after the next one
-        has come in: it would be taken for the present state of the node.
+        Data from a dead daemon may be read after its successor has connected, and must
+        not be mistaken for the node's current state.
         """
         daemon = self._daemons.get(node)
         if daemon is None or stream not in daemon.streams:
@@ -97,7 +97,7 @@ class InboundStreams:
         return True
 
     def pop_ack_queue(self, node: NodeName, number: int) -> StreamQueue | None:
-        """Return the way back of the renewal of that number; each way once."""
+        """Return the queue of a stream that delivered this renewal, once each."""
         daemon = self._daemons.get(node)
         for stream in daemon.streams if daemon is not None else ():
             if stream.pending_renewal == number:
@@ -106,8 +106,8 @@ class InboundStreams:
         return None
 
     def reply_queue(self, node: NodeName, kind: StreamKind) -> StreamQueue | None:
-        """Return where to put what shall go back on a stream of this node."""
+        """Return the send queue of the node's newest inbound stream of this kind."""
         daemon = self._daemons.get(node)
         streams = daemon.streams if daemon is not None else []
-        # The newest: an older one may be dead already without our knowing.
+        # An older stream may be dead without having timed out yet.
         return next((v.queue for v in reversed(streams) if v.kind is kind), None)

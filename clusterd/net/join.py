@@ -1,8 +1,10 @@
-"""Joining: from a token to a certificate and the list of members.
+"""The client side of joining a cluster: exchange a token for a node certificate.
 
-1. Fetch the chain the enrol port shows; its last must be the token's authority.
-2. Connect again, believing that authority only.
-3. Only now say the secret, with a signing request for a key that stays here.
+1. Fetch the join service's certificate chain and check its CA against the token.
+
+2. Reconnect, trusting only that CA.
+
+3. Send the token's secret and a certificate signing request; the key stays here.
 """
 
 import asyncio
@@ -47,56 +49,14 @@ from clusterd.wire.join import (
     response_from_bytes,
 )
 
-
-async def fetch_chain(address: str, seconds: float) -> tuple[bytes, ...]:
-    """Return the PEM certificates a server shows, its own first.
-
-    Nothing is verified: the caller compares a fingerprint, and says nothing
-    secret before. Raises OSError, TimeoutError or JoinFault.
-    """
-    host, port = split_address(address)
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname = False
-    context.verify_mode = ssl.CERT_NONE
-    context.set_alpn_protocols(["h2"])
-    async with asyncio.timeout(seconds):
-        _, writer = await asyncio.open_connection(host, port, ssl=context)
-    try:
-        shown = writer.get_extra_info("ssl_object")
-        chain = _unverified_chain(shown)
-    finally:
-        # No farewell: the server speaks gRPC, and has nothing to say to us.
-        writer.transport.abort()
-    if len(chain) < 2:
-        raise JoinError(
-            f"{address} does not show a cluster's authority",
-            "is that the enrol port of a member?",
-        )
-    return tuple(_pem(each) for each in chain)
-
-
-def _unverified_chain(shown: ssl.SSLObject) -> list[bytes]:
-    if sys.version_info >= (3, 13):
-        return list(shown.get_unverified_chain())
-    # Public since 3.13; before, the same thing under a private name.
-    inner = shown._sslobj  # type: ignore[attr-defined]  # noqa: SLF001
-    return [each.public_bytes(_DER) for each in inner.get_unverified_chain()]
-
-
 _DER = 2  # _ssl.ENCODING_DER
-
-
-def _pem(der: bytes) -> bytes:
-    return x509.load_der_x509_certificate(der).public_bytes(Encoding.PEM)
-
-
 JOIN_DEADLINE = 15.0
-"""Seconds for the cluster to decide: it commits the new member in the log."""
+"""Seconds to wait for the cluster to commit the new member to its log."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JoinResult:
-    """This machine is a member: its credentials, and what the cluster told it."""
+    """The new member's credentials and the cluster's reply."""
 
     credentials: Credentials
     reply: JoinReply
@@ -111,12 +71,11 @@ async def join(
     version: str = "",
     is_witness: bool = False,
 ) -> JoinResult:
-    """Join as `node`, which others will reach at `address` (`host:port`).
+    """Join as `node`, reachable by the other members at `address`.
 
-    The members of the token are tried in turn until one answers. Raises
-    NobodyReached, WrongFingerprint, Refused, CertificateFault (a wrong clock) or
-    JoinFault. After JoinFault without answer the token may be used up for others,
-    but admits this node again.
+    The token's addresses are tried in turn until one responds. Raises JoinError or a
+    subclass, or CertificateError (usually a wrong clock). If the response was lost, the
+    token may be used up for other nodes but still admits this one.
     """
     key = create_key()
     request = JoinRequest(
@@ -143,22 +102,22 @@ async def _try_members(
         try:
             chain = await _fetch_verified_chain(address, token, now_wall)
         except TimeoutError:
-            causes[address] = "no answer"
+            causes[address] = "no response"
         except OSError as error:
             causes[address] = _describe_connect_error(error)
         except NetworkError as error:
             if isinstance(error, (FingerprintMismatchError, CertificateError)):
                 raise
-            causes[address] = fault.text
+            causes[address] = error.text
         else:
             return await _send_join_request(address, chain, request)
     raise NoReachableMemberError(causes)
 
 
 def _describe_connect_error(error: OSError) -> str:
-    # asyncio and ssl put their own words where the system's are clearer.
+    # The OS error text is clearer than the messages of asyncio and ssl.
     if isinstance(error, ssl.SSLError):
-        return "what answers there does not speak TLS"
+        return "the service on that port does not use TLS"
     if error.errno is not None and error.errno > 0:
         return os.strerror(error.errno).lower()
     return error.strerror or str(error)
@@ -172,8 +131,8 @@ async def _fetch_verified_chain(
     if found != token.fingerprint:
         raise FingerprintMismatchError(address, token.fingerprint, found)
     member, ca = load_certificate(chain[0]), load_certificate(chain[-1])
-    check_issuer(member, ca, f"the certificate shown at {address}")
-    check_dates(ca, "the cluster's authority", now_wall)
+    check_issuer(member, ca, f"the certificate presented by {address}")
+    check_dates(ca, "the cluster CA certificate", now_wall)
     check_dates(member, f"the certificate of `{common_name(chain[0])}`", now_wall)
     return chain
 
@@ -198,7 +157,10 @@ async def _send_join_request(
         except grpc.aio.AioRpcError as error:
             raise _to_join_error(address, error) from None
         except WireError as error:
-            raise JoinError(f"{address}: {error}", "do the versions fit?") from None
+            raise JoinError(
+                f"invalid join response from {address}: {error}",
+                "check that both nodes run compatible versions",
+            ) from None
     if isinstance(response, JoinRefused):
         raise JoinRefusedError(response.reason, response.hint)
     return response
@@ -207,11 +169,50 @@ async def _send_join_request(
 def _to_join_error(address: str, error: grpc.aio.AioRpcError) -> JoinError:
     if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
         return JoinError(
-            f"{address} did not decide within {JOIN_DEADLINE:.0f} s",
-            "the cluster may be without quorum; look at `clusterctl status` on a "
+            f"{address} did not answer the join request within {JOIN_DEADLINE:.0f} s",
+            "the cluster may have lost quorum; check `clusterctl status` on a"
             "member, then join again with the same token",
         )
     return JoinError(
         f"{address}: {error.details() or error.code().name.lower()}",
-        "look into the log of that member, then join again with the same token",
+        "check that member's log, then join again with the same token",
     )
+
+
+async def fetch_chain(address: str, seconds: float) -> tuple[bytes, ...]:
+    """Return a server's PEM certificate chain, its own certificate first.
+
+    Nothing is verified: the caller must check the fingerprint before it sends a secret.
+    Raises OSError, TimeoutError or JoinError.
+    """
+    host, port = split_address(address)
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
+    context.set_alpn_protocols(["h2"])
+    async with asyncio.timeout(seconds):
+        _, writer = await asyncio.open_connection(host, port, ssl=context)
+    try:
+        tls = writer.get_extra_info("ssl_object")
+        chain = _unverified_chain(tls)
+    finally:
+        # No TLS shutdown is needed: no data was exchanged.
+        writer.transport.abort()
+    if len(chain) < 2:
+        raise JoinError(
+            f"{address} did not present a cluster CA certificate",
+            "check that this is a member's join port (peer port + 1)",
+        )
+    return tuple(_pem(each) for each in chain)
+
+
+def _unverified_chain(tls: ssl.SSLObject) -> list[bytes]:
+    if sys.version_info >= (3, 13):
+        return list(tls.get_unverified_chain())
+    # Public since 3.13; before, the same thing under a private name.
+    inner = tls._sslobj  # type: ignore[attr-defined]  # noqa: SLF001
+    return [each.public_bytes(_DER) for each in inner.get_unverified_chain()]
+
+
+def _pem(der: bytes) -> bytes:
+    return x509.load_der_x509_certificate(der).public_bytes(Encoding.PEM)

@@ -1,4 +1,4 @@
-"""The second port: where machines without a certificate ask to join."""
+"""The join service, where nodes without a certificate ask to join the cluster."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -24,7 +24,7 @@ from clusterd.wire.join import (
 JOIN_SERVICE = "clusterd.wire.v1.Enrol"
 
 _MAX_CONCURRENT_REQUESTS = 8
-"""Requests in work; more are turned away by gRPC: strangers reach this port."""
+"""gRPC rejects further requests; this port accepts unauthenticated clients."""
 REQUEST_BYTES = 16 * 1024
 CONNECTIONS_MAX = 64
 _CONNECTION_AGE_MS = 20_000
@@ -35,7 +35,7 @@ _NAME_LOGGED = 64
 
 
 class JoinServer:
-    """Shows the cluster's certificates, takes requests, passes them to `on_join`."""
+    """Accepts join requests over server-authenticated TLS and calls `on_join`."""
 
     def __init__(
         self,
@@ -51,18 +51,18 @@ class JoinServer:
         self._log = log
         self._server: grpc.aio.Server | None = None
         self.port = 0
-        """The port in use, once started; of interest when `bind` says 0."""
+        """The bound port after `start`; useful if `bind` has port 0."""
 
     def set_credentials(self, credentials: Credentials) -> None:
-        """Show these from the next connection on.
+        """Use these credentials for new connections.
 
-        The authority goes with our certificate: the newcomer compares its
-        fingerprint with the token's before it says anything.
+        The chain includes the CA certificate, whose fingerprint the joining node
+        compares with its token before it sends anything.
         """
         self._credentials = with_issuer(credentials)
 
     async def start(self) -> None:
-        """Listen and answer. Raises NetFault if the address cannot be had."""
+        """Start serving. Raises NetworkError if the address cannot be bound."""
         options = [
             *server_options(message_max=REQUEST_BYTES, connections_max=CONNECTIONS_MAX),
             ("grpc.max_concurrent_streams", 1),
@@ -85,17 +85,17 @@ class JoinServer:
         except RuntimeError as error:
             raise NetworkError(
                 f"cannot listen on {self._bind}: {error}",
-                "another daemon may run here, or the address is not this machine's",
+                "check that the port is free and the address belongs to this node",
             ) from None
         await self._server.start()
 
     async def stop(self, grace: float = 0.2) -> None:
-        """Finish requests for at most `grace` seconds, then hang up."""
+        """Let requests finish for up to `grace` seconds, then close."""
         if self._server is not None:
             await self._server.stop(grace)
 
     async def handle(self, request: JoinRequest) -> JoinResponse:
-        """Return what the cluster says to a request it understands."""
+        """Check the protocol version, then pass the request to `on_join`."""
         return _check_protocol(request) or await self._on_join(request)
 
     async def _join(self, _: AsyncIterator[bytes], context: ServerContext) -> bytes:
@@ -121,7 +121,7 @@ class JoinServer:
     ) -> None:
         node = request.node[:_NAME_LOGGED]
         fields = {"node": node, "address": address, "reason": response.reason}
-        text = f"`{node}` ({address}) may not join: {response.reason}"
+        text = f"rejected join request of `{node}` from {address}: {response.reason}"
         note = Note(name="join-refused", level=Level.WARNING, text=text, fields=fields)
         self._log(note)
 
@@ -130,8 +130,8 @@ def _check_protocol(request: JoinRequest) -> JoinRefused | None:
     if request.protocol_min <= PROTOCOL_MAX and request.protocol_max >= PROTOCOL_MIN:
         return None
     return JoinRefused(
-        reason=f"no common protocol: `{request.node[:_NAME_LOGGED]}` speaks "
+        reason=f"no common protocol version: `{request.node[:_NAME_LOGGED]}` supports"
         f"{request.protocol_min} to {request.protocol_max}, "
         f"the cluster {PROTOCOL_MIN} to {PROTOCOL_MAX}",
-        hint="install the cluster's version of clusterd there",
+        hint="install the cluster's version of clusterd on the joining node",
     )

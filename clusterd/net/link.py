@@ -1,4 +1,4 @@
-"""Everything that goes to one address of another member."""
+"""A link: all outbound connections to one address of another member."""
 
 import asyncio
 from collections.abc import Callable
@@ -21,13 +21,13 @@ from clusterd.wire.frame import Frame
 from clusterd.wire.raft import estimate_size
 
 BULK_THRESHOLD = 1024 * 1024
-"""Bytes from which a consensus message travels apart, in pieces."""
+"""Raft messages above this many bytes are sent in chunks, outside the stream."""
 
 
 class Link:
-    """Two streams, large messages and requests: each with its own connection.
+    """A heartbeat stream, a Raft stream, bulk transfers and requests.
 
-    A member has one way for each of its addresses (links).
+    Each has its own TCP connection. A member has one link for each of its addresses.
     """
 
     def __init__(
@@ -59,45 +59,45 @@ class Link:
 
     @property
     def is_linked(self) -> bool:
-        """Tell whether the heartbeat stream we dialled is up."""
+        """Whether the outbound heartbeat stream is connected."""
         return self._heartbeats.connected
 
     async def wait_connected(self) -> None:
-        """Return when both streams we dial are up."""
+        """Wait until both outbound streams have connected."""
         await self._heartbeats.up.wait()
         await self._raft.up.wait()
 
     @property
     def rank(self) -> tuple[bool, float]:
-        """Compare ways by this: the greater, the more likely does a message arrive."""
+        """Sort key for failover: a higher rank is more likely to deliver."""
         return (self._raft.connected, self.received_at)
 
     @property
     def received_at(self) -> float:
-        """When something last came back on the heartbeat stream (loop clock)."""
+        """Loop time of the last data on the heartbeat stream; 0 while it is down."""
         return self._heartbeats.received_at if self._heartbeats.connected else 0.0
 
     def skip_backoff(self) -> None:
-        """Try to reach the peer at once: it was just heard."""
+        """Reconnect without delay, because the peer has just connected to us."""
         self._heartbeats.skip_backoff()
         self._raft.skip_backoff()
 
     def send_link(self, message: LinkMessage) -> None:
-        """Send on the heartbeat stream we dialled."""
+        """Send a message on the heartbeat stream."""
         self._heartbeats.send(message, 0)
 
     def send_raft(self, message: Message) -> None:
-        """Send on the stream, or apart if it is large."""
+        """Send a Raft message on the stream, or as a bulk transfer if it is large."""
         size = estimate_size(message)
         if size > BULK_THRESHOLD:
             self._bulk.send(message)
         else:
             self._raft.send(message, size)
 
-    async def request(self, body: bytes, timeout: float) -> bytes:  # noqa: ASYNC109  # A deadline of gRPC's.
-        """Return the peer's answer.
+    async def request(self, body: bytes, timeout: float) -> bytes:  # noqa: ASYNC109  # A gRPC deadline.
+        """Send a request and return the response.
 
-        Raises AioRpcError, WireFault, or PeerUnreachable if we hung up ourselves.
+        Raises AioRpcError, WireError, or PeerUnreachableError if we closed the channel.
         """
         request = request_to_bytes(body)
         channel = self._request_channel
@@ -109,7 +109,7 @@ class Link:
         try:
             response: bytes = await call(request, timeout=timeout, metadata=metadata)
         except asyncio.CancelledError:
-            # gRPC says so too when the channel was closed under the call.
+            # gRPC also raises this if the channel is closed during the call.
             if _is_being_cancelled():
                 raise
             raise PeerUnreachableError(self._name, "the connection was lost") from None
@@ -118,8 +118,8 @@ class Link:
         return response_from_bytes(response)
 
     def _reset_other_connections(self) -> None:
-        # What is dead for heartbeats is dead for the rest: the other connections
-        # would only find out when TCP gives up.
+        # The other connections share the failed path, but would only notice when TCP
+        # times out.
         self._raft.reset()
         if self._request_channel is not None:
             task = asyncio.create_task(self._request_channel.close(None))
@@ -128,7 +128,7 @@ class Link:
             self._request_channel = None
 
     async def stop(self) -> None:
-        """Hang up."""
+        """Close all connections."""
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
@@ -144,7 +144,7 @@ def _is_being_cancelled() -> bool:
 
 
 def _report_failure(task: asyncio.Task[None]) -> None:
-    # A fault in a callback ends its stream; it must not end unheard.
+    # An exception in a callback ends its stream, so it must be reported.
     if not task.cancelled() and (error := task.exception()) is not None:
         context = {"message": f"{task.get_name()} ended", "exception": error}
         task.get_loop().call_exception_handler(context)

@@ -1,8 +1,8 @@
-"""How good one way to a peer is: round trip, loss, how often it breaks.
+"""Measure a link's round-trip time, loss rate and flapping.
 
-Counted from the renewals, which go out on every way several times a second and are
-answered on the way they came. On a TCP connection nothing is lost for good: lost is
-what was not answered in time to be of use.
+The samples are lease renewals, which are sent on every link several times a second and
+acknowledged on the same link. TCP retransmits, so a renewal counts as lost if its
+acknowledgement is late.
 """
 
 from collections import deque
@@ -11,42 +11,42 @@ from dataclasses import dataclass
 from clusterd.model.names import NodeName
 
 ACK_TIMEOUT = 0.5
-"""Seconds after which an answer counts as lost."""
+"""Seconds after which an unacknowledged renewal counts as lost."""
 LOSS_WINDOW = 100
-"""Renewals whose fate is remembered."""
+"""The number of recent renewals in the loss rate."""
 FLAP_WINDOW = 300.0
-"""Seconds for which a broken connection is held against a way."""
+"""Seconds for which a disconnect counts towards flapping."""
 FLAP_THRESHOLD = 3
-"""So many breaks within that time are too many."""
+"""The number of disconnects within `FLAP_WINDOW` that counts as flapping."""
 
 
 class LinkQuality:
-    """What is known of one way. `now` is the loop's clock, in seconds."""
+    """The measurements of one link. `now` is the event loop's time in seconds."""
 
     def __init__(self) -> None:
         self.is_connected = False
         self.rtt: float | None = None
-        """Seconds; None before the first answer."""
+        """Round-trip time in seconds; None before the first sample."""
         self.last_error = ""
-        """Why it is not connected; empty while it is."""
+        """The most recent failure; cleared when the link connects."""
         self._pending: dict[int, float] = {}
         self._outcomes: deque[bool] = deque(maxlen=LOSS_WINDOW)
         self._disconnects: deque[float] = deque(maxlen=FLAP_THRESHOLD)
 
     def record_renewal(self, sequence: int, now: float) -> None:
-        """Note that the renewal of this number goes out."""
+        """Record that the renewal with this sequence number was sent."""
         self._expire_pending(now)
         self._pending[sequence] = now
 
     def record_ack(self, sequence: int, now: float) -> None:
-        """Note that the answer to it came back this way."""
+        """Record the acknowledgement of a renewal on this link."""
         sent = self._pending.pop(sequence, None)
         if sent is not None:
             self.rtt = now - sent
             self._outcomes.append(now - sent <= ACK_TIMEOUT)
 
     def set_connected(self, now: float, *, is_up: bool) -> None:
-        """Note that the heartbeat stream is up, or has ended."""
+        """Record that the heartbeat stream connected or disconnected."""
         if self.is_connected and not is_up:
             self._disconnects.append(now)
             self._outcomes.extend(False for _ in self._pending)
@@ -56,14 +56,14 @@ class LinkQuality:
         self.is_connected = is_up
 
     def loss(self, now: float) -> float:
-        """Return the part of the last renewals that was not answered in time."""
+        """Return the fraction of recent renewals not acknowledged in time."""
         self._expire_pending(now)
         return (
             self._outcomes.count(False) / len(self._outcomes) if self._outcomes else 0.0
         )
 
     def is_flapping(self, now: float) -> bool:
-        """Tell whether it broke too often lately."""
+        """Return whether the link has disconnected too often recently."""
         breaks = self._disconnects
         return len(breaks) == FLAP_THRESHOLD and now - breaks[0] < FLAP_WINDOW
 
@@ -78,7 +78,7 @@ class LinkQuality:
 
 @dataclass(frozen=True, slots=True)
 class LinkTarget:
-    """Who is dialled, where, and what is known of that way."""
+    """The peer and address of a link, with its measurements."""
 
     peer: NodeName
     address: str

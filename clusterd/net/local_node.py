@@ -1,4 +1,4 @@
-"""What every stream must know of this node."""
+"""This node's identity, credentials and callbacks, shared by all its streams."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -9,19 +9,19 @@ from clusterd.net.channels import INSTANCE_KEY, RAFT_ID_KEY
 from clusterd.net.tls import Credentials
 
 SILENCE_MIN = 1.0
-"""Seconds. Below, a busy machine would lose healthy streams."""
+"""Minimum stream timeout in seconds; less would drop healthy streams under load."""
 
 SILENCE_HEARTBEATS = 4
 
 
 @dataclass(slots=True, kw_only=True)
 class LocalNode:
-    """This node as it shows itself, and how long it waits (seconds).
+    """The identity that this node presents to peers, and its stream timeout.
 
-    `credentials` may be renewed while it runs; streams that are up go on.
-    `instance` is made anew at every start of the daemon. A stream on which
-    nothing came for `silence` is torn down: after a cut, TCP alone would wait up
-    to half a minute before it tries again (CONSENSUS 1.2).
+    `credentials` may be replaced at run time without affecting open streams. `instance`
+    is a new ID for every daemon start. A stream is closed after `silence_timeout`
+    without data, because after a partition TCP could wait half a minute before it
+    retransmits.
     """
 
     node: NodeName
@@ -41,5 +41,5 @@ class LocalNode:
 
     @property
     def silence_timeout(self) -> float:
-        """Return how long nothing may come on a stream."""
+        """Seconds without data after which a heartbeat stream is closed."""
         return max(SILENCE_MIN, SILENCE_HEARTBEATS * self.heartbeat)

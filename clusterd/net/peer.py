@@ -1,8 +1,8 @@
-"""One other member: a way to each of its addresses, and which to take.
+"""A remote member with one or more redundant links, and failover between them.
 
-Heartbeats go every way, so that one that works is enough. What must arrive once
-takes the way on which an answer came last; it is left after a few silent heartbeats,
-long before anybody thinks of an election.
+Heartbeats are sent on every link, so one working link is enough. Raft messages and
+requests use the active link. After a few missed heartbeats, well before an election
+timeout, the link that responded most recently becomes active.
 """
 
 import asyncio
@@ -18,11 +18,11 @@ from clusterd.raft.message import Message
 from clusterd.wire.frame import Frame
 
 _FAILOVER_HEARTBEATS = 2.5
-"""Silent heartbeats after which another way is taken, if one was heard since."""
+"""Heartbeat intervals without a response before the active link changes."""
 
 
 class Peer:
-    """Sends to one member, whichever of its links work."""
+    """Sends to one member over whichever of its links work."""
 
     def __init__(
         self,
@@ -32,7 +32,7 @@ class Peer:
         counters: TrafficCounters,
         on_frame: Callable[[NodeName, Frame], None],
     ) -> None:
-        """`address`: `host:port`, or several with commas, the most wanted first."""
+        """`address` is a comma-separated `host:port` list in order of preference."""
         self.address = address
         self._failover_timeout = _FAILOVER_HEARTBEATS * local.heartbeat
         self.links: Sequence[Link] = tuple(
@@ -42,16 +42,16 @@ class Peer:
 
     @property
     def is_linked(self) -> bool:
-        """Tell whether a heartbeat stream that we dialled is up."""
+        """Whether any outbound heartbeat stream is connected."""
         return any(each.is_linked for each in self.links)
 
     async def wait_connected(self) -> None:
-        """Return when every stream to it is up."""
+        """Wait until all outbound streams have connected."""
         await asyncio.gather(*(each.wait_connected() for each in self.links))
 
     @property
     def active_link(self) -> Link:
-        """The way to take now."""
+        """The link for Raft messages and requests; fails over if it is silent."""
         if len(self.links) > 1:
             now = asyncio.get_running_loop().time()
             if now - self._active.received_at > self._failover_timeout:
@@ -59,23 +59,23 @@ class Peer:
         return self._active
 
     def skip_backoff(self) -> None:
-        """Try to reach the peer at once: it was just heard."""
+        """Reconnect without delay, because the peer has just connected to us."""
         for each in self.links:
             each.skip_backoff()
 
     def send_link(self, message: LinkMessage) -> None:
-        """Send a heartbeat on every stream we dialled."""
+        """Send a heartbeat on every link."""
         for each in self.links:
             each.send_link(message)
 
     def send_raft(self, message: Message) -> None:
-        """Send a consensus message, once."""
+        """Send a Raft message on the active link."""
         self.active_link.send_raft(message)
 
-    async def request(self, body: bytes, timeout: float) -> bytes:  # noqa: ASYNC109  # A deadline of gRPC's.
-        """Return the peer's answer; raises as `Way.ask` does."""
+    async def request(self, body: bytes, timeout: float) -> bytes:  # noqa: ASYNC109  # A gRPC deadline.
+        """Send a request on the active link; see `Link.request`."""
         return await self.active_link.request(body, timeout)
 
     async def stop(self) -> None:
-        """Hang up."""
+        """Close all links."""
         await asyncio.gather(*(each.stop() for each in self.links))

@@ -1,4 +1,4 @@
-"""PeerNetwork: everything one node sends to and hears from the other members."""
+"""`PeerNetwork`: this node's transport for heartbeats, Raft and peer requests."""
 
 import asyncio
 import contextlib
@@ -31,19 +31,20 @@ from clusterd.wire.frame import Frame, RaftBatch
 from clusterd.wire.raft import estimate_size
 
 _GRACE = 0.2
-"""Seconds a stopping server lets requests finish."""
+"""Seconds that a stopping server waits for requests to finish."""
 
 
 class PeerNetwork:
-    """Streams to all other members, and a server for theirs.
+    """Outbound streams to all other members, and a server for their streams.
 
-    Callbacks run in the event loop, must not block, and get the sender that the
-    certificate proved. `on_raft` gets what came together, and must itself refuse a
-    message whose `sender` number is not that node's. Sending never blocks and never
-    fails: what cannot be sent soon is lost and counted.
+    Callbacks run in the event loop, must not block, and receive the sender that its
+    certificate authenticated. `on_raft` receives a batch, and must itself reject a
+    message whose `sender` is not that node's Raft ID. Sending never blocks or fails:
+    messages that cannot be queued are dropped and counted.
 
-    Only what `net.authorization` allows reaches a callback. `standing` classifies a
-    peer by name and Raft ID; `on_removed` gets a peer that reports our own removal.
+    Only traffic that `net.authorization` allows reaches a callback. `standing`
+    classifies a peer by name and Raft ID; `on_removed` gets a peer that reports our own
+    removal.
     """
 
     def __init__(
@@ -92,13 +93,13 @@ class PeerNetwork:
         )
         self._servers: dict[str, PeerServer] = {}
         self.port = 0
-        """The port in use, once started; of interest when `bind` says 0."""
+        """The bound port after `start`; useful if `bind` has port 0."""
 
     async def start(self) -> None:
-        """Listen.
+        """Start listening.
 
-        Raises CertificateFault if our own credentials are not good, NetFault if
-        the address cannot be had.
+        Raises CertificateError if this node's credentials are invalid, or NetworkError
+        if an address cannot be bound.
         """
         local = self._local
         check_credentials(local.credentials, local.node, local.wall())
@@ -108,7 +109,7 @@ class PeerNetwork:
         self.port = split_address(links_of(self._own_address)[0])[1]
 
     async def _listen(self, address: str) -> str:
-        """Serve `address`; return it with the port that was taken."""
+        """Listen on `address`; return it with the port that was bound."""
         server = PeerServer(
             self._local, self._inbound, self._authorizer, self._handlers
         )
@@ -119,7 +120,7 @@ class PeerNetwork:
         return taken
 
     async def _update_listeners(self) -> None:
-        """Serve the addresses this node has now; one that fails is told."""
+        """Listen on this node's current addresses; log those that fail."""
         wanted = links_of(self._own_address)
         for address in wanted:
             if address not in self._servers:
@@ -132,9 +133,9 @@ class PeerNetwork:
             await self._servers.pop(address).stop(_GRACE)
 
     def set_credentials(self, credentials: Credentials) -> None:
-        """Show and believe these from the next connection on.
+        """Use these credentials for new connections.
 
-        Whoever came in by an authority that is believed no more is put out.
+        Inbound streams whose certificate is no longer from a trusted CA are closed.
         """
         self._local.credentials = credentials
         for stream in list(self._inbound.streams()):
@@ -142,7 +143,7 @@ class PeerNetwork:
                 stream.close()
 
     async def reconnect_all(self) -> None:
-        """Dial everybody again, with the certificates of now; then drop the old."""
+        """Connect to all peers with the current credentials, then close old links."""
         await asyncio.gather(*(self._reconnect(each) for each in list(self._peers)))
 
     async def _reconnect(self, name: NodeName) -> None:
@@ -158,7 +159,7 @@ class PeerNetwork:
         self._run_in_background(fresh.stop())
 
     async def stop(self) -> None:
-        """Hang up everywhere. Afterwards this object is of no more use."""
+        """Close all connections and listeners. The object cannot be restarted."""
         self.set_peers({})
         for stream in list(self._inbound.streams()):
             stream.close()  # By themselves streams outlast any grace.
@@ -166,11 +167,10 @@ class PeerNetwork:
         await asyncio.gather(*self._background_tasks, return_exceptions=True)
 
     def set_peers(self, peers: Mapping[NodeName, str]) -> None:
-        """From now on these are the others, with their `host:port`.
+        """Set the members and their addresses (comma-separated for several links).
 
-        Several with commas are several links to one peer. Our own name may be among
-        them: that is where we listen. Who is not named any more is not dialled any
-        more; an unchanged peer keeps its streams.
+        An entry for this node sets its listen addresses. Peers that are no longer
+        listed are disconnected; unchanged peers keep their streams.
         """
         own = peers.get(self._local.node, self._own_address)
         if own != self._own_address:
@@ -189,10 +189,10 @@ class PeerNetwork:
                 )
 
     def send_raft(self, to: NodeName, message: Message) -> None:
-        """Send a consensus message, or lose it.
+        """Send a Raft message, or drop it.
 
-        Who leads may have joined while this node was away: until the log has told where
-        it is, answers go back on the stream that it dialled.
+        The leader may have joined while this node was down. Until the log provides its
+        address, responses use the stream that the leader opened.
         """
         peer = self._peers.get(to)
         if peer is not None:
@@ -203,16 +203,14 @@ class PeerNetwork:
         self._counters_of(to).dropped += lost
 
     def send_link(self, to: NodeName, message: LinkMessage) -> None:
-        """Send a renewal or an answer, or lose it."""
+        """Send a lease renewal or its acknowledgement, or drop it."""
         peer = self._peers.get(to)
         queue = None
         if isinstance(message, RenewAck):
-            # An answer takes the way of the question: that stream works, or the
-            # question would not be here.
+            # Acknowledge on the stream that delivered the renewal: it is known to work.
             queue = self._inbound.pop_ack_queue(to, message.sequence)
         if queue is None and (peer is None or not peer.is_linked):
-            # While our own attempts to reach a peer are in their back-off, the
-            # stream it dialled carries everything.
+            # While our outbound stream is down, use the peer's stream to us.
             queue = self._inbound.reply_queue(to, StreamKind.LINK)
         if queue is not None:
             self._counters_of(to).dropped += queue.put(message)
@@ -222,21 +220,23 @@ class PeerNetwork:
         else:
             peer.send_link(message)
 
-    async def request(self, to: NodeName, body: bytes, timeout: float) -> bytes:  # noqa: ASYNC109  # A deadline of gRPC's.
-        """Return the other node's answer. Raises PeerUnreachable."""
+    async def request(self, to: NodeName, body: bytes, timeout: float) -> bytes:  # noqa: ASYNC109  # A gRPC deadline.
+        """Send a request and return the response. Raises PeerUnreachableError."""
         peer = self._peers.get(to)
         if peer is None:
-            raise PeerUnreachableError(to, "it is not a member, or not known here yet")
+            raise PeerUnreachableError(
+                to, "not a member, or not yet known to this node"
+            )
         try:
             return await peer.request(body, timeout)
         except grpc.aio.AioRpcError as error:
             cause = describe_rpc_error(error, peer.address, self._local)
             raise PeerUnreachableError(to, cause) from None
         except WireError as error:
-            raise PeerUnreachableError(to, f"it answers nonsense: {error}") from None
+            raise PeerUnreachableError(to, f"invalid response: {error}") from None
 
     def statistics(self) -> Mapping[NodeName, PeerStatistics]:
-        """Return the counters of every peer there was since the start."""
+        """Return the counters of every peer seen since startup."""
         found = {}
         for name, counters in self._peer_counters.items():
             peer = self._peers.get(name)
@@ -252,7 +252,7 @@ class PeerNetwork:
         return found
 
     def links(self) -> list[LinkStatistics]:
-        """Return each way to each peer, as it is now."""
+        """Return the current state of each link to each peer."""
         now = asyncio.get_running_loop().time()
         return [
             LinkStatistics(
@@ -278,7 +278,7 @@ class PeerNetwork:
                 if allowed := tuple(e for e in messages if allows(sender, e)):
                     self._on_raft(sender, allowed)
             case _:
-                pass  # Courtesy out of turn means nothing and harms nobody.
+                pass  # An unexpected control frame is harmless.
 
     def _skip_backoff(self, node: NodeName) -> None:
         peer = self._peers.get(node)

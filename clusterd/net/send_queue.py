@@ -1,7 +1,8 @@
-"""What waits to be sent to one peer: bounded, and never a reason to wait.
+"""A bounded send queue that drops items instead of blocking the sender.
 
-Heartbeats: the newest says all, so a full box loses its oldest. Consensus: later
-messages build on earlier ones, so a full box takes no more; Raft sends again.
+A full heartbeat queue drops its oldest item, which the newer ones supersede. A full
+Raft queue drops the new item, because later messages depend on earlier ones; Raft
+resends.
 """
 
 import asyncio
@@ -13,14 +14,14 @@ T = TypeVar("T")
 
 
 class Overflow(Enum):
-    """Which item a full mailbox loses."""
+    """Which item a full queue drops."""
 
     OLDEST = "oldest"
     NEWEST = "newest"
 
 
 class SendQueue(Generic[T]):
-    """A bounded queue with one reader."""
+    """A single-reader queue, bounded by item count and total bytes (`weight`)."""
 
     def __init__(self, *, items: int, weight: int, overflow: Overflow) -> None:
         self._limit_items = items
@@ -31,11 +32,11 @@ class SendQueue(Generic[T]):
         self._filled = asyncio.Event()
 
     def __len__(self) -> int:
-        """Return how many items wait."""
+        """Return the number of queued items."""
         return len(self._waiting)
 
     def put(self, item: T, weight: int = 0) -> int:
-        """Add an item of `weight` bytes; return how many items were lost for it."""
+        """Add an item of `weight` bytes; return the number of items dropped."""
         lost = 0
         while self._is_full(weight) and self._waiting:
             if self._overflow is Overflow.NEWEST:
@@ -48,7 +49,7 @@ class SendQueue(Generic[T]):
         return lost
 
     async def take(self, weight: int) -> list[T]:
-        """Wait for an item; return it and more in order, up to `weight` bytes."""
+        """Wait for an item; return it and its successors, up to `weight` bytes."""
         while not self._waiting:
             self._filled.clear()
             await self._filled.wait()
@@ -60,7 +61,7 @@ class SendQueue(Generic[T]):
         return taken
 
     def clear(self) -> int:
-        """Throw everything away; return how many items that were."""
+        """Drop all items; return how many there were."""
         lost = len(self._waiting)
         self._waiting.clear()
         self._weight = 0

@@ -1,6 +1,7 @@
-"""The gRPC service that members offer each other, on mutual TLS.
+"""The gRPC server for traffic between members, with mutual TLS.
 
-A handler learns who calls only from `_authorize`, so none can skip the check.
+A handler can get the caller's identity only from `_authorize`, so none can skip the
+check.
 """
 
 import asyncio
@@ -64,7 +65,7 @@ _RAFT_ID_DIGITS = 20
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PeerHandlers:
-    """Where what comes in goes. `on_guest`: this node has just dialled us."""
+    """Callbacks for inbound traffic; `on_connect` reports a new inbound stream."""
 
     on_frame: Callable[[NodeName, Frame], None]
     on_large: Callable[[NodeName, Message], None]
@@ -74,7 +75,7 @@ class PeerHandlers:
 
 
 class PeerServer:
-    """Listens for members; tells them apart by their certificates."""
+    """Accepts streams and requests, and identifies members by certificate."""
 
     def __init__(
         self,
@@ -92,7 +93,7 @@ class PeerServer:
         self._server.add_generic_rpc_handlers((self._rpc_handlers(),))
 
     def listen(self, bind: str) -> int:
-        """Take the port; return it. Raises NetFault if it cannot be had."""
+        """Bind the address and return the port. Raises NetworkError."""
         current = server_credentials(
             lambda: self._local.credentials, wants_certificate=True
         )
@@ -101,15 +102,15 @@ class PeerServer:
         except RuntimeError as error:
             raise NetworkError(
                 f"cannot listen on {bind}: {error}",
-                "another daemon may run here, or the address is not this machine's",
+                "check that the port is free and the address belongs to this node",
             ) from None
 
     async def start(self) -> None:
-        """Begin to answer."""
+        """Start serving."""
         await self._server.start()
 
     async def stop(self, grace: float) -> None:
-        """Finish requests for at most `grace` seconds, then hang up."""
+        """Let requests finish for up to `grace` seconds, then close."""
         await self._server.stop(grace)
 
     def _rpc_handlers(self) -> "grpc.GenericRpcHandler[bytes, bytes]":
@@ -134,7 +135,7 @@ class PeerServer:
         except WireError as error:
             await self._refuse(context, str(error), grpc.StatusCode.INVALID_ARGUMENT)
         except TimeoutError:
-            await context.abort(grpc.StatusCode.ABORTED, "nothing heard for too long")
+            await context.abort(grpc.StatusCode.ABORTED, "stream timed out")
 
     async def _run_stream(self, context: ServerContext, kind: StreamKind) -> None:
         caller = await self._handshake(context)
@@ -165,7 +166,7 @@ class PeerServer:
             data = await context.read()
         hello = frame_from_bytes(data) if isinstance(data, bytes) else None
         if not isinstance(hello, Hello):
-            await self._refuse(context, "a stream begins with Hello")
+            await self._refuse(context, "the first frame must be Hello")
         caller = await self._authorize(context, hello, is_replication=True)
         protocol = common_protocol(hello)
         if protocol is None:
@@ -223,7 +224,9 @@ class PeerServer:
         node = (await self._authorize(context)).node
         data = await context.read()
         if not isinstance(data, bytes):
-            await self._refuse(context, "no request", grpc.StatusCode.INVALID_ARGUMENT)
+            await self._refuse(
+                context, "no request received", grpc.StatusCode.INVALID_ARGUMENT
+            )
         try:
             body = request_from_bytes(data)
         except WireError as error:
@@ -262,12 +265,12 @@ class PeerServer:
         return caller
 
     async def _authenticate(self, context: ServerContext) -> NodeName:
-        # TLS has checked the certificate when the connection began; since then the
-        # authority may have been exchanged.
+        # TLS verified the certificate at connect time, but the CA may have been rotated
+        # since.
         if not is_trusted(
             _client_certificate(context), self._local.credentials.trusted_cas
         ):
-            await self._refuse(context, "its certificate is of an old authority")
+            await self._refuse(context, "client certificate is from a retired CA")
         (name,) = context.auth_context()["x509_common_name"]
         if name.startswith(USER_PREFIX.encode()):
             await self._refuse(context, f"`{name.decode()}` is a user, not a node")
@@ -285,7 +288,7 @@ class PeerServer:
     ) -> None:
         refusal = self._inbound.duplicate_reason(node, instance, self._now())
         if node == self._local.node and instance != self._local.instance:
-            refusal = f"this is `{node}` itself; two machines must not share a name"
+            refusal = f"the caller uses this node's name `{node}`; names must be unique"
         if refusal:
             await self._refuse(context, refusal, grpc.StatusCode.ALREADY_EXISTS)
 
@@ -306,7 +309,7 @@ class PeerServer:
             self._logged_at.clear()
         self._logged_at[reason] = now
         fields = {"address": address, "reason": reason}
-        text = f"refused {address}: {reason}"
+        text = f"rejected connection from {address}: {reason}"
         self._local.log(
             Note(name="peer-refused", level=Level.ERROR, text=text, fields=fields)
         )
@@ -326,7 +329,7 @@ async def _until(ended: asyncio.Event) -> None:
 
 def _protocol_mismatch_message(hello: Hello) -> str:
     return (
-        f"no common protocol: `{hello.node}` speaks {hello.protocol_min} to "
+        f"no common protocol version: `{hello.node}` supports {hello.protocol_min} to"
         f"{hello.protocol_max}, this node {PROTOCOL_MIN} to {PROTOCOL_MAX}; upgrade "
-        "the older one"
+        "the older node"
     )

@@ -1,4 +1,4 @@
-"""Counters per peer, and what they look like to others."""
+"""Traffic counters per peer, and the statistics reported for peers and links."""
 
 from dataclasses import dataclass
 
@@ -7,10 +7,10 @@ from clusterd.model.names import NodeName
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PeerStatistics:
-    """What passed between this node and one peer since this daemon started.
+    """Traffic between this node and one peer since the daemon started.
 
-    `connected`: a heartbeat stream we dialled is up. `rtt`: seconds, the last round
-    trip; None before the first. `trouble`: what went wrong last on the way taken.
+    `connected`: an outbound heartbeat stream is up. `rtt` is the last round-trip time
+    in seconds, or None, and `last_error` the last failure, both of the active link.
     """
 
     connected: bool = False
@@ -25,11 +25,11 @@ class PeerStatistics:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LinkStatistics:
-    """One way to one peer, as this node has it now.
+    """The current state of one link to one peer.
 
-    `rtt`: seconds, None before the first answer. `loss`: the part of the last 100
-    renewals that was not answered within half a second. `trouble`: why it is not
-    connected.
+    `rtt` is in seconds; None before the first sample. `loss` is the fraction of the
+    last 100 renewals that were not acknowledged within half a second. `last_error` says
+    why the link is down.
     """
 
     peer: NodeName
@@ -42,7 +42,7 @@ class LinkStatistics:
 
 
 class TrafficCounters:
-    """What passed, while it is being counted."""
+    """Mutable message and byte counters for one peer."""
 
     def __init__(self) -> None:
         self.sent = 0
@@ -52,17 +52,17 @@ class TrafficCounters:
         self.bytes_received = 0
 
     def count_sent(self, size: int, messages: int = 1) -> None:
-        """Note that this many messages left in a frame of `size` bytes."""
+        """Count a sent frame of `size` bytes."""
         self.sent += messages
         self.bytes_sent += size
 
     def count_received(self, size: int, messages: int = 1) -> None:
-        """Note that this many messages came in a frame of `size` bytes."""
+        """Count a received frame of `size` bytes."""
         self.received += messages
         self.bytes_received += size
 
     def snapshot(self) -> PeerStatistics:
-        """Return the counters as they are now."""
+        """Return an immutable copy of the counters."""
         return PeerStatistics(
             sent=self.sent,
             received=self.received,

@@ -1,4 +1,4 @@
-"""What both ends of a stream do: items to frames, frames to bytes, in and out."""
+"""Batching, sending and timeout detection, shared by both ends of a gRPC stream."""
 
 import asyncio
 from collections.abc import Callable, Coroutine, Iterable, Mapping
@@ -27,7 +27,7 @@ _RAFT_BYTES = 64 * 1024 * 1024
 
 
 class StreamKind(Enum):
-    """What a stream is for; the value is the name of the method."""
+    """Heartbeat (`LINK`) or Raft stream; the value is the gRPC method name."""
 
     LINK = "Link"
     RAFT = "Raft"
@@ -39,10 +39,10 @@ class StreamKind(Enum):
 
 
 def silence_timeout_for(kind: StreamKind, local: LocalNode) -> float:
-    """Return for how many seconds nothing may come on a stream.
+    """Return the seconds without data after which a stream is closed.
 
-    A consensus stream falls with the heartbeat stream to the same peer, and asks
-    for itself only now and then: pings cost as much as heartbeats.
+    A Raft stream is reset together with its heartbeat stream, so it can have a longer
+    timeout and send fewer pings, which cost as much as heartbeats.
     """
     match kind:
         case StreamKind.LINK:
@@ -55,14 +55,14 @@ class Stream(Protocol):
     """Either end of a gRPC stream that carries bytes."""
 
     async def read(self) -> object:
-        """Return the next bytes, or something else at the end."""
+        """Return the next message; at end of stream, a value that is not bytes."""
 
     async def write(self, data: bytes, /) -> None:
-        """Send bytes; wait while flow control says so."""
+        """Send a message, waiting for flow control if necessary."""
 
 
 class ServerContext(Stream, Protocol):
-    """The server's end: who called, and a way to refuse. Source: grpc.aio."""
+    """The part of `grpc.aio.ServicerContext` that the handlers use."""
 
     async def abort(self, code: grpc.StatusCode, details: str) -> NoReturn:
         """End the call with an error."""
@@ -71,14 +71,14 @@ class ServerContext(Stream, Protocol):
         """Return the caller's address, as `ipv4:ADDRESS:PORT`."""
 
     def auth_context(self) -> Mapping[str, Iterable[bytes]]:
-        """Return what TLS has proved of the caller."""
+        """Return the caller's identity as verified by TLS."""
 
     def invocation_metadata(self) -> Iterable[tuple[str, str | bytes]] | None:
         """Return the metadata the caller sent."""
 
 
 def create_queue(kind: StreamKind) -> StreamQueue:
-    """Return the right kind of mailbox for a stream."""
+    """Return a send queue with the limits and overflow policy for this kind."""
     match kind:
         case StreamKind.LINK:
             return SendQueue(
@@ -91,7 +91,7 @@ def create_queue(kind: StreamKind) -> StreamQueue:
 
 
 async def drain(queue: StreamQueue, stream: Stream, counters: TrafficCounters) -> None:
-    """Send what comes into the box, for ever."""
+    """Write queued items to the stream until cancelled."""
     while True:
         for frame in frames_of(await queue.take(_BATCH_BYTES)):
             data = frame_to_bytes(frame)
@@ -100,7 +100,7 @@ async def drain(queue: StreamQueue, stream: Stream, counters: TrafficCounters) -
 
 
 def frames_of(items: Iterable[Outgoing]) -> list[Frame]:
-    """Return items as frames; consensus messages share one, last."""
+    """Convert items to frames; all Raft messages share the last frame."""
     frames: list[Frame] = []
     messages: list[Message] = []
     for item in items:
@@ -114,7 +114,7 @@ def frames_of(items: Iterable[Outgoing]) -> list[Frame]:
 
 
 def messages_in(frame: Frame) -> int:
-    """Return how many messages of the cluster (not of courtesy) a frame holds."""
+    """Return the size of a Raft batch, or 1 for any other frame."""
     match frame:
         case RaftBatch(messages):
             return len(messages)
@@ -123,11 +123,10 @@ def messages_in(frame: Frame) -> int:
 
 
 async def await_silence(received_at: Callable[[], float], silence: float) -> None:
-    """Return when nothing came for `silence` seconds, or a tick more.
+    """Return once nothing has arrived for `silence` seconds, at most a tick late.
 
-    `heard_at` tells when something last came, on the clock of the loop. After a
-    stall of this process its timers run before it has read what waits in the
-    sockets; so a tick that is late itself is not held against the peer.
+    `received_at` returns the loop time of the last data. After this process stalls,
+    timers fire before the sockets are read, so a tick that is itself late is ignored.
     """
     clock = asyncio.get_running_loop()
     step = silence / _TICKS_PER_SILENCE
@@ -140,9 +139,9 @@ async def await_silence(received_at: Callable[[], float], silence: float) -> Non
 
 
 async def first_of(*coroutines: Coroutine[object, object, None]) -> None:
-    """Run all until the first ends; end the others; raise what it raised.
+    """Run coroutines until one ends, cancel the rest, and propagate its error.
 
-    If several end at once, the one named first speaks.
+    If several fail at once, the error of the earliest argument is raised.
     """
     tasks = [asyncio.create_task(each) for each in coroutines]
     try:

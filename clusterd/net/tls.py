@@ -1,8 +1,8 @@
-"""The cluster's own certificate authority, and certificates for its nodes.
+"""Create the cluster CA, and issue node and user certificates.
 
-Elliptic curve P-256 throughout. A node's certificate bears its name as common
-name and as alternative name; that name is its identity everywhere else. Wall
-clock times come in as `now_wall` (seconds since 1970).
+All keys are ECDSA P-256. A node certificate has the node name as its common name and as
+a subject alternative name, and that name is the node's identity. `now_wall` is the time
+in seconds since the Unix epoch.
 """
 
 import datetime
@@ -21,9 +21,9 @@ from clusterd.net.errors import CertificateError
 CA_LIFETIME = datetime.timedelta(days=3653)
 NODE_CERTIFICATE_LIFETIME = datetime.timedelta(days=730)
 USER_PREFIX = "user:"
-"""Begins the common name of a user's certificate: no node's name has a colon."""
+"""Prefix of the common name in user certificates; node names have no colon."""
 BACKDATE = datetime.timedelta(hours=1)
-"""Certificates begin a little in the past: clocks of a young cluster differ."""
+"""Certificates are backdated to tolerate clock skew in a new cluster."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,9 +36,9 @@ class CertificateAuthority:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Credentials:
-    """What a node shows (certificate, key) and whom it believes (authority).
+    """A certificate, its private key and the trusted CA certificates, as PEM.
 
-    While the authority is exchanged, `authority` holds the old one and the new one.
+    During a CA rotation, `trusted_cas` holds both the old and the new CA.
     """
 
     certificate: bytes
@@ -47,7 +47,7 @@ class Credentials:
 
 
 def create_ca(cluster: str, now_wall: float) -> CertificateAuthority:
-    """Make the authority of a new cluster. It lives for ten years."""
+    """Create a self-signed cluster CA that is valid for ten years."""
     key = ec.generate_private_key(ec.SECP256R1())
     name = _x509_name(f"{cluster} cluster authority")
     certificate = (
@@ -60,12 +60,12 @@ def create_ca(cluster: str, now_wall: float) -> CertificateAuthority:
 
 
 def create_key() -> bytes:
-    """Make a private key, PEM."""
+    """Generate a private key, as PEM."""
     return _key_pem(ec.generate_private_key(ec.SECP256R1()))
 
 
 def signing_request(key: bytes, node: NodeName) -> bytes:
-    """Return a PEM request that asks for a certificate for `key` as `node`."""
+    """Return a PEM certificate signing request for `key` and the name `node`."""
     builder = x509.CertificateSigningRequestBuilder().subject_name(_x509_name(node))
     return builder.sign(_load_key(key), hashes.SHA256()).public_bytes(
         serialization.Encoding.PEM
@@ -79,17 +79,19 @@ def issue_certificate(
     addresses: Sequence[str],
     now_wall: float,
 ) -> bytes:
-    """Return a PEM certificate for the key in `request`. It lives for two years.
+    """Sign the key in `request`; return a PEM certificate valid for two years.
 
-    The name is `node`, whatever the request says; `addresses` are IP addresses
-    or host names under which the node is reached. Raises CertificateFault.
+    The subject is always `node`, whatever the request says. `addresses` are the node's
+    IP addresses or host names. Raises CertificateError.
     """
     try:
         asked = x509.load_pem_x509_csr(request)
     except ValueError as error:
-        raise CertificateError(f"unusable signing request: {error}") from None
+        raise CertificateError(
+            f"invalid certificate signing request: {error}"
+        ) from None
     if not asked.is_signature_valid:
-        raise CertificateError("the signing request is not signed by its own key")
+        raise CertificateError("the signing request has an invalid signature")
     public = asked.public_key()
     if not isinstance(public, ec.EllipticCurvePublicKey):
         raise CertificateError("the signing request's key is not an EC key")
@@ -105,7 +107,7 @@ def issue_node_credentials(
     addresses: Sequence[str],
     now_wall: float,
 ) -> Credentials:
-    """Make a key and its certificate at once: for the founder of a cluster."""
+    """Generate a key and its certificate, for the node that creates a cluster."""
     key = create_key()
     request = signing_request(key, node)
     certificate = issue_certificate(ca, request, node, addresses, now_wall)
@@ -115,9 +117,9 @@ def issue_node_credentials(
 def issue_user_credentials(
     ca: CertificateAuthority, user: str, lifetime: float, now_wall: float
 ) -> Credentials:
-    """Make a key and a certificate with which a person may ask for `life` seconds.
+    """Generate a key and a client certificate valid for `lifetime` seconds.
 
-    It is good for clients only, and never taken for a node's.
+    The certificate is never accepted as a node's.
     """
     key = ec.generate_private_key(ec.SECP256R1())
     subject, lasting = (
@@ -142,7 +144,7 @@ def common_name(certificate: bytes) -> NodeName:
     subject = load_certificate(certificate).subject
     found = subject.get_attributes_for_oid(NameOID.COMMON_NAME)
     if not found:
-        raise CertificateError("the certificate names nobody")
+        raise CertificateError("the certificate has no common name")
     return NodeName(str(found[0].value))
 
 
@@ -163,14 +165,14 @@ def load_certificates(pem: bytes) -> list[x509.Certificate]:
 
 
 def find_ca_for_key(trusted: bytes, key: bytes) -> CertificateAuthority:
-    """Return the authority with this key, which is one of those that are believed."""
+    """Return the trusted CA that `key` belongs to. Raises CertificateError."""
     public = _load_key(key).public_key()
     for each in load_certificates(trusted):
         if each.public_key() == public:
             return CertificateAuthority(certificate=_pem(each), key=key)
     raise CertificateError(
-        "the authority's key does not belong to its certificate",
-        "on another node: clusterctl cluster key rotate",
+        "the CA key does not match any trusted CA certificate",
+        "run `clusterctl cluster key rotate` on another node",
     )
 
 
@@ -194,7 +196,7 @@ def _leaf(
     now_wall: float,
     lifetime: datetime.timedelta,
 ) -> x509.CertificateBuilder:
-    """Begin a certificate that cannot sign others."""
+    """Return a builder for an end-entity certificate."""
     issuer = load_certificate(ca.certificate)
     return (
         _builder(subject, issuer.subject, key, now_wall, lifetime)
@@ -234,7 +236,7 @@ def _builder(
 
 
 def _issuer_key(issuer: x509.Certificate) -> x509.AuthorityKeyIdentifier:
-    # Two authorities may bear one name; verifiers choose by this.
+    # Old and new CA have the same name; verifiers distinguish them by key ID.
     found = issuer.extensions.get_extension_for_class(x509.SubjectKeyIdentifier)
     return x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(found.value)
 
@@ -271,7 +273,7 @@ def _x509_name(name: str) -> x509.Name:
         return x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
     except ValueError:
         raise CertificateError(
-            f"`{name}` cannot be the name in a certificate", "use 1 to 64 characters"
+            f"`{name}` is not a valid certificate name", "use 1 to 64 characters"
         ) from None
 
 

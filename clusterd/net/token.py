@@ -1,8 +1,8 @@
-"""The join token: one string to copy and paste.
+"""Encode and parse join tokens.
 
-`cluster1-` and URL-safe base64 of: checksum (4 bytes), fingerprint of the
-authority (32), secret (16), addresses (text, separated by commas). The checksum
-tells a cut or mistyped paste from a wrong one.
+A token is `cluster1-` followed by the URL-safe base64 of a checksum (4 bytes), the CA
+fingerprint (32), the secret (16) and comma-separated addresses. The checksum
+distinguishes a truncated or mistyped token from one for another cluster.
 """
 
 import base64
@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from clusterd.net.errors import InvalidTokenError
 
 PREFIX = "cluster1-"
-"""Names the format; a new one gets a new number."""
+"""Identifies the format; a new format gets a new number."""
 
 _CHECKSUM = 4
 _FINGERPRINT = 32
@@ -25,11 +25,11 @@ _HINT = "copy the whole line that `clusterctl cluster token` printed"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Token:
-    """What admits one machine.
+    """A single-use credential that lets one node join.
 
-    `addresses`: enrol ports of members, `host:port`. `fingerprint`: SHA-256 of
-    the authority's certificate, 64 hexadecimal digits. Whoever holds `secret`
-    may join, once; only its digest is ever stored.
+    `addresses` are the members' join services, as `host:port`. `fingerprint` is the
+    SHA-256 of the CA certificate in hexadecimal. The cluster stores only the digest of
+    `secret`.
     """
 
     addresses: tuple[str, ...]
@@ -38,12 +38,12 @@ class Token:
 
     @property
     def digest(self) -> str:
-        """Return what the replicated state knows of the secret."""
+        """The digest of the secret, as stored in the replicated state."""
         return secret_digest(self.secret)
 
 
 def create_secret() -> bytes:
-    """Return a new secret from the system's randomness."""
+    """Return a new random token secret."""
     return secrets.token_bytes(_SECRET)
 
 
@@ -62,17 +62,14 @@ def token_text(token: Token) -> str:
 
 
 def parse_token(text: str) -> Token:
-    """Return the token somebody pasted; spaces and line breaks do no harm.
-
-    Raises BadToken.
-    """
+    """Parse a token, ignoring white space. Raises InvalidTokenError."""
     pasted = "".join(text.split())
     if not pasted.startswith(PREFIX):
-        raise InvalidTokenError("this is not a join token of this version", _HINT)
+        raise InvalidTokenError("not a join token, or its format is unsupported", _HINT)
     packed = _decode_base64(pasted.removeprefix(PREFIX))
     checksum, body = packed[:_CHECKSUM], packed[_CHECKSUM:]
     if len(body) <= _FINGERPRINT + _SECRET or _checksum(body) != checksum:
-        raise InvalidTokenError("the token is cut off or was altered", _HINT)
+        raise InvalidTokenError("the join token is truncated or corrupted", _HINT)
     addresses = body[_FINGERPRINT + _SECRET :].decode()
     return Token(
         addresses=tuple(addresses.split(",")),
@@ -86,7 +83,9 @@ def _decode_base64(text: str) -> bytes:
     try:
         return base64.b64decode(text + padding, altchars=b"-_", validate=True)
     except (binascii.Error, ValueError):
-        raise InvalidTokenError("the token is cut off or was altered", _HINT) from None
+        raise InvalidTokenError(
+            "the join token is truncated or corrupted", _HINT
+        ) from None
 
 
 def _checksum(body: bytes) -> bytes:

@@ -1,1 +1,1 @@
-"""A small process that runs agents, keeps their results, watches what they started."""
+"""The runner process: runs agents, keeps their results and watches resources."""

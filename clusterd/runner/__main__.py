@@ -1,4 +1,4 @@
-"""Start the runner: `python -m clusterd.runner --socket PATH`."""
+"""Run resource agents on behalf of the clusterd daemon."""
 
 import argparse
 import fcntl
@@ -12,18 +12,18 @@ from clusterd.runner.settings import Settings, reset_process_attributes
 from clusterd.runner.warm import WarmStart
 
 _EXIT_ALREADY_RUNNING = 75
-"""Exit status when another runner serves this socket (EX_TEMPFAIL)."""
+"""Exit status if another runner holds the socket's lock (EX_TEMPFAIL)."""
 
 
 def main(arguments: Sequence[str]) -> int:
-    """Serve until SIGTERM or until told to leave; return the exit status."""
+    """Serve until SIGTERM or an `end` request; return the exit status."""
     settings = _parse(arguments)
     settings.create_directories()
     lock = (settings.directory / "lock").open("w", encoding="ascii")
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
-        print(f"another runner serves {settings.socket}", file=sys.stderr)  # noqa: T201  # A program.
+        sys.stderr.write(f"another runner is already running on {settings.socket}\n")
         return _EXIT_ALREADY_RUNNING
     reset_process_attributes()
     settings.save()
@@ -40,20 +40,40 @@ def main(arguments: Sequence[str]) -> int:
 def _parse(arguments: Sequence[str]) -> Settings:
     parser = argparse.ArgumentParser(prog="clusterd-runner", description=__doc__)
     parser.add_argument(
-        "--socket", type=_path, default=Path("/run/clusterd/runner.sock")
-    )
-    parser.add_argument("--guard", type=_path, help="socket told to leased agents")
-    parser.add_argument("--cgroup", type=_path, help="writable cgroup v2 folder")
-    parser.add_argument("--scratch", type=_path, help="HA_RSCTMP of the agents")
-    parser.add_argument("--tools", type=_path, help="folder first in agents' PATH")
-    parser.add_argument("--secrets", type=_path, help="folder of the secrets")
-    parser.add_argument(
-        "--lone", action="store_true", help="end with the first connection"
+        "--socket",
+        type=_path,
+        default=Path("/run/clusterd/runner.sock"),
+        help="path of the control socket",
     )
     parser.add_argument(
-        "--patience", type=float, help="end after so many seconds without a daemon"
+        "--guard", type=_path, help="guard socket, for agents of exclusive resources"
     )
-    parser.add_argument("--warm", help="package to keep imported; empty: none")
+    parser.add_argument(
+        "--cgroup", type=_path, help="parent cgroup (v2) of the resources"
+    )
+    parser.add_argument(
+        "--scratch", type=_path, help="directory passed to agents as HA_RSCTMP"
+    )
+    parser.add_argument(
+        "--tools", type=_path, help="directory prepended to the agents' PATH"
+    )
+    parser.add_argument("--secrets", type=_path, help="directory of the secret files")
+    parser.add_argument(
+        "--lone",
+        action="store_true",
+        dest="standalone",
+        help="kill all agents and exit when the first client disconnects",
+    )
+    parser.add_argument(
+        "--patience",
+        type=float,
+        dest="idle_timeout",
+        metavar="SECONDS",
+        help="exit after this long without a daemon or anything to watch",
+    )
+    parser.add_argument(
+        "--warm", help="package to preload for Python agents; empty for none"
+    )
     given = vars(parser.parse_args(arguments))
     return Settings(
         **{name: value for name, value in given.items() if value is not None}

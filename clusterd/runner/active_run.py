@@ -1,4 +1,4 @@
-"""One run under way: its process, its output, its end."""
+"""An agent run in progress: its process, its output and its result."""
 
 import os
 import time
@@ -17,7 +17,7 @@ from clusterd.runner.workers import Worker
 
 @dataclass(frozen=True, slots=True)
 class Job:
-    """An order that can begin. `told` is what its agent hears, secrets included."""
+    """A run that is ready to start; `resolved` has its secrets filled in."""
 
     request: Run
     resolved: Run
@@ -27,9 +27,10 @@ class Job:
 
 @dataclass(frozen=True, slots=True)
 class StartedProcess:
-    """A process at work; `record` is the note of it for the next runner.
+    """The process that executes a run.
 
-    `cgroup`: where it was put; None: nowhere else. `worker`: it may be asked again.
+    `record` names its entry in `orphans`. `cgroup` is None if it stays in the runner's
+    cgroup. `worker` is set if the process is reusable.
     """
 
     child: Child
@@ -39,7 +40,7 @@ class StartedProcess:
 
 
 class ActiveRun:
-    """What is known of a run until its result is."""
+    """The state of a run from its start until its result."""
 
     def __init__(
         self, loop: Loop, job: Job, started: StartedProcess, timeout_timer: Timer
@@ -59,14 +60,14 @@ class ActiveRun:
         self.stderr = Output(loop, self.child.stderr)
 
     def collect_exit(self) -> Exited:
-        """Take in the end of the process."""
+        """Reap the exited process and return the result."""
         exit_status = reap(self.child)
         error = read_startup_error(self.child)
         os.close(self.child.pidfd)
         return self._result(exit_status, error)
 
     def collect_response(self, status: int) -> Exited:
-        """Take in the answer of a process that goes on."""
+        """Return the result that a worker reported; the worker keeps running."""
         return self._result(ExitStatus(status, None), None)
 
     def _result(self, exit_status: ExitStatus, error: OSError | None) -> Exited:

@@ -53,7 +53,7 @@ class _Claim:
 
 
 class AddressLeases:
-    """Tells the guard, whose socket is `guard`, about the addresses of agent calls."""
+    """Registers the addresses of agent calls with the guard at socket `guard`."""
 
     def __init__(self, guard: Path | None, loop: Loop) -> None:
         self._guard = guard

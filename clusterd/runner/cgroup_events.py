@@ -1,7 +1,7 @@
-"""Cgroups that become empty: the last process of a resource is gone (D7).
+"""Detect that a resource's last process has exited, from `cgroup.events`.
 
-So an agent need not say what it has started. The kernel tells it as urgent news of the
-file `cgroup.events`, which is readable all the time: hence an epoll of its own.
+This works for agents that do not report their pids. The file is always readable and
+signals changes with EPOLLPRI, so it needs its own epoll instance.
 """
 
 import os
@@ -13,7 +13,7 @@ from clusterd.host.process import file_name
 
 
 class CgroupEvents:
-    """Tells once for each instance that is watched."""
+    """Calls `on_empty` once when a watched instance's cgroup becomes empty."""
 
     def __init__(self, cgroups: Path, on_empty: Callable[[str], None]) -> None:
         self._cgroups = cgroups
@@ -23,15 +23,15 @@ class CgroupEvents:
 
     @property
     def is_watching(self) -> bool:
-        """Tell whether there is any resource whose end would be told."""
+        """Whether any cgroup is being watched."""
         return bool(self._files)
 
     def fileno(self) -> int:
-        """Return the descriptor, readable when there is something to `read`."""
+        """Return the descriptor to poll; call `read` when it is readable."""
         return self._epoll.fileno()
 
     def watch(self, instance: str) -> bool:
-        """Tell when its cgroup becomes empty; False if there is none, or it is."""
+        """Watch an instance's cgroup; return False if it is missing or empty."""
         self.forget(instance)
         path = self._cgroups / file_name(instance) / "cgroup.events"
         try:
@@ -45,14 +45,14 @@ class CgroupEvents:
         return instance in self._files
 
     def forget(self, instance: str) -> None:
-        """Tell no more about this instance."""
+        """Stop watching this instance."""
         file = self._files.pop(instance, None)
         if file is not None:
             self._epoll.unregister(file)
             os.close(file)
 
     def read(self) -> None:
-        """Take in what happened; never waits."""
+        """Process pending events without blocking."""
         changed = {file for file, _ in self._epoll.poll(0)}
         for instance, file in list(self._files.items()):
             if file in changed and _is_empty(file):
@@ -61,7 +61,7 @@ class CgroupEvents:
 
 
 def _is_empty(file: int) -> bool:
-    """Read the file, which also makes its news old."""
+    """Read `cgroup.events`, which also clears the pending event."""
     try:
         return b"populated 0" in os.pread(file, 256, 0)
     except OSError:  # The cgroup has been removed.

@@ -1,4 +1,4 @@
-"""What this machine adds to the environment of an agent."""
+"""Build an agent's environment from the request and the runner's settings."""
 
 from collections.abc import Mapping
 
@@ -14,15 +14,17 @@ _BASE_ENVIRONMENT = {
     "HA_cluster_type": "corosync",
     "HA_quorum_type": "corosync",
 }
-"""As under Pacemaker; and no HOME, USER, SHELL or LANG. Neither HA_LOGFILE nor
-HA_LOGFACILITY: then agents log to stderr, where we read. Source: OCF.md, 1 and 2."""
+"""As under Pacemaker, without HOME, USER, SHELL or LANG.
+
+HA_LOGFILE and HA_LOGFACILITY are unset, so agents log to the captured stderr.
+"""
 
 
 def build_environment(request: Run, settings: Settings) -> Mapping[str, str]:
-    """Return the whole environment of a run.
+    """Return the complete environment of a run.
 
-    What the order says wins over the surroundings, never over CLUSTERD_*: by
-    CLUSTERD_RESOURCE the guard finds the processes of a resource.
+    The request overrides the base environment, but not the CLUSTERD_* variables set
+    here: the guard finds a resource's processes by CLUSTERD_RESOURCE.
     """
     ours = {"CLUSTERD_RESOURCE": request.instance}
     if request.watch:
@@ -32,7 +34,7 @@ def build_environment(request: Run, settings: Settings) -> Mapping[str, str]:
     scratch = {"HA_RSCTMP": str(settings.scratch)}
     whole = {**_BASE_ENVIRONMENT, **scratch, **request.environment, **ours}
     if settings.tools is not None:
-        # Agents name the helper commands either way.
+        # Agents find the helper commands through either variable.
         whole["PATH"] = f"{settings.tools}:{whole['PATH']}"
         whole["HA_SBIN_DIR"] = str(settings.tools)
     return whole

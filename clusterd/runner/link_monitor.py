@@ -1,4 +1,4 @@
-"""Addresses that vanish and links that go down, told by the kernel (D7)."""
+"""Detect removed IP addresses and lost carrier through netlink notifications."""
 
 import contextlib
 import errno
@@ -20,9 +20,9 @@ _IFF_LOWER_UP = 0x10000
 
 
 class LinkMonitor:
-    """Knows where each address is and which interfaces have a carrier.
+    """Tracks the interface of each address and the carrier of each interface.
 
-    `on_loss(ip, what)` is called for watched addresses only; ips are packed.
+    `on_loss(ip, description)` is called for watched addresses only. IPs are packed.
     """
 
     def __init__(self, on_loss: Callable[[bytes, str], None]) -> None:
@@ -35,26 +35,26 @@ class LinkMonitor:
         self._load()
 
     def fileno(self) -> int:
-        """Return the descriptor, readable when there is something to `read`."""
+        """Return the descriptor to poll; call `read` when it is readable."""
         return self._events.fileno()
 
     def watch(self, ip: bytes) -> None:
-        """Tell from now on when this address goes."""
+        """Report when this address is removed or its link goes down."""
         self._watched.add(ip)
 
     def forget(self, ip: bytes) -> None:
-        """Tell no more about this address."""
+        """Stop watching this address."""
         self._watched.discard(ip)
 
     def read(self) -> None:
-        """Take in what happened; never waits."""
+        """Process pending notifications without blocking."""
         try:
             for message in self._events.received():
                 self._apply(message.kind, message.body)
         except OSError as error:
             if error.errno != errno.ENOBUFS:
                 raise
-            self._resynchronize()  # The kernel had to drop some news.
+            self._resynchronize()  # The kernel dropped notifications.
 
     def _load(self) -> None:
         with contextlib.closing(NetlinkSocket(socket.NETLINK_ROUTE)) as kernel:
@@ -118,7 +118,7 @@ def _address(body: bytes) -> tuple[bytes, int]:
 
 
 def parse_ip(text: str) -> bytes | None:
-    """Return the address in `192.0.2.1` or `192.0.2.1/24`, packed; None for others."""
+    """Return the packed address in `IP` or `IP/PREFIX`; None if it is invalid."""
     try:
         return packed(text.partition("/")[0].strip())
     except ValueError:

@@ -1,4 +1,4 @@
-"""One thread that waits for descriptors and for the time, and for nothing else."""
+"""A minimal single-threaded event loop; unlike asyncio, small and safe to fork."""
 
 import heapq
 import itertools
@@ -10,18 +10,18 @@ from collections.abc import Callable
 
 
 class Timer:
-    """A call that is still to come, unless it is cancelled."""
+    """A scheduled callback that can be cancelled."""
 
     def __init__(self, callback: Callable[[], None]) -> None:
         self.callback: Callable[[], None] | None = callback
 
     def cancel(self) -> None:
-        """Make sure that it does not happen; also right after it did."""
+        """Cancel the callback; harmless if it has already run."""
         self.callback = None
 
 
 class Loop:
-    """Calls back when a descriptor is ready or a timer is due."""
+    """Runs callbacks when a descriptor is ready or a timer is due."""
 
     def __init__(self) -> None:
         self._selector = selectors.DefaultSelector()
@@ -30,7 +30,7 @@ class Loop:
         self._is_running = False
 
     def on_readable(self, descriptor: int, callback: Callable[[], object]) -> None:
-        """Call back whenever there is something to read."""
+        """Call `callback` whenever the descriptor is readable."""
         self._selector.register(descriptor, selectors.EVENT_READ, (callback, None))
 
     def on_ready(
@@ -44,18 +44,18 @@ class Loop:
         self._selector.modify(descriptor, events, (readable, writable))
 
     def forget(self, descriptor: int) -> None:
-        """Call back no more; to be called before the descriptor is closed."""
+        """Unregister a descriptor; call this before closing it."""
         self._selector.unregister(descriptor)
 
     def after(self, delay: float, callback: Callable[[], None]) -> Timer:
-        """Call back once, `delay` seconds from now."""
+        """Call `callback` once, `delay` seconds from now."""
         timer = Timer(callback)
         due = time.monotonic() + delay
         heapq.heappush(self._timers, (due, next(self._order), timer))
         return timer
 
     def on_terminate(self, callback: Callable[[], None]) -> None:
-        """Call back at SIGTERM and SIGINT."""
+        """Call `callback` on SIGTERM and SIGINT."""
         receiver, sender = socket.socketpair()
         receiver.settimeout(0.0)
         sender.settimeout(0.0)
@@ -65,11 +65,11 @@ class Loop:
         self.on_readable(receiver.detach(), callback)
 
     def stop(self) -> None:
-        """Leave `run` after the present callback."""
+        """Make `run` return after the current iteration."""
         self._is_running = False
 
     def run(self) -> None:
-        """Wait and call back until `stop`."""
+        """Dispatch events until `stop` is called."""
         self._is_running = True
         while self._is_running:
             for key, events in self._selector.select(self._until_next()):

@@ -1,10 +1,10 @@
-"""Agents that outlived a runner: ended before anything new is run.
+"""Record running agents, so that a new runner can kill those its predecessor left.
 
-There is no instant at which an agent runs unrecorded. Before one is executed, a mark
-is recorded that its environment carries; a fork of the runner, whose environment
-nobody can see, records its pid itself before it begins. The runner removes the record
-after the exit. A new runner that finds one knows nothing of that agent's result (the
-executor calls it lost), and the recovery it makes way for must not meet it at work.
+An agent never runs unrecorded. Before an exec, the runner records a random mark and
+puts it in the agent's environment. A fork, whose new environment is not visible in
+/proc, records its own pid before it starts. The record is removed when the agent exits.
+The result of an orphaned agent is lost, and the agent must be dead before the recovery
+of its resource starts.
 """
 
 import contextlib
@@ -17,7 +17,7 @@ from pathlib import Path
 from clusterd.host.process import process_start_time
 
 MARK = "CLUSTERD_RUN"
-"""The variable that carries the mark."""
+"""The environment variable that carries the mark."""
 
 
 def create_mark(directory: Path) -> str:
@@ -28,7 +28,7 @@ def create_mark(directory: Path) -> str:
 
 
 def pid_recorder(directory: Path) -> Callable[[], None]:
-    """Return what the new process has to do first; to be called before the fork."""
+    """Return the function with which a fork records itself; call before forking."""
     runner = os.getpid()
 
     def record() -> None:
@@ -36,14 +36,14 @@ def pid_recorder(directory: Path) -> Callable[[], None]:
         (directory / str(pid)).write_text(
             str(process_start_time(pid)), encoding="ascii"
         )
-        if os.getppid() != runner:  # It died just now, perhaps after the search below.
+        if os.getppid() != runner:  # The runner died; its successor may miss us.
             os._exit(127)
 
     return record
 
 
 def remove_record(directory: Path, name: str) -> None:
-    """Remove a record: its mark, or the pid of a process that is gone."""
+    """Remove the record with this mark or pid."""
     (directory / name).unlink(missing_ok=True)
 
 
@@ -66,10 +66,10 @@ def kill_orphans(directory: Path) -> list[int]:
 
 
 def _find_marked(marks: set[str]) -> Iterator[int]:
-    """Yield the agents with one of these marks, not the services they started.
+    """Yield the agents with one of these marks, but not services they started.
 
-    An agent leads its group in a session that is not its own; a service that was made
-    independent has its own session, any other child is in the agent's group.
+    An agent leads a process group but not a session. A daemonized service has its own
+    session, and any other child is in the agent's group.
     """
     wanted = {f"{MARK}={each}".encode() for each in marks}
     for directory in Path("/proc").glob("[1-9]*"):

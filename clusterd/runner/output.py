@@ -1,4 +1,4 @@
-"""What an agent printed: its end is kept, its beginning counted."""
+"""Capture an agent's stdout or stderr, keeping only the last 64 KiB."""
 
 import contextlib
 import os
@@ -6,18 +6,20 @@ import os
 from clusterd.runner.loop import Loop
 
 KEPT_MAX = 64 << 10
-"""Bytes kept of each stream: the last ones, where the exit reason stands."""
+"""Bytes kept per stream. The end is kept, because it has the exit reason."""
 
 _READ_MAX = 64 << 10
 _READS_AT_END = 32
-"""Bound of the last look after the exit: a pipe holds 64 KiB, and a daemon that
-goes on writing must not hold up the result."""
+"""Limits the final reads after the agent exits.
+
+A pipe holds 64 KiB, and a daemon that keeps writing must not delay the result.
+"""
 _LINGER = 2.0
-"""Seconds a daemon that kept the agent's pipe may go on writing without SIGPIPE."""
+"""Seconds that a daemon which inherited the pipe may write without SIGPIPE."""
 
 
 class Output:
-    """One stream of one run, read while it comes, in bounded memory."""
+    """One output stream of a run, read incrementally into bounded memory."""
 
     def __init__(self, loop: Loop, descriptor: int) -> None:
         self._loop = loop
@@ -25,22 +27,23 @@ class Output:
         self._kept = bytearray()
         self._total = 0
         self.is_open = True
-        """Whether it is still read; by its own timer this ends soon after `finish`."""
+        """Whether the pipe is still read; it is closed soon after `finish`."""
         loop.on_readable(descriptor, self._read)
 
     @property
     def lost_bytes(self) -> int:
-        """How much was not kept."""
+        """The number of bytes that were dropped."""
         return max(0, self._total - KEPT_MAX)
 
     def text(self) -> str:
-        """Return what is kept; what is not UTF-8 becomes U+FFFD."""
+        """Return the kept output, with invalid UTF-8 replaced by U+FFFD."""
         return bytes(self._kept[-KEPT_MAX:]).decode(errors="replace")
 
     def finish(self) -> None:
-        """Take what is there now; what comes later is read for a while and dropped.
+        """Read what is available now; later output is discarded.
 
-        Never waits for the end of file: daemons the agent started keep the pipe.
+        Does not wait for end of file, because daemons started by the agent keep the
+        pipe open.
         """
         for _ in range(_READS_AT_END):
             if not self.is_open or not self._read():

@@ -1,4 +1,4 @@
-"""Results wait here until the daemon says that they are safe; bounded."""
+"""A bounded buffer for results that the daemon has not collected yet."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -7,12 +7,14 @@ from clusterd.host.runner_protocol import Exited
 
 COUNT_MAX = 4096
 OUTPUT_MAX = 16 << 20
-"""Characters of output of all results together. Beyond that the oldest results
-lose their output: an exit code is worth more than what was printed."""
+"""Total characters of output.
+
+Beyond this, the oldest results lose their output but keep their exit status.
+"""
 
 
 class Results:
-    """What ended and was not collected, oldest first."""
+    """The uncollected results, oldest first."""
 
     def __init__(self, *, count_max: int = COUNT_MAX, output_max: int = OUTPUT_MAX):
         self._count_max = count_max
@@ -21,15 +23,15 @@ class Results:
         self._output = 0
 
     def __iter__(self) -> Iterator[Exited]:
-        """Yield all, oldest first."""
+        """Iterate over a copy of the results, oldest first."""
         return iter(tuple(self._kept.values()))
 
     def get(self, run: str) -> Exited | None:
-        """Return the result of `run`; None if there is none (any more)."""
+        """Return the result of `run`; None if it is unknown or was dropped."""
         return self._kept.get(run)
 
     def add(self, result: Exited) -> None:
-        """Keep a result; the oldest one goes if there are too many."""
+        """Add a result, dropping the oldest one if there are too many."""
         self._kept[result.run] = result
         self._output += _size(result)
         if len(self._kept) > self._count_max:

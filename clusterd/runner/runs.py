@@ -1,4 +1,4 @@
-"""The agents under way: started once, ended in time, their results kept."""
+"""Start agents, enforce their timeouts and report their results."""
 
 import socket
 from collections.abc import Callable, Mapping
@@ -27,13 +27,13 @@ from clusterd.runner.warm import CompiledAgent, Start, WarmStart
 from clusterd.runner.workers import Worker, WorkerPool
 
 _SPAWN_MARGIN = 0.1
-"""Seconds that a start may take on a busy machine; with less left it is not begun."""
+"""Seconds a spawn may take under load; closer to `not_after` it is skipped."""
 _STUCK_AFTER = 5.0
-"""Seconds after SIGKILL at which a process that is still there gets a mention."""
+"""Seconds after SIGKILL at which a surviving process is reported."""
 
 
 class RunManager:
-    """Runs agents for one daemon. `tell` takes what it has to know."""
+    """Runs each request at most once; `send` receives results and warnings."""
 
     def __init__(
         self,
@@ -54,42 +54,42 @@ class RunManager:
         self._draining: list[Output] = []
         self._workers = WorkerPool(loop, partial(orphans.remove_record, settings.runs))
         self._waiting: set[str] = set()
-        """What was asked for and waits for one of the workers."""
+        """Runs that are waiting for a worker."""
         self._kill_when_started: set[str] = set()
-        """What of that is to be killed as soon as it has begun."""
+        """Waiting runs for which a kill was requested."""
         self._owned_objects = OwnedObjects.beside(settings.socket)
         self._address_leases = AddressLeases(settings.guard, loop)
         self._inspector = Inspector(loop, settings, self._owned_objects.timer_slacks)
         self._inspected: set[str] = set()
-        """Runs whose agent has answered and whose result waits for its evidence."""
+        """Runs whose agent has finished and whose evidence is being collected."""
         self.results = Results()
 
     def running(self) -> tuple[str, ...]:
-        """Return the ids of what is under way."""
+        """Return the IDs of the runs in progress."""
         return (*self._active, *self._waiting, *self._inspected)
 
     def groups(self) -> frozenset[int]:
-        """Return the process groups of what is under way."""
+        """Return the process groups of the running agents."""
         return frozenset(each.child.pid for each in self._active.values())
 
     def instances_by_slack(self) -> Mapping[int, str]:
-        """Return by which timer slack the processes of each instance are known."""
+        """Return the instance that each timer slack identifies."""
         return self._owned_objects.timer_slacks.instances_by_slack()
 
     def is_draining(self) -> bool:
-        """Tell whether a daemon that kept an agent's pipe may still write to it."""
+        """Return whether a daemon may still write to an exited agent's pipe."""
         self._draining = [each for each in self._draining if each.is_open]
         return bool(self._draining)
 
     def knows(self, run: str) -> bool:
-        """Tell whether this run was started before."""
+        """Return whether this run is in progress or has an uncollected result."""
         return self._is_in_progress(run) or self.results.get(run) is not None
 
     def _is_in_progress(self, run: str) -> bool:
         return run in self._active or run in self._waiting or run in self._inspected
 
     def start(self, request: Run) -> None:
-        """Run an agent; one that is known already is only reported (again)."""
+        """Run an agent. For a known run ID, only resend its result, if any."""
         if self._is_in_progress(request.run):
             return
         known = self.results.get(request.run)
@@ -102,7 +102,7 @@ class RunManager:
         except SecretUnavailableError as error:
             self._finish(request, missing_secret_result(request, error, wall_time()))
             return
-        # Whoever reads something there is executed: a fork has no stdin.
+        # Only an executed agent can be given stdin, not a fork.
         start = (
             Start(request.argv) if request.stdin else self._warm.choose(request.argv)
         )
@@ -114,7 +114,7 @@ class RunManager:
             self._workers.acquire(start.program, partial(self._assign, job))
 
     def _assign(self, job: Job, worker: Worker | None) -> None:
-        """Begin what waited until a worker is free, or may be made."""
+        """Start a job that was waiting for a worker; None: spawn a new worker."""
         run = job.request.run
         self._waiting.remove(run)
         self._begin(job, worker)
@@ -128,8 +128,8 @@ class RunManager:
             request.not_after is not None
             and boot_time() + _SPAWN_MARGIN >= request.not_after
         ):
-            # A runner that was frozen must not bring up now what may by now run
-            # on another node.
+            # After a freeze the lease may have expired, and the resource may already
+            # run on another node.
             late = Exited(run=request.run, too_late=True, wall=wall_time())
             self._skip(request, worker, late)
             return
@@ -156,7 +156,7 @@ class RunManager:
         active = ActiveRun(self._loop, job, started, timer)
         self._active[request.run] = active
         if request.not_after is not None and boot_time() >= request.not_after:
-            active.too_late = True  # Frozen just between the look and the start.
+            active.too_late = True  # Frozen between the check and the spawn.
             kill_group(active.child)
         self._loop.on_readable(active.child.pidfd, partial(self._on_exit, request.run))
         if active.worker is not None:
@@ -169,7 +169,7 @@ class RunManager:
             self._workers.release(worker)
 
     def kill(self, run: str) -> None:
-        """End a run at once, with all of its group; it still ends with `Exited`."""
+        """Kill a run's process group; the run is still reported with `Exited`."""
         if run in self._waiting:
             self._kill_when_started.add(run)
         active = self._active.get(run)
@@ -185,10 +185,10 @@ class RunManager:
     def _report_stuck(self, active: ActiveRun) -> None:
         if self._active.get(active.request.run) is active:
             pid, run = active.child.pid, active.request.run
-            self._send(Trouble(text=f"process {pid} of `{run}` survives SIGKILL"))
+            self._send(Trouble(text=f"process {pid} of run `{run}` survived SIGKILL"))
 
     def _spawn(self, job: Job, worker: Worker | None) -> StartedProcess:
-        """Start an agent in the cgroup of its resource, or have a worker be it."""
+        """Start an agent in its resource's cgroup, or pass the run to a worker."""
         environment, start = build_environment(job.resolved, self._settings), job.start
         cgroup = self._cgroup_of(job)
         if worker is not None:
@@ -228,17 +228,17 @@ class RunManager:
         return self._owned_objects.timer_slacks.inherited_by_children(request.instance)
 
     def _cgroup_of(self, job: Job) -> Path | None:
-        """Return where the processes of a run belong; None: where the runner is."""
+        """Return the cgroup for a run; None to leave it in the runner's."""
         if self._settings.cgroup is None:
             return None
         if job.start.program is not None and job.request.argv[-1] == "monitor":
-            return None  # It leaves nothing behind, and to move it costs more.
+            return None  # A monitor leaves no process, and moving it is costly.
         return self._settings.cgroup / file_name(job.request.instance)
 
     def _spawn_worker(
         self, start: Start, program: CompiledAgent, environment: Mapping[str, str]
     ) -> Worker:
-        """Start an agent in a process that is going to answer more than once."""
+        """Fork a reusable worker process that starts with this run."""
         assert start.body is not None, "programs are run in forks"
         ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         try:
@@ -259,7 +259,7 @@ class RunManager:
         return worker
 
     def _on_worker_response(self, run: str) -> None:
-        """Take in what a worker says; if it ends instead, `_exited` tells that."""
+        """Read a worker's exit code; if it exits instead, `_on_exit` reports it."""
         active = self._active[run]
         assert active.worker is not None, "only workers have a channel"
         status = active.worker.read_status()
@@ -276,7 +276,7 @@ class RunManager:
         self._workers.release(active.worker)
 
     def _close_worker_channel(self, active: ActiveRun) -> None:
-        """Hear no answer any more, only the end."""
+        """Stop listening for the worker's response and wait only for its exit."""
         worker = active.worker
         if worker is not None and worker.is_open:
             self._loop.forget(worker.channel.fileno())
@@ -314,12 +314,12 @@ class RunManager:
 
 
 def _remove(cgroup: Path) -> None:
-    with suppress(OSError):  # The resource lives in there.
+    with suppress(OSError):  # Fails while the resource has processes.
         cgroup.rmdir()
 
 
 def _spawn_failure(request: Run, error: OSError) -> Exited:
-    reason = "" if error.filename else f"no process could be made: {error.strerror}"
+    reason = "" if error.filename else f"cannot create a process: {error.strerror}"
     return Exited(
         run=request.run,
         error=reason,

@@ -1,7 +1,6 @@
-"""Parameters whose values are files of this node and no part of the configuration.
+"""Resolve `secret:NAME` parameters from this node's secret files.
 
-`secret:NAME` stands for the content of the file NAME in the folder of secrets. It is
-read for each run, reaches the agent alone, and is struck out of what that prints.
+A secret is read for each run, passed only to the agent, and redacted from its output.
 """
 
 from collections.abc import Iterator, Mapping
@@ -13,21 +12,20 @@ from clusterd.host.secret_files import PREFIX, SecretUnavailableError, read_secr
 
 HIDDEN = "***"
 _NOT_INSTALLED = 5
-"""OCF's word for "not on this node": another one is tried."""
+"""OCF_ERR_INSTALLED, which makes the scheduler try another node."""
 _RUN_WITHOUT_SECRET = frozenset({"stop", "monitor", "demote", "notify"})
-"""What runs must be found and stopped also without its secret."""
+"""A running resource must be found and stopped even without its secret."""
 
 
 class SecretResolver:
-    """The secrets one run was given."""
+    """Resolves the secrets of one run and redacts them from its result."""
 
     def __init__(self, directory: Path) -> None:
-        """Begin with none."""
         self._directory = directory
         self._known: set[str] = set()
 
     def resolve(self, request: Run) -> Run:
-        """Return the order with the values its agent needs. Raises NoSecret."""
+        """Return the request with secrets filled in. Raises SecretUnavailableError."""
         if PREFIX not in request.stdin and not any(
             value.startswith(PREFIX) for value in request.environment.values()
         ):
@@ -38,7 +36,7 @@ class SecretResolver:
         return replace(request, environment=environment, stdin="".join(lines))
 
     def redact(self, result: Exited) -> Exited:
-        """Return the result without any secret."""
+        """Return the result with the resolved secrets replaced by `***`."""
         stdout, stderr = result.stdout, result.stderr
         for each in sorted(self._known, key=len, reverse=True):
             stdout, stderr = stdout.replace(each, HIDDEN), stderr.replace(each, HIDDEN)
@@ -69,6 +67,6 @@ class SecretResolver:
 def missing_secret_result(
     request: Run, error: SecretUnavailableError, wall: float
 ) -> Exited:
-    """Return how a run ends that cannot begin: as an agent would say it."""
+    """Return the OCF result of a run that cannot start without a secret."""
     stderr = f"ocf-exit-reason:{error}\n"
     return Exited(run=request.run, status=_NOT_INSTALLED, stderr=stderr, wall=wall)

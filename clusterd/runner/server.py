@@ -1,4 +1,4 @@
-"""The socket: one daemon at a time; the newest connection is the daemon."""
+"""The runner's control socket. A new connection replaces the previous one."""
 
 import contextlib
 import os
@@ -19,20 +19,21 @@ from clusterd.host.runner_protocol import (
 from clusterd.runner.loop import Loop
 
 BACKPRESSURE_BYTES = 1 << 20
-"""Bytes unsent from which on results should rather wait where they are kept."""
+"""Beyond this many unsent bytes, results should be held back."""
 UNSENT_MAX = 8 << 20
-"""Bytes kept for a daemon that does not read; then it is hung up on, and gets
-everything that matters again when it comes back."""
+"""Bytes buffered for a daemon that does not read before it is disconnected.
+
+It gets all uncollected results again when it reconnects.
+"""
 
 _RECEIVE_MAX = 64 << 10
 _CREDENTIALS = struct.Struct("=iII")
 
 
 class RunnerServer:
-    """Listens at `path`; hands on what the daemon says, sends it what we say.
+    """Listens at `path` and exchanges messages with one daemon at a time.
 
-    `on_drained` is called when a daemon that was slow has read everything, `on_end`
-    when one is gone.
+    `on_drained` is called when a slow daemon has read everything that was buffered.
     """
 
     def __init__(
@@ -61,11 +62,11 @@ class RunnerServer:
 
     @property
     def is_congested(self) -> bool:
-        """Tell whether the daemon should read before it gets more that is large."""
+        """Whether large messages should wait until the daemon has read more."""
         return self._peer is not None and len(self._peer.unsent) >= BACKPRESSURE_BYTES
 
     def send(self, response: Response) -> None:
-        """Send to the daemon; nothing happens if none is connected."""
+        """Send a message to the daemon; drop it if none is connected."""
         if self._peer is not None:
             self._peer.unsent += encode(response)
             self._flush()
@@ -73,7 +74,7 @@ class RunnerServer:
     def _accept(self) -> None:
         try:
             connection, _ = self._listener.accept()
-        except OSError:  # It changed its mind.
+        except OSError:  # The client has already disconnected.
             return
         if not _is_trusted(connection):
             connection.close()
@@ -101,7 +102,7 @@ class RunnerServer:
         for line in lines:
             self._handle_line(line)
         if len(peer.unread) > LINE_MAX:
-            self.send(Trouble(text=f"a line is longer than {LINE_MAX} bytes"))
+            self.send(Trouble(text=f"request exceeds {LINE_MAX} bytes; disconnecting"))
             self._disconnect()
 
     def _handle_line(self, line: bytes) -> None:

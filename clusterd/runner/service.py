@@ -1,4 +1,4 @@
-"""The runner as a whole: orders in, results and notices out."""
+"""The runner's top level: dispatch the daemon's requests, send results and events."""
 
 import secrets
 from collections import deque
@@ -36,18 +36,19 @@ from clusterd.runner.warm import WarmStart
 from clusterd.runner.watch import ResourceWatcher
 
 _SUCCESSES = (0, 8, 190, 191)
-"""Exit codes after which the resource is up, so that there is something to watch."""
+"""Exit codes that mean that the resource is running and can be watched."""
 _WATCH_RESETTING_ACTIONS = ("start", "stop")
 _FIRST_CONNECTION_TIMEOUT = 10.0
-"""Seconds in which whoever started a lone runner has to connect."""
+"""Seconds that a standalone runner waits for its client."""
 _DRAIN_POLL_INTERVAL = 0.1
-"""Seconds between two looks whether it is time to leave."""
+"""Seconds between checks for open pipes during shutdown."""
 
 
 class RunnerService:
-    """One runner, told from its predecessors by its `boot`.
+    """Connects the control socket, the run manager and the resource watchers.
 
-    The first half of that changes only with the machine's (`membership.machine_of`).
+    The `boot` ID in `Hello` is unique to this process. Its first part changes only when
+    the machine restarts.
     """
 
     def __init__(self, loop: Loop, settings: Settings, warm: WarmStart) -> None:
@@ -79,9 +80,9 @@ class RunnerService:
             self._on_run_finished,
             self._update_stop_record,
         )
-        self._watch.resume()  # It may have to say that something is gone.
-        self._is_standalone = settings.lone
-        self._idle_timeout = settings.patience
+        self._watch.resume()  # Last, because it may send events.
+        self._is_standalone = settings.standalone
+        self._idle_timeout = settings.idle_timeout
         self._idle_timer = loop.after(self._idle_timeout, self._exit_if_unused)
         self._was_connected = False
         if self._is_standalone:
@@ -92,7 +93,7 @@ class RunnerService:
             self._loop.stop()
 
     def _exit_if_unused(self) -> None:
-        """End when no daemon came back for long; the next one starts a runner anew."""
+        """Exit unless something runs or is watched; a daemon can start a new runner."""
         is_needed = self._runs.running() or any(self._watch.pids().values())
         if is_needed or (
             self._cgroup_events is not None and self._cgroup_events.is_watching
@@ -104,7 +105,7 @@ class RunnerService:
             self._loop.stop()
 
     def _on_disconnect(self) -> None:
-        """End, with all that runs, when whoever has this runner to itself is gone."""
+        """Start the idle timer; a standalone runner kills its agents and exits."""
         self._idle_timer.cancel()
         self._idle_timer = self._loop.after(self._idle_timeout, self._exit_if_unused)
         if self._is_standalone and not self._is_shutting_down:
@@ -119,7 +120,7 @@ class RunnerService:
         self._backlog = deque(each.run for each in self._runs.results)
         self._send_backlog()
         for pid in self._orphans:
-            text = f"killed process {pid}: its runner had died"
+            text = f"killed agent process {pid}, left by a runner that died"
             self._server.send(Trouble(text=text))
         self._orphans.clear()
 
@@ -132,9 +133,10 @@ class RunnerService:
             self._server.send(response)
 
     def _send_backlog(self) -> None:
-        """Send the results that wait, as fast as the daemon reads them.
+        """Send held-back results as fast as the daemon reads them.
 
-        All at once could be more than is kept for it, again and again.
+        Sending all at once could overflow the buffer and cause a disconnect at every
+        attempt.
         """
         while self._backlog and not self._server.is_congested:
             result = self._runs.results.get(self._backlog.popleft())
@@ -178,26 +180,26 @@ class RunnerService:
                 self._is_shutting_down = True
             case Hello() | Exited() | Noticed() | Used() | Measured() | Trouble():
                 name = type(message).__name__
-                self._server.send(Trouble(text=f"`{name}` is mine to say"))
+                self._server.send(Trouble(text=f"ignored `{name}`: not a request"))
             case _:
                 assert_never(message)
         self._finish_shutdown_if_idle()
 
     def _start_run(self, request: Run) -> None:
         if not request.argv:
-            self._server.send(Trouble(text=f"run `{request.run}` has no argv"))
+            self._server.send(Trouble(text=f"ignored run `{request.run}`: empty argv"))
             return
         if request.argv[-1] in _WATCH_RESETTING_ACTIONS and not self._runs.knows(
             request.run
         ):
-            # What an earlier start wrote down is gone, or is about to go.
+            # The processes of an earlier start are gone or about to be stopped.
             self._unwatch(request.instance)
         try:
             if not self._runs.knows(request.run):
                 before_run(self._stops, request)
         except OSError as error:
             # Without its record nobody would stop it after a lost lease.
-            text = f"cannot record how to stop it: {error.strerror}"
+            text = f"agent not run: cannot write its stop record: {error.strerror}"
             result = Exited(run=request.run, error=text, wall=wall_time())
             self._runs.results.add(result)
             self._send(result)
@@ -205,11 +207,13 @@ class RunnerService:
             self._runs.start(request)
 
     def _update_stop_record(self, request: Run, result: Exited) -> None:
-        """Update the stop record first: the cluster relies on it once it is told."""
+        """Update the stop record before the cluster is told and relies on it."""
         try:
             after_run(self._stops, request, result)
         except OSError as error:
-            text = f"cannot record how to stop `{request.instance}`: {error.strerror}"
+            text = (
+                f"cannot update stop record of `{request.instance}`: {error.strerror}"
+            )
             self._server.send(Trouble(text=text))
 
     def _on_run_finished(self, request: Run, result: Exited) -> None:
@@ -217,7 +221,7 @@ class RunnerService:
             self._watch_resource(request)
         self._finish_shutdown_if_idle()
 
-    # A full disk must not end the runner: events are lost, monitors are not.
+    # A full disk must not crash the runner: monitors still detect failures.
 
     def _watch_resource(self, request: Run) -> None:
         ip = request.environment.get("OCF_RESKEY_ip", "")
@@ -230,10 +234,10 @@ class RunnerService:
             self._server.send(Trouble(text=text))
 
     def _watch_unreported_processes(self, request: Run) -> None:
-        """Watch what an agent started which does not say what that is.
+        """Watch the processes of an agent that did not write CLUSTERD_WATCH.
 
-        Not at a monitor: one that leaves a child for a moment would, with the monitor
-        to which this event leads, go round for ever.
+        Not after a monitor: if it left a short-lived child, that child's exit would
+        trigger another monitor, and so on without end.
         """
         if request.argv[-1] == "monitor":
             return
@@ -251,7 +255,7 @@ class RunnerService:
             if self._cgroup_events is not None:
                 self._cgroup_events.forget(instance)
         except OSError as error:
-            text = f"cannot forget `{instance}`: {error}"
+            text = f"cannot stop watching `{instance}`: {error}"
             self._server.send(Trouble(text=text))
 
     def _on_cgroup_empty(self, instance: str) -> None:

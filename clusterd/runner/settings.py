@@ -1,4 +1,4 @@
-"""What the runner is told when it is started; fixed for its whole life."""
+"""The runner's settings, fixed at startup, and its process attributes."""
 
 import contextlib
 import json
@@ -17,14 +17,14 @@ _SAVED_PATHS = ("scratch", "guard", "cgroup", "tools", "secrets")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Settings:
-    """Paths of one runner. Two nodes on one machine need different ones.
+    """The paths and options of a runner; nodes on one machine need distinct paths.
 
-    `guard`: the guard's socket, told to leased runs. `cgroup`: a writable cgroup
-    v2 folder, None if there is none. `scratch`: HA_RSCTMP, state of agents that
-    a reboot must forget. `warm`: package that Python agents find imported; empty
-    for none. `tools`: folder of the helper commands agents call (`crm_attribute`
-    and the like), first in their PATH. `secrets`: see `confidential`. `lone`: it serves
-    one connection, and ends with it, and with it all that runs.
+    `guard` is the guard's socket, passed to leased runs. `cgroup` is the parent of the
+    resource cgroups, if there is one. `scratch` is HA_RSCTMP, for agent state that a
+    reboot must clear. `warm` is the package preloaded for Python agents; empty for
+    none. `tools` holds the helper commands (`crm_attribute` etc.) and comes first in
+    PATH. `secrets` holds the secret files. A `standalone` runner kills its agents and
+    exits when its client disconnects.
     """
 
     socket: Path
@@ -34,17 +34,17 @@ class Settings:
     warm: str = "clusterd.ocf"
     tools: Path | None = None
     secrets: Path = SECRETS_DIRECTORY
-    lone: bool = False
-    patience: float = 600.0
-    """Seconds without a daemon, and with nothing to do, after which it ends."""
+    standalone: bool = False
+    idle_timeout: float = 600.0
+    """Seconds without a daemon or any work after which the runner exits."""
 
     @property
     def directory(self) -> Path:
-        """For what must outlive this process; beside the socket, as private as it."""
+        """The private directory, beside the socket, for state that outlives us."""
         return self.socket.with_suffix(".d")
 
     def create_directories(self) -> None:
-        """Create what is missing; raises OSError with the path if it cannot."""
+        """Create the missing directories. Raises OSError."""
         for directory in (self.runs, self.watch):
             directory.mkdir(mode=0o700, parents=True, exist_ok=True)
         self.scratch.mkdir(mode=0o755, parents=True, exist_ok=True)
@@ -64,19 +64,20 @@ class Settings:
 
     @property
     def runs(self) -> Path:
-        """One file per agent under way, named by its pid."""
+        """The directory with one record per running agent; see `orphans`."""
         return self.directory / "runs"
 
     @property
     def watch(self) -> Path:
-        """One file of pids per watched instance."""
+        """The directory with one file of pids per watched instance."""
         return self.directory / "watch"
 
 
 def reset_process_attributes() -> None:
-    """Shed what the daemon has and agents must not: priority, protection, folder.
+    """Drop attributes inherited from the daemon that agents must not get.
 
-    And what whoever started us may have set to be ignored: an exec would keep it.
+    These are real-time priority, OOM protection, the working directory, and blocked or
+    ignored signals, all of which survive an exec.
     """
     os.chdir("/")
     signal.pthread_sigmask(signal.SIG_SETMASK, ())

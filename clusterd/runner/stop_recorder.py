@@ -38,7 +38,7 @@ def after_run(records: StopRecords, request: Run, result: Exited) -> None:
 
 
 def _needs_record(request: Run) -> bool:
-    """Tell whether a stop is needed: the guard ends what `clusterd:VIP` starts."""
+    """Return whether a stop is needed: the guard ends what `clusterd:VIP` starts."""
     names = ("OCF_RESOURCE_PROVIDER", "OCF_RESOURCE_TYPE")
     agent = tuple(request.environment.get(each) for each in names)
     return request.leased and agent != ("clusterd", "VIP")

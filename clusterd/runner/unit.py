@@ -42,17 +42,17 @@ if TYPE_CHECKING:
 
 RUNNING, DEAD, UNKNOWN = 0, 3, 4
 NOT_INSTALLED_STATUS = 150
-"""Answers to `status`. Source: LSB 5.0; 150 is for "not installed" with Pacemaker."""
+"""Exit codes of `status`. Source: LSB 5.0; 150 is Pacemaker's "not installed"."""
 
 DONE, FAILED, UNIMPLEMENTED, NOT_INSTALLED = 0, 1, 3, 5
-"""Answers to all else."""
+"""Exit codes of the other actions."""
 
 _ACTIONS = ("status", "start", "stop", "reload")
 _ABSENT = ("not-found", "bad-setting", "error", "masked")
 _AFTER_DAEMON = CLUSTER_UNITS | {"multi-user.target", "graphical.target"}
 """Ordering a unit both after one of these and before the daemon makes a cycle."""
 _CANCEL_MARGIN = 0.3
-"""Seconds before the limit at which a job is withdrawn; then the runner kills us."""
+"""Seconds before the timeout at which a pending systemd job is cancelled."""
 _DEFAULT_TIMEOUT = 100.0
 _RECONNECT_DELAY = 0.1
 _POLL_INTERVAL = 0.02
@@ -67,13 +67,18 @@ def main(arguments: Sequence[str]) -> int:
     script = "".join(scripts)
     unit = full_name(name)
     if unit is None:
-        return _report_not_installed(action, f"`{name}` is no name of a unit")
+        return _report_not_installed(
+            action, f"`{name}` is not a valid systemd unit name"
+        )
     if action not in _ACTIONS:
         if script:
             return _run_script(script, action)
-        return _exit_with_reason(f"a unit has no action `{action}`", UNIMPLEMENTED)
+        return _exit_with_reason(
+            f"systemd units do not support `{action}`", UNIMPLEMENTED
+        )
     try:
-        from clusterd.runner.unit_bus import Bus  # noqa: PLC0415  # Only here needed.
+        # jeepney is optional.
+        from clusterd.runner.unit_bus import Bus  # noqa: PLC0415
     except ImportError:
         if script:
             return _run_script(script, action)
@@ -89,10 +94,12 @@ def main(arguments: Sequence[str]) -> int:
             with Bus(deadline) as bus:
                 return _run_action(bus, unit, action, script)
         except BusUnavailableError as error:
-            # After `daemon-reexec` or a restart of the bus it is there again soon.
+            # systemd returns soon after `daemon-reexec` or a restart of D-Bus.
             if not is_systemd_running():
-                return _report_not_installed(action, "systemd does not run here")
-            _log(f"{unit}: {error}; asking again")
+                return _report_not_installed(
+                    action, "systemd is not running on this node"
+                )
+            _log(f"{unit}: {error}; retrying")
             time.sleep(_RECONNECT_DELAY)
 
 
@@ -108,7 +115,7 @@ def _run_action(bus: "Bus", name: str, action: str, script: str) -> int:
         if state in _ABSENT and not (action == "stop" and unit.state not in DOWN):
             if script:
                 return _run_script(script, action)
-            return _report_not_installed(action, f"{name}: systemd says {state}")
+            return _report_not_installed(action, f"{name}: load state is {state}")
         code: int = getattr(_Resource(bus, name, unit, script), action)()
     except SystemdError as error:
         if error.name.endswith(("NoSuchUnit", "LoadFailed", "InvalidName")):
@@ -116,7 +123,7 @@ def _run_action(bus: "Bus", name: str, action: str, script: str) -> int:
         return _exit_with_reason(f"{name}: {error}", failed)
     except TimeoutError:
         bus.withdraw()
-        signal.pause()  # It is for the runner to say that the time is up.
+        signal.pause()  # Let the runner kill us and report the timeout.
         return FAILED
     except (EnforcementError, OSError) as error:
         return _exit_with_reason(
@@ -181,13 +188,13 @@ class _Resource:
             return code
         health, reason = self._health()
         if health != RUNNING:
-            return _exit_with_reason(f"{reason} at once", FAILED)
+            return _exit_with_reason(f"{reason} right after its start", FAILED)
         self._restart_failed_triggers(".timer", ".path")
         self._watch()
         return DONE
 
     def stop(self) -> int:
-        """Stop the unit and its workers; block an exclusive one, give back another."""
+        """Stop the unit and its workers; block it if exclusive, else release it."""
         if _is_exclusive():
             try:
                 self._enforce()
@@ -202,7 +209,7 @@ class _Resource:
         for each in units:
             if not self._stop_unit(each, is_shutdown=is_shutdown):
                 return _exit_with_reason(
-                    f"the stop had no effect: {each.describe()}", FAILED
+                    f"still active after stop: {each.describe()}", FAILED
                 )
         if self._script and is_shutdown:
             # Its `systemctl stop` would wait for the daemon: see `_stop_unit`.
@@ -225,7 +232,7 @@ class _Resource:
         if result == "done":
             return DONE
         return _exit_with_reason(
-            f"{self._name}: the reload ended with `{result}`", FAILED
+            f"{self._name}: reload job failed with result `{result}`", FAILED
         )
 
     def _is_active(self) -> bool:
@@ -320,7 +327,7 @@ class _Resource:
             code = DONE
         else:
             code = _exit_with_reason(
-                f"{self._name}: the start ended with `{result}`", FAILED
+                f"{self._name}: start job failed with result `{result}`", FAILED
             )
         if code == DONE:
             for each in self._family.started:  # They need not be ordered before it.
@@ -405,7 +412,7 @@ def _log(text: str) -> None:
 
 
 def _report_not_installed(action: str, reason: str) -> int:
-    """Say so; a unit that does not exist is as good as stopped."""
+    """Report a missing unit; for `stop` that counts as success."""
     if action == "stop":
         _log(reason)
         return DONE
@@ -420,6 +427,4 @@ def _exit_with_reason(reason: str, code: int) -> int:
 
 
 if __name__ == "__main__":
-    # What `unit_bus` raises is known to the module of this name, not to `__main__`.
-
     sys.exit(main(sys.argv[1:]))

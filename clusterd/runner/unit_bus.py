@@ -1,6 +1,7 @@
-"""systemd on the system bus, as far as units and their jobs go.
+"""A blocking D-Bus client for systemd's units and jobs.
 
-Source: org.freedesktop.systemd1(5).
+Runners of earlier versions import this module by name, so it must not move. Source:
+org.freedesktop.systemd1(5).
 """
 
 import contextlib
@@ -38,10 +39,10 @@ _UNAVAILABLE_ERRORS = (
 
 
 class Bus:
-    """A connection; everything waits until `deadline` (monotonic seconds) at most.
+    """A connection whose calls block until `deadline` (monotonic) at most.
 
-    Raises Gone where systemd cannot be reached, Refused where it says no, and
-    TimeoutError at the deadline.
+    Raises BusUnavailableError if systemd is unreachable, SystemdError if it rejects a
+    call, and TimeoutError at the deadline.
     """
 
     def __init__(self, deadline: float) -> None:
@@ -53,11 +54,13 @@ class Bus:
         self._watched: set[str] = set()
 
     def __enter__(self) -> "Bus":
-        """Connect, and hear of jobs from now on."""
+        """Connect and subscribe to job signals."""
         try:
             self._connection = open_dbus_connection(bus="SYSTEM")
         except (OSError, ValueError) as error:
-            raise BusUnavailableError(f"no system bus: {error}") from error
+            raise BusUnavailableError(
+                f"cannot connect to the system D-Bus: {error}"
+            ) from error
         self._listen(interface=f"{_SYSTEMD}.Manager", member="JobRemoved")
         self._call(new_method_call(_MANAGER, "Subscribe"))
         return self
@@ -68,17 +71,17 @@ class Bus:
         error: BaseException | None,
         trace: TracebackType | None,
     ) -> None:
-        """Hang up."""
+        """Close the connection."""
         self._filters.close()
         if self._connection is not None:
             self._connection.close()
 
     def load(self, unit: str) -> str:
-        """Return the object of a unit."""
+        """Load a unit and return its D-Bus object path."""
         return str(self._call(new_method_call(_MANAGER, "LoadUnit", "s", (unit,)))[0])
 
     def get(self, path: str, interface: str, name: str) -> object:
-        """Return a property of `Unit`, `Service`...; None if it has no such one."""
+        """Return a property of an interface such as `Unit`; None if it is unknown."""
         place = DBusAddress(path, _SYSTEMD, interface=f"{_SYSTEMD}.{interface}")
         try:
             variant = self._call(Properties(place).get(name))[0]
@@ -90,7 +93,7 @@ class Bus:
         return variant[1]
 
     def is_shutting_down(self) -> bool:
-        """Tell whether the host is being shut down or rebooted."""
+        """Return whether the host is being shut down or rebooted."""
         return self.get(_MANAGER.object_path, "Manager", "SystemState") == "stopping"
 
     def units(self, pattern: str) -> list[str]:
@@ -106,11 +109,11 @@ class Bus:
             self._call(new_method_call(_MANAGER, "ResetFailedUnit", "s", (unit,)))
 
     def reload(self) -> None:
-        """Let systemd read its files again."""
+        """Do the equivalent of `systemctl daemon-reload`."""
         self._call(new_method_call(_MANAGER, "Reload"))
 
     def job(self, method: str, unit: str, mode: str = "replace") -> str:
-        """Let systemd do something with a unit; return the result of that job."""
+        """Queue a job for a unit, wait for it and return its result."""
         request = new_method_call(_MANAGER, method, "ss", (unit, mode))
         job = self._job = str(self._call(request)[0])
         while True:
@@ -144,7 +147,7 @@ class Bus:
         return left
 
     def withdraw(self) -> None:
-        """Cancel the job that was not waited for to its end."""
+        """Cancel the job that `job` was still waiting for, if any."""
         if self._job is None:
             return
         job = DBusAddress(self._job, bus_name=_SYSTEMD, interface=f"{_SYSTEMD}.Job")
@@ -163,7 +166,7 @@ class Bus:
         self._call(message_bus.AddMatch(rule))
 
     def _receive_signals(self) -> list[Message]:
-        """Wait for signals; return those that came, oldest first."""
+        """Wait for signals and return them, oldest first."""
         try:
             if not self._signals:
                 message = self._connected.recv_until_filtered(
@@ -171,7 +174,7 @@ class Bus:
                 )
                 return [message]
         except (EOFError, ConnectionError) as error:
-            raise BusUnavailableError("the bus hung up") from error
+            raise BusUnavailableError("lost the D-Bus connection") from error
         found = list(self._signals)
         self._signals.clear()
         return found
@@ -182,7 +185,7 @@ class Bus:
                 message, timeout=self.seconds_left()
             )
         except (EOFError, ConnectionError) as error:
-            raise BusUnavailableError("the bus hung up") from error
+            raise BusUnavailableError("lost the D-Bus connection") from error
         if reply.header.message_type is MessageType.error:
             name = str(reply.header.fields.get(4, ""))
             text = str(reply.body[0]) if reply.body else name

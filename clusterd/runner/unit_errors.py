@@ -1,12 +1,12 @@
-"""TODO."""
+"""Errors of the systemd unit program; importable without the D-Bus library."""
 
 
 class BusUnavailableError(Exception):
-    """systemd cannot be asked at the moment: it or the bus starts anew."""
+    """systemd is temporarily unreachable: it or D-Bus is restarting."""
 
 
 class SystemdError(Exception):
-    """systemd said no; `name` is the D-Bus error."""
+    """systemd rejected a call; `name` is the D-Bus error name."""
 
     def __init__(self, name: str, text: str) -> None:
         super().__init__(text)

@@ -131,7 +131,7 @@ class Unit:
                 yield path
 
     def needs_stop(self) -> bool:
-        """Tell whether killing its processes would leave a part of it active."""
+        """Return whether killing its processes would leave a part of it active."""
         if self.kind != "service":
             return self.kind != "target"
         group = self.cgroup()

@@ -1,4 +1,4 @@
-"""What the processes of each resource use now, from /proc and their cgroups."""
+"""Measure the CPU and memory usage of each resource from /proc and cgroups."""
 
 import contextlib
 import os
@@ -15,7 +15,7 @@ from clusterd.host.runner_protocol import Used
 _TICK = 1 / os.sysconf("SC_CLK_TCK")
 _PAGE = os.sysconf("SC_PAGE_SIZE")
 _PARENT = b"(clusterd-parent)"
-"""What our agents leave to learn how a process ended; no part of the resource."""
+"""The SDK's helper that collects a service's exit status; not counted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,10 +34,9 @@ def measure(
 ) -> Iterator[Used]:
     """Yield one `Used` per instance that has processes.
 
-    A process belongs to the instance whose cgroup it is in, whose agent reported it,
-    or whose name or timer slack it inherited; else to that of its parent. `watched` is
-    what agents reported; `agents` are the groups of those at work, which are no
-    resource; `kin` is whose each slack is (`host.descent`).
+    A process belongs to the instance whose cgroup it is in, whose agent reported it
+    (`watched`), or whose marker or timer slack it inherited; otherwise to its parent's
+    instance. `agents` are the process groups of running agents, which are not counted.
     """
     processes = {pid: each for pid, each in _processes() if each.group not in agents}
     members = dict(_members(cgroups))
@@ -49,7 +48,7 @@ def measure(
     owned = sorted((owners[pid], pid) for pid in processes if owners[pid])
     for instance, pairs in groupby(owned, key=lambda pair: pair[0]):
         pids = tuple(pid for _, pid in pairs)
-        # Units and containers live elsewhere: there only their agents are in it.
+        # Units and containers have other cgroups; only their agents run in ours.
         is_home = not members.get(instance, frozenset()).isdisjoint(pids)
         cpu = _cpu_of(cgroups / file_name(instance)) if cgroups and is_home else None
         yield Used(
@@ -63,7 +62,7 @@ def measure(
 def find_root_process(
     instance: str, instances_by_slack: Mapping[int, str]
 ) -> int | None:
-    """Return the process from which all others of an instance come; None: none does."""
+    """Return the ancestor of all of an instance's processes, if there is one."""
     own = {slack for slack, name in instances_by_slack.items() if name == instance}
     found = {pid: each.parent for pid, each in _processes() if slack_of(pid) in own}
     first = [pid for pid, parent in found.items() if parent not in found]
@@ -76,11 +75,11 @@ def _find_owner(
     owners: dict[int, str],
     instances_by_slack: Mapping[int, str],
 ) -> str:
-    """Note and return whose the process is; empty: no resource's."""
+    """Return a process's instance and cache it in `owners`; empty if none."""
     if pid not in processes:
         return ""
     if pid not in owners:
-        owners[pid] = ""  # Numbers that were reused meanwhile could make a circle.
+        owners[pid] = ""  # Prevents a cycle if pids were reused during the scan.
         parent = processes[pid].parent
         own = marker_of(pid) or instances_by_slack.get(slack_of(pid) or 0, "")
         owners[pid] = own or _find_owner(parent, processes, owners, instances_by_slack)
@@ -91,11 +90,11 @@ def _processes() -> Iterator[tuple[int, _Process]]:
     for directory in Path("/proc").iterdir():
         if not directory.name.isdecimal():
             continue
-        with contextlib.suppress(OSError):  # It ended just now.
+        with contextlib.suppress(OSError):  # It has just exited.
             stat = (directory / "stat").read_bytes()
             if _PARENT in stat:
                 continue
-            # After the command, which may hold brackets: fields 3 ff. of proc(5).
+            # Fields 3 and up of proc(5); the command may contain parentheses.
             words = stat.rpartition(b")")[2].split()
             yield (
                 int(directory.name),
@@ -116,7 +115,7 @@ def _members(cgroups: Path | None) -> Iterator[tuple[str, frozenset[int]]]:
 
 
 def _cpu_of(cgroup: Path) -> float | None:
-    """Return the seconds of all that ever ran in it; None: there is no such cgroup."""
+    """Return a cgroup's cumulative CPU seconds; None if it does not exist."""
     with contextlib.suppress(OSError):
         text = (cgroup / "cpu.stat").read_text(encoding="ascii")
         name, value = text.split()[:2]

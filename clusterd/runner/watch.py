@@ -1,8 +1,7 @@
-"""What a resource consists of, so that its end is noticed at once (D7).
+"""Watch a resource's processes and address, to detect failures between monitors.
 
-An agent writes the pids of its processes, one per line, into the file that
-CLUSTERD_WATCH names; addresses are taken from OCF_RESKEY_ip. Both are kept in
-files, so that a new runner goes on watching.
+An agent writes its pids, one per line, to the file named by CLUSTERD_WATCH. The address
+comes from OCF_RESKEY_ip. Both are kept in files so that a new runner can resume.
 """
 
 import contextlib
@@ -18,13 +17,13 @@ from clusterd.runner.link_monitor import LinkMonitor, parse_ip
 from clusterd.runner.loop import Loop
 
 _PIDS_MAX = 64
-"""Processes watched per instance; more would be workers, not the resource."""
+"""Processes watched per instance; any more are assumed to be its workers."""
 _FILE_MAX = 4096
 _ADDRESS = ".address"
 
 
 class ResourceWatcher:
-    """Watches processes and addresses; each loss is told once."""
+    """Watches processes by pidfd and addresses by netlink; reports a loss once."""
 
     def __init__(
         self, loop: Loop, directory: Path, notify: Callable[[Noticed], None]
@@ -37,7 +36,7 @@ class ResourceWatcher:
         loop.on_readable(self._link_monitor.fileno(), self._link_monitor.read)
 
     def instances(self) -> tuple[str, ...]:
-        """Return what is watched now."""
+        """Return the watched instances."""
         return tuple(self._watched)
 
     def pids(self) -> dict[str, tuple[int, ...]]:
@@ -45,7 +44,7 @@ class ResourceWatcher:
         return {name: tuple(each.pidfds) for name, each in self._watched.items()}
 
     def resume(self) -> None:
-        """Watch again what an earlier runner watched."""
+        """Resume the watches of a previous runner."""
         for file in sorted(self._directory.iterdir()):
             if file.suffix == _ADDRESS:
                 self._refresh(unquote(file.stem), file.read_text(encoding="utf-8"))
@@ -53,22 +52,19 @@ class ResourceWatcher:
                 self._refresh(unquote(file.name), "")
 
     def watch(self, instance: str, ip: str) -> None:
-        """Watch what the instance consists of now: an agent said that all is well.
-
-        `ip` is its address, empty if it has none.
-        """
+        """Watch an instance's reported pids, and `ip` unless it is empty."""
         if ip:
             file = self._file(instance).with_suffix(_ADDRESS)
             file.write_text(ip, encoding="utf-8")
         self._refresh(instance, ip)
 
     def watch_pid(self, instance: str, pid: int) -> None:
-        """Watch this process, as if its agent had named it."""
+        """Watch a process as if the agent had reported it."""
         self._file(instance).write_text(f"{pid}\n", encoding="ascii")
         self._refresh(instance, "")
 
     def forget(self, instance: str) -> None:
-        """Whatever happens to it now is wanted: say nothing."""
+        """Stop watching an instance, because it is being stopped or restarted."""
         file = self._file(instance)
         file.unlink(missing_ok=True)
         file.with_suffix(_ADDRESS).unlink(missing_ok=True)
@@ -106,7 +102,7 @@ class ResourceWatcher:
         self._loop.on_readable(pidfd, gone)
 
     def _process_gone(self, instance: str, watched: "_Watched", pid: int) -> None:
-        # Remembered, because the agent's file still names it at the next look.
+        # The agent's file still lists it, and it must not be reported again.
         watched.gone.add(pid)
         self._close(watched, pid)
         self._notify(Noticed(instance=instance, what=f"process {pid} exited"))

@@ -1,10 +1,10 @@
-"""Processes that carry out one action after the other.
+"""A pool of reusable agent processes that execute one action after another.
 
-A fork costs most by the memory that it makes its own: measured, 9 ms of CPU for a
-monitor that takes 1 ms here, runner included. So the process of an agent that keeps
-nothing there (`is_reusable`) waits for the next question. The runner asks by a socket,
-with pipes for the output; the answer is an exit code. A process that nobody asks ends
-soon, and one that has left a child behind at once.
+Most of a fork's cost is copy-on-write: a monitor was measured at 9 ms of CPU in a new
+fork and 1 ms in a worker, runner included. So the process of a stateless agent
+(`is_reusable`) waits for another request. Requests arrive on a socket, with pipes for
+the output, and the response is an exit code. A worker exits when it has been idle for
+`IDLE_TIMEOUT`, or immediately if an action left a child process.
 """
 
 import json
@@ -20,37 +20,36 @@ from clusterd.runner.loop import Loop, Timer
 from clusterd.runner.warm import REQUEST_MAX, CompiledAgent
 
 SPAWN_DELAY = 0.01
-"""Seconds without an answer after which another process is made for what waits: about
-what that costs."""
+"""Seconds without progress before another worker is forked; about a fork's cost."""
 IDLE_TIMEOUT = 1.0
-"""Seconds that a process waits for a question."""
+"""Seconds that an idle worker waits for a request."""
 
 _MAX_RESPONSE_BYTES = 8
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
 class Worker:
-    """One such process; `record` is the runner's note of it."""
+    """A reusable agent process; `record` names its entry in `orphans`."""
 
     child: Child
     channel: socket.socket
     program: CompiledAgent
     record: str
     idle_timer: Timer | None = None
-    """Its end, while it is idle."""
+    """Stops the worker when it has been idle for too long."""
 
     @property
     def is_open(self) -> bool:
-        """Tell whether it is still going to answer."""
+        """Whether its request channel is still open."""
         return self.channel.fileno() >= 0
 
     def send_request(
         self, argv: Sequence[str], environment: Mapping[str, str]
     ) -> Child:
-        """Put a question; return the process with new pipes. Raises OSError."""
+        """Send a request; return the process with new pipes. Raises OSError."""
         words = json.dumps([argv, dict(environment)]).encode()
         if len(words) > REQUEST_MAX:
-            raise OSError("more than it can be told")
+            raise OSError("the request is too large for a worker")
         stdout, their_stdout = os.pipe()
         stderr, their_stderr = os.pipe()
         try:
@@ -67,7 +66,7 @@ class Worker:
         return replace(self.child, stdout=stdout, stderr=stderr, error_pipe=None)
 
     def read_status(self) -> int | None:
-        """Return the exit code that it tells; None: it ends instead."""
+        """Return the exit code of the request; None if the worker is exiting."""
         try:
             response = self.channel.recv(_MAX_RESPONSE_BYTES)
         except OSError:
@@ -76,33 +75,33 @@ class Worker:
 
 
 Begin = Callable[[Worker | None], None]
-"""Puts a question to a worker; None: to one that it makes for that."""
+"""Starts a run on the given worker; with None, it must fork a new one."""
 
 
 @dataclass(slots=True)
 class _ProgramQueue:
-    """Who works for one program, and what waits for them."""
+    """The workers of one agent, and the runs that are waiting for them."""
 
     idle: list[Worker] = field(default_factory=list)
     busy: set[Worker] = field(default_factory=set)
     waiting: deque[Begin] = field(default_factory=deque)
     has_progressed: bool = False
-    """Somebody has answered since the last look."""
+    """Whether a worker has finished a run since the last check."""
 
 
 class WorkerPool:
-    """Finds a process for each question."""
+    """Assigns runs to workers, and adds workers when the queue stalls."""
 
     def __init__(self, loop: Loop, on_end: Callable[[str], None]) -> None:
-        """`on_end` takes the record of one that ended while it was idle."""
+        """`on_end` receives the record of a worker that exited without a run."""
         self._loop = loop
         self._on_end = on_end
         self._queues: dict[CompiledAgent, _ProgramQueue] = {}
 
     def acquire(self, program: CompiledAgent, begin: Begin) -> None:
-        """Have a question put now, or soon.
+        """Call `begin` now, or as soon as a worker is available.
 
-        Many at once had better wait a moment than each pay for a process.
+        In a burst, waiting briefly is cheaper than forking a process for each run.
         """
         queue = self._queues.setdefault(program, _ProgramQueue())
         if queue.idle:
@@ -115,11 +114,11 @@ class WorkerPool:
                 self._loop.after(SPAWN_DELAY, partial(self._grow_if_stalled, queue))
 
     def add(self, worker: Worker) -> None:
-        """Take in one that was just made, and asked."""
+        """Register a new worker that is busy with its first run."""
         self._queues[worker.program].busy.add(worker)
 
     def release(self, worker: Worker) -> None:
-        """Take back one that has answered."""
+        """Return a worker to the pool after it has finished a run."""
         queue = self._queues[worker.program]
         queue.has_progressed = True
         if queue.waiting:
@@ -133,7 +132,7 @@ class WorkerPool:
         self._loop.on_readable(worker.child.pidfd, partial(self._on_exit, worker))
 
     def discard(self, worker: Worker) -> None:
-        """Forget one that has ended, or will, instead of answering."""
+        """Remove a busy worker that has exited or is about to."""
         worker.channel.close()
         queue = self._queues[worker.program]
         queue.busy.remove(worker)
@@ -141,12 +140,12 @@ class WorkerPool:
             queue.waiting.popleft()(None)
 
     def retire(self, worker: Worker) -> None:
-        """Let one end that could not be asked."""
+        """Shut down a worker to which a request could not be sent."""
         self._loop.on_readable(worker.child.pidfd, partial(self._on_exit, worker))
         self.discard(worker)
 
     def _take_idle(self, queue: _ProgramQueue) -> Worker:
-        worker = queue.idle.pop()  # The last one: so the others may end.
+        worker = queue.idle.pop()  # LIFO, so that surplus workers time out.
         queue.busy.add(worker)
         if worker.idle_timer is not None:
             worker.idle_timer.cancel()
@@ -162,7 +161,7 @@ class WorkerPool:
 
     def _stop_idle(self, worker: Worker) -> None:
         self._queues[worker.program].idle.remove(worker)
-        worker.channel.close()  # Then it ends.
+        worker.channel.close()  # It exits at end of file.
 
     def _on_exit(self, worker: Worker) -> None:
         queue = self._queues[worker.program]

@@ -1,1 +1,1 @@
-"""Bytes for the wire, the log and the snapshot, and back."""
+"""Serialization of peer messages, log entries and snapshots. No I/O."""

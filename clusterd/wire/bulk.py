@@ -1,4 +1,4 @@
-"""Large consensus messages in pieces, and requests forwarded between nodes."""
+"""Encode large Raft messages as chunks, and peer requests as protobuf."""
 
 from collections.abc import Iterator
 
@@ -11,13 +11,13 @@ from clusterd.wire.v1 import peers_pb2, raft_pb2
 
 CHUNK_BYTES = 256 * 1024
 MAX_MESSAGE_BYTES = 256 * 1024 * 1024
-"""Bytes of the largest message taken: what a node can hold beside its work."""
+"""The largest message that is accepted; bounds the receiver's memory."""
 
 RECEIPT = peers_pb2.Receipt().SerializeToString()
 
 
 def chunks(message: Message) -> Iterator[bytes]:
-    """Yield the pieces in which to send this message."""
+    """Yield the encoded chunks of a message."""
     whole = memoryview(message_to_wire(message).SerializeToString())
     for start in range(0, len(whole), CHUNK_BYTES):
         piece = peers_pb2.Chunk(
@@ -28,7 +28,7 @@ def chunks(message: Message) -> Iterator[bytes]:
 
 
 class ChunkAssembler:
-    """Puts the pieces of one message together again."""
+    """Reassembles one message from its chunks."""
 
     def __init__(self) -> None:
         self._pieces: list[bytes] = []
@@ -36,25 +36,23 @@ class ChunkAssembler:
         self.size = 0
 
     def add(self, data: bytes) -> None:
-        """Take the next piece. Raises DecodeFault if it is one too many."""
+        """Add the next chunk. Raises DecodingError if the size is exceeded."""
         chunk = _parse_chunk(data)
         if not self._pieces:
             self._total = chunk.total
         self.size += len(chunk.data)
         if self.size > min(self._total, MAX_MESSAGE_BYTES):
-            raise DecodingError(
-                f"more than the {self._total} bytes that were announced"
-            )
+            raise DecodingError(f"message exceeds the announced {self._total} bytes")
         self._pieces.append(chunk.data)
 
     def message(self) -> Message:
-        """Return the message. Raises DecodeFault if something is missing."""
+        """Return the message. Raises DecodingError if it is incomplete."""
         if self.size < self._total or not self._pieces:
-            raise DecodingError(f"{self.size} of {self._total} bytes arrived")
+            raise DecodingError(f"only {self.size} of {self._total} bytes arrived")
         try:
             wire = raft_pb2.RaftMessage.FromString(b"".join(self._pieces))
         except DecodeError as error:
-            raise DecodingError(f"not a consensus message: {error}") from None
+            raise DecodingError(f"invalid Raft message: {error}") from None
         return message_from_wire(wire)
 
 
@@ -62,11 +60,11 @@ def _parse_chunk(data: bytes) -> peers_pb2.Chunk:
     try:
         return peers_pb2.Chunk.FromString(data)
     except DecodeError as error:
-        raise DecodingError(f"not a chunk: {error}") from None
+        raise DecodingError(f"invalid chunk: {error}") from None
 
 
 def request_to_bytes(body: bytes) -> bytes:
-    """Return a request to another node as protobuf."""
+    """Wrap the body of a peer request in protobuf."""
     return peers_pb2.Question(body=body).SerializeToString()
 
 
@@ -75,17 +73,17 @@ def request_from_bytes(data: bytes) -> bytes:
     try:
         return peers_pb2.Question.FromString(data).body
     except DecodeError as error:
-        raise DecodingError(f"not a question: {error}") from None
+        raise DecodingError(f"invalid peer request: {error}") from None
 
 
 def response_to_bytes(body: bytes) -> bytes:
-    """Return the answer to a request as protobuf."""
+    """Wrap the body of a peer response in protobuf."""
     return peers_pb2.Answer(body=body).SerializeToString()
 
 
 def response_from_bytes(data: bytes) -> bytes:
-    """Return the body of the answer. Raises DecodeFault."""
+    """Return the body of the response. Raises DecodingError."""
     try:
         return peers_pb2.Answer.FromString(data).body
     except DecodeError as error:
-        raise DecodingError(f"not an answer: {error}") from None
+        raise DecodingError(f"invalid peer response: {error}") from None

@@ -1,9 +1,9 @@
-"""Our frozen types as JSON: one generic codec, built from the types themselves.
+"""A canonical JSON codec for frozen dataclasses, derived from type annotations.
 
-It serves log commands, snapshots, the pipe to the planner and the answers of the
-API. What is equal encodes to equal bytes: sorted keys, no spaces, floats as the
-shortest text that reads back the same. Fields at their default are left out, so
-**a default is part of the format**: it never changes its meaning later.
+It encodes log commands, snapshots, saved transitions and API responses. Equal values
+give equal bytes: keys are sorted, there is no white space, and floats use their
+shortest round-trip form. Fields at their default are omitted, so **defaults are part of
+the format** and must never change.
 """
 
 import json
@@ -22,10 +22,10 @@ _ASCII = json.JSONEncoder(sort_keys=True, separators=(",", ":"), allow_nan=False
 
 
 class Codec(Generic[T]):
-    """Turns values of one type into bytes and back.
+    """Encodes and decodes values of one type.
 
-    For a union say both: `COMMANDS = Codec[Command](Command)`. Raises TypeError
-    when made for a type that has no form (a bare dict, a list, an open class).
+    For a union, give the type twice: `Codec[Command](Command)`. Raises TypeError for an
+    unsupported type, such as a bare dict, a list or a class that is not a dataclass.
     """
 
     def __init__(self, kind: object) -> None:
@@ -34,14 +34,13 @@ class Codec(Generic[T]):
         self._read_tolerant = decoder_for(kind, tolerant=True)
 
     def to_data(self, value: T) -> Json:
-        """Return the value as dicts, lists and scalars that JSON knows."""
+        """Convert a value to JSON-compatible dicts, lists and scalars."""
         return self._write(value)
 
     def from_data(self, data: Json, *, tolerant: bool = False) -> T:
-        """Return the value these data describe.
+        """Build a value from JSON-compatible data. Raises DecodingError.
 
-        `tolerant`: a newer minor version wrote them; skip fields unknown here.
-        Raises DecodeFault.
+        With `tolerant`, skip unknown fields, as written by a newer minor version.
         """
         read = self._read_tolerant if tolerant else self._read
         value: T = read(data)
@@ -52,7 +51,7 @@ class Codec(Generic[T]):
         return json_bytes(self._write(value))
 
     def decode(self, data: bytes, *, tolerant: bool = False) -> T:
-        """Return the value these bytes describe. Raises DecodeFault."""
+        """Decode a value from JSON bytes. Raises DecodingError."""
         return self.from_data(json_data(data), tolerant=tolerant)
 
 
@@ -61,13 +60,13 @@ def json_bytes(data: Json) -> bytes:
     try:
         return _COMPACT.encode(data).encode()
     except UnicodeEncodeError:
-        # Output of agents may hold bytes that are no UTF-8 (surrogate escapes);
-        # as \udcXX they survive, and the result is still valid JSON.
+        # Agent output may contain surrogate escapes for bytes that are not UTF-8.
+        # Written as \udcXX, they round-trip and the JSON stays valid.
         return _ASCII.encode(data).encode()
 
 
 def json_data(data: bytes) -> Json:
-    """Return what JSON bytes hold. Raises DecodeFault."""
+    """Parse JSON bytes. Raises DecodingError."""
     try:
         return json.loads(data)
     except (ValueError, RecursionError) as error:
@@ -95,10 +94,10 @@ def decode(kind: type[T], data: bytes) -> T:
 
 
 def to_data(value: T, kind: type[T]) -> Json:
-    """Return `value` as dicts, lists and scalars that JSON knows."""
+    """Convert `value` to JSON-compatible dicts, lists and scalars."""
     return _codec_of(kind).to_data(value)
 
 
 def from_data(kind: type[T], data: Json) -> T:
-    """Return the value of this class that these data describe."""
+    """Build a value of this class from JSON-compatible data."""
     return _codec_of(kind).from_data(data)

@@ -1,11 +1,11 @@
-"""What entries and snapshots of the log carry, as versioned bytes."""
+"""Encode log commands and state snapshots as versioned JSON."""
 
 from clusterd.state.command import Proposal
 from clusterd.state.replicated import Replicated
 from clusterd.wire.envelope import Envelope, Version
 
 _PROPOSALS: Envelope[Proposal] = Envelope(
-    Proposal, subject="a command of the log", version=Version(1, 0)
+    Proposal, subject="a log command", version=Version(1, 0)
 )
 _STATES: Envelope[Replicated] = Envelope(
     Replicated, subject="a snapshot", version=Version(1, 0)

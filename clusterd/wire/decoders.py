@@ -1,8 +1,8 @@
-"""From JSON-able values to our types: one compiled closure per type.
+"""Build decoders from JSON data to typed values, one closure per type.
 
-Strict: a wrong type, a missing field without default, an unknown choice and an
-unknown field are DecodeFaults that name the place. Only unknown fields may be
-let pass (`tolerant`), when a newer minor version is known to have written them.
+Decoding is strict. A wrong type, a missing required field, an unknown enum value and an
+unknown field each raise DecodingError with the location. `tolerant` skips unknown
+fields, for data known to come from a newer minor version.
 """
 
 import base64
@@ -20,7 +20,7 @@ from clusterd.wire.reflect import shape_of
 Decoder = Callable[[Json], Any]
 
 _LEAVES = (reflect.Scalar, reflect.Choice, reflect.Binary)
-_JSON_TYPE_NAMES = {dict: "an object", list: "a list", type(None): "nothing"}
+_JSON_TYPE_NAMES = {dict: "an object", list: "a list", type(None): "null"}
 
 
 @functools.cache
@@ -204,7 +204,7 @@ def _optional(read: Decoder, shape: reflect.Alternatives) -> Decoder:
 def _register_member(
     kind: object, read: Decoder, tagged: dict[str, Decoder], plain: dict[type, Decoder]
 ) -> None:
-    """File the reader of one member of a union under what tells it apart."""
+    """Register a union member's decoder under its tag or its scalar type."""
     shape = shape_of(kind)
     match shape:
         case reflect.Record(type):
@@ -215,7 +215,7 @@ def _register_member(
         case reflect.Scalar(type) if type not in plain:
             plain[type] = read
         case _:
-            raise TypeError(f"{kind!r} cannot be told apart in a union")
+            raise TypeError(f"{kind!r} is ambiguous as a member of a union")
 
 
 def _tagged(data: dict[str, Json], tagged: dict[str, Decoder]) -> Any:
@@ -247,7 +247,7 @@ def _record(shape: reflect.Record, *, tolerant: bool) -> Decoder:
                 raise error.within(name) from None
         if not required <= arguments.keys():
             missing = min(required - arguments.keys())
-            raise DecodingError(f"{build.__name__} needs `{missing}`")
+            raise DecodingError(f"{build.__name__} requires field `{missing}`")
         return build(**arguments)
 
     return record

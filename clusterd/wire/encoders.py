@@ -1,7 +1,6 @@
-"""From our types to JSON-able values: one compiled closure per type.
+"""Build encoders from typed values to JSON data, one closure per type.
 
-Every function here is called once per type and returns the closure that runs
-once per value; so the reflection costs nothing when it matters.
+Reflection runs once per type; only the resulting closure runs for each value.
 """
 
 import base64
@@ -13,11 +12,11 @@ from typing import Any, assert_never
 from clusterd.wire import reflect
 from clusterd.wire.reflect import shape_of
 
-Json = Any  # What the json module takes: recursive, so not worth spelling out.
+Json = Any  # Any JSON-compatible value.
 Encoder = Callable[[Any], Json]
 
 TAG = "@"
-"""Key of the class name in a union. No field of a Python class is called so."""
+"""The key for the class name in a union; it cannot clash with a field name."""
 
 
 @functools.cache
@@ -48,13 +47,13 @@ def encoder_for(kind: object) -> Encoder:
 
 
 def is_text(kind: object) -> bool:
-    """Tell whether keys of this type can be keys of a JSON object as they are."""
+    """Return whether this type is a string, and so usable as a JSON object key."""
     shape = shape_of(kind)
     return isinstance(shape, reflect.Scalar) and shape.type is str
 
 
 def sort_key(data: Json) -> str:
-    """Return what orders JSON-able data of one kind, always in the same way."""
+    """Return a key that orders JSON data deterministically."""
     return json.dumps(data, sort_keys=True)
 
 

@@ -1,8 +1,7 @@
-"""A format version before the bytes, so that neighbours can tell (D18).
+"""Prefix encoded values with a format version, for rolling upgrades.
 
-`1.0 {"command":...}`: major, dot, minor, space, canonical JSON. Readable in a
-database shell, and unmistakable: JSON never begins with a digit and a dot that
-is followed by an object.
+The layout is `MAJOR.MINOR`, a space and canonical JSON: `1.0 {"command":...}`. It is
+readable in a database shell and cannot be confused with plain JSON.
 """
 
 import re
@@ -19,7 +18,7 @@ _HEAD = re.compile(rb"([0-9]{1,4})\.([0-9]{1,4}) ")
 
 @dataclass(frozen=True, slots=True, order=True)
 class Version:
-    """A format: a new major cannot be read by older code, a new minor can."""
+    """A format version. Older code can read a newer minor, but not a new major."""
 
     major: int
     minor: int
@@ -30,12 +29,12 @@ class Version:
 
 
 class Envelope(Generic[T]):
-    """Values of one type as versioned bytes.
+    """Encodes values of one type with a version prefix.
 
-    `tolerant`: skip fields that a newer minor version added. Only where losing
-    one is harmless (answers for people). Never for what replicas compute on: two
-    nodes that skip different things no longer agree, so there an unknown field
-    is a fault, and newer versions write none before the upgrade is finalized.
+    `tolerant` skips fields added by a newer minor version. Use it only where losing a
+    field is harmless, such as output for users, and never for replicated data: replicas
+    that skip different fields diverge. There an unknown field is an error, and newer
+    versions write none until the upgrade is finalized.
     """
 
     def __init__(
@@ -48,14 +47,14 @@ class Envelope(Generic[T]):
         self._head = f"{version} ".encode()
 
     def pack(self, value: T) -> bytes:
-        """Return the value with this program's version before it."""
+        """Encode a value, prefixed with this envelope's version."""
         return self._head + self._codec.encode(value)
 
     def unpack(self, data: bytes) -> T:
         """Return the value. Raises DecodeFault, or ForeignVersion."""
         head = _HEAD.match(data)
         if head is None:
-            raise DecodingError(f"{self._subject} does not begin with its version")
+            raise DecodingError(f"{self._subject} has no format version prefix")
         found = Version(int(head[1]), int(head[2]))
         if found.major != self._version.major:
             raise self._unsupported(found)

@@ -1,19 +1,14 @@
-"""What can be wrong with bytes we were given.
-
-WireFault
-├── DecodeFault      they do not say what they should
-└── ForeignVersion   another version wrote them
-"""
+"""Errors raised when decoding stored or received data."""
 
 
 class WireError(Exception):
-    """Somebody else's bytes cannot be used."""
+    """Base class: the data cannot be decoded."""
 
 
 class DecodingError(WireError):
-    """The data do not fit the type.
+    """The data is malformed or does not match the expected type.
 
-    `path` leads from the root to the place: `resources[2].meta.priority`.
+    `path` locates the bad value, as in `resources[2].meta.priority`.
     """
 
     def __init__(self, cause: str, path: tuple[str | int, ...] = ()) -> None:
@@ -22,24 +17,24 @@ class DecodingError(WireError):
         self.path = path
 
     def within(self, step: str | int) -> "DecodingError":
-        """Return the same fault as seen from one level further out."""
+        """Return this error with `step` prepended to its path."""
         return DecodingError(self.cause, (step, *self.path))
 
     @property
     def location(self) -> str:
-        """Return the path as people write it; `the root` if it is empty."""
+        """The path in dotted notation; `the root` if it is empty."""
         if not self.path:
             return "the root"
         text = "".join(f"[{s}]" if isinstance(s, int) else f".{s}" for s in self.path)
         return text.removeprefix(".")
 
     def __str__(self) -> str:
-        """Return place and cause in one line."""
+        """Return the location and the cause."""
         return f"{self.location}: {self.cause}"
 
 
 class UnsupportedVersionError(WireError):
-    """The bytes were written in a format this program does not read."""
+    """The data has a format version that this program cannot read."""
 
     def __init__(self, subject: str, found: str, supported: str) -> None:
         super().__init__(subject, found, supported)
@@ -48,8 +43,8 @@ class UnsupportedVersionError(WireError):
         self.supported = supported
 
     def __str__(self) -> str:
-        """Return what was found, what is understood, and the way out."""
+        """Return the found and supported versions, with a hint."""
         return (
             f"{self.subject} has format {self.found}, this version reads "
-            f"{self.supported}; hint: run the newer of the two versions here"
+            f"{self.supported}; hint: run the newer clusterd version on this node"
         )

@@ -1,7 +1,6 @@
-"""What travels on the streams between nodes: LinkMessages, consensus, courtesy.
+"""The frames on peer streams (handshake, ping, heartbeat, Raft) and their encoding.
 
-`net` moves bytes; here they become frames. The service and method names are
-those of proto/clusterd/wire/v1/peers.proto.
+The protobuf schema is proto/clusterd/wire/v1/peers.proto.
 """
 
 from dataclasses import dataclass
@@ -24,12 +23,12 @@ from clusterd.wire.v1 import peers_pb2
 
 PROTOCOL_MIN = 1
 PROTOCOL_MAX = 1
-"""Protocols this version speaks (D18). A stream uses the newest both speak."""
+"""The supported protocol range. A stream uses the newest common version."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Hello:
-    """The first frame: who dials, which life of its daemon, what it speaks."""
+    """The first frame: the caller's name, daemon instance and protocol range."""
 
     node: NodeName
     instance: str
@@ -39,7 +38,7 @@ class Hello:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Welcome:
-    """The answer to Hello: who was reached, and the protocol of this stream."""
+    """The response to Hello: the server's identity and the chosen protocol."""
 
     node: NodeName
     instance: str
@@ -48,21 +47,21 @@ class Welcome:
 
 @dataclass(frozen=True, slots=True)
 class Ping:
-    """Are you there? `stamp` is the sender's clock and comes back in the Pong."""
+    """A keepalive; `stamp` is the sender's clock and is echoed in the Pong."""
 
     stamp: float
 
 
 @dataclass(frozen=True, slots=True)
 class Pong:
-    """The answer to a Ping."""
+    """The response to a Ping."""
 
     stamp: float
 
 
 @dataclass(frozen=True, slots=True)
 class RaftBatch:
-    """Consensus messages that were waiting together, in order."""
+    """Raft messages that were queued together, in order."""
 
     messages: tuple[Message, ...]
 
@@ -71,7 +70,7 @@ Frame: TypeAlias = Hello | Welcome | Ping | Pong | Renew | RenewAck | RaftBatch
 
 
 def common_protocol(hello: Hello) -> int | None:
-    """Return the newest protocol the caller and this version speak, or None."""
+    """Return the newest protocol version that both sides support, or None."""
     newest = min(PROTOCOL_MAX, hello.protocol_max)
     return newest if newest >= max(PROTOCOL_MIN, hello.protocol_min) else None
 
@@ -122,7 +121,7 @@ def frame_from_bytes(data: bytes) -> Frame:
     try:
         wire = peers_pb2.Frame.FromString(data)
     except DecodeError as error:
-        raise DecodingError(f"not a frame: {error}") from None
+        raise DecodingError(f"invalid frame: {error}") from None
     return _from_wire(wire)
 
 
@@ -143,7 +142,7 @@ def _from_wire(wire: peers_pb2.Frame) -> Frame:
         case "welcome":
             return _welcome_from_wire(wire.welcome)
         case _:
-            raise DecodingError("a frame of no kind known here")
+            raise DecodingError("unknown kind of frame")
 
 
 def _hello_from_wire(wire: peers_pb2.Hello) -> Hello:

@@ -1,4 +1,4 @@
-"""Heartbeats <-> protobuf."""
+"""Convert lease renewals and their acknowledgements to and from protobuf."""
 
 from clusterd.membership.heartbeat import Refusal, Renew, RenewAck, Saved
 from clusterd.model.names import NodeName
@@ -27,7 +27,7 @@ def renew_to_wire(renew: Renew) -> peers_pb2.Renew:
 
 
 def renew_from_wire(wire: peers_pb2.Renew) -> Renew:
-    """Return the renewal."""
+    """Return the renewal in a protobuf message."""
     return Renew(
         sender=NodeName(wire.sender),
         session=wire.session,
@@ -48,7 +48,7 @@ def renew_from_wire(wire: peers_pb2.Renew) -> Renew:
 
 
 def ack_to_wire(ack: RenewAck) -> peers_pb2.RenewAck:
-    """Return the answer to a renewal as protobuf."""
+    """Return an acknowledgement as protobuf."""
     return peers_pb2.RenewAck(
         sender=ack.sender,
         session=ack.session,
@@ -61,7 +61,7 @@ def ack_to_wire(ack: RenewAck) -> peers_pb2.RenewAck:
 
 
 def ack_from_wire(wire: peers_pb2.RenewAck) -> RenewAck:
-    """Return the answer to a renewal."""
+    """Return the acknowledgement in a protobuf message."""
     return RenewAck(
         sender=NodeName(wire.sender),
         session=wire.session,

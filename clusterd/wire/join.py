@@ -1,4 +1,4 @@
-"""What a joining machine and a member say to each other, and its protobuf."""
+"""The messages of the join protocol, and their protobuf encoding."""
 
 from dataclasses import dataclass
 from typing import TypeAlias
@@ -13,7 +13,7 @@ from clusterd.wire.v1 import enrol_pb2
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JoinRequest:
-    """A machine wants to become the member `node`, reachable at `address`."""
+    """A request to become the member `node`, reachable at `address`."""
 
     node: NodeName
     address: str
@@ -28,7 +28,7 @@ class JoinRequest:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MemberAddress:
-    """A member as the newcomer must know it to find it."""
+    """The name, Raft ID and address of a member, for a joining node."""
 
     node: NodeName
     raft_id: int
@@ -37,7 +37,7 @@ class MemberAddress:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JoinReply:
-    """Welcome: everything the newcomer needs. Keys and certificates are PEM."""
+    """An accepted join: the new member's settings and certificates (PEM)."""
 
     cluster: str
     timing: str
@@ -52,7 +52,7 @@ class JoinReply:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class JoinRefused:
-    """Not welcome, for this reason."""
+    """A rejected join, with the reason and a hint."""
 
     reason: str
     hint: str = ""
@@ -62,7 +62,7 @@ JoinResponse: TypeAlias = JoinReply | JoinRefused
 
 
 def request_to_bytes(request: JoinRequest) -> bytes:
-    """Return a request to join as protobuf."""
+    """Encode a join request."""
     return enrol_pb2.JoinRequest(
         node=request.node,
         address=request.address,
@@ -76,11 +76,11 @@ def request_to_bytes(request: JoinRequest) -> bytes:
 
 
 def request_from_bytes(data: bytes) -> JoinRequest:
-    """Return the request to join. Raises DecodeFault."""
+    """Decode a join request. Raises DecodingError."""
     try:
         wire = enrol_pb2.JoinRequest.FromString(data)
     except DecodeError as error:
-        raise DecodingError(f"not a request to join: {error}") from None
+        raise DecodingError(f"invalid join request: {error}") from None
     return JoinRequest(
         node=NodeName(wire.node),
         address=wire.address,
@@ -94,7 +94,7 @@ def request_from_bytes(data: bytes) -> JoinRequest:
 
 
 def response_to_bytes(response: JoinResponse) -> bytes:
-    """Return the answer to a request to join as protobuf."""
+    """Encode a join response."""
     return _response_to_wire(response).SerializeToString()
 
 
@@ -124,18 +124,18 @@ def _joined(reply: JoinReply) -> enrol_pb2.Joined:
 
 
 def response_from_bytes(data: bytes) -> JoinResponse:
-    """Return the answer to a request to join. Raises DecodeFault."""
+    """Decode a join response. Raises DecodingError."""
     try:
         wire = enrol_pb2.JoinAnswer.FromString(data)
     except DecodeError as error:
-        raise DecodingError(f"not an answer to a join: {error}") from None
+        raise DecodingError(f"invalid join response: {error}") from None
     match wire.WhichOneof("kind"):
         case "joined":
             return _reply(wire.joined)
         case "refused":
             return JoinRefused(reason=wire.refused.reason, hint=wire.refused.hint)
         case _:
-            raise DecodingError("an answer of no kind known here")
+            raise DecodingError("unknown kind of join response")
 
 
 def _reply(wire: enrol_pb2.Joined) -> JoinReply:

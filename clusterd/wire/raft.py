@@ -1,7 +1,7 @@
-"""Consensus messages <-> protobuf, and what a voter keeps on disk <-> bytes.
+"""Convert Raft messages, entries, hard state and snapshots to and from protobuf.
 
-The protobuf records carry no version of their own: fields are only ever added,
-and the stream (by its Hello) and the log store (by its header) are versioned.
+The records have no version of their own: fields are only ever added, and both the
+stream (in Hello) and the log store are versioned.
 """
 
 from typing import TypeVar
@@ -32,8 +32,10 @@ _KINDS = {
     MessageKind.PRE_VOTE: raft_pb2.RAFT_MESSAGE_KIND_PRE_VOTE,
     MessageKind.PRE_VOTE_RESP: raft_pb2.RAFT_MESSAGE_KIND_PRE_VOTE_RESP,
 }
-"""Kinds that nodes say to each other. The others (LOCAL_KINDS) have no number
-on the wire, so nobody can put them into another node's mouth."""
+"""The message kinds sent between nodes.
+
+LOCAL_KINDS have no wire number, so a peer cannot inject them.
+"""
 
 _KINDS_BY_NUMBER = {number: kind for kind, number in _KINDS.items()}
 
@@ -45,11 +47,11 @@ _ENTRY_KINDS = {
 _ENTRY_KINDS_BY_NUMBER = {number: kind for kind, number in _ENTRY_KINDS.items()}
 
 _MESSAGE_HEAD = 128
-"""Bytes that are more than any message needs beside what varies."""
+"""An upper bound on the bytes of a message's fixed-size fields."""
 
 
 def estimate_size(message: Message) -> int:
-    """Return about how many bytes a message will have, never fewer."""
+    """Return an upper bound on the encoded size of a message, in bytes."""
     entries = sum(len(each.data) + 32 for each in message.entries)
     snapshot = 0
     if message.snapshot is not None:
@@ -60,7 +62,7 @@ def estimate_size(message: Message) -> int:
 
 
 def message_to_wire(message: Message) -> raft_pb2.RaftMessage:
-    """Return a message as protobuf. Local kinds are programmer errors."""
+    """Return a message as protobuf. Raises KeyError for a local kind."""
     wire = raft_pb2.RaftMessage(
         kind=_KINDS[message.kind],
         to=message.to,
@@ -82,10 +84,10 @@ def message_to_wire(message: Message) -> raft_pb2.RaftMessage:
 
 
 def message_from_wire(wire: raft_pb2.RaftMessage) -> Message:
-    """Return the message. Raises DecodeFault for kinds that may not travel."""
+    """Return the message. Raises DecodingError for an unknown kind."""
     kind = _KINDS_BY_NUMBER.get(wire.kind)
     if kind is None:
-        raise DecodingError(f"a consensus message of kind {wire.kind}")
+        raise DecodingError(f"unknown Raft message kind {wire.kind}")
     snapshot = _snapshot_from_wire(wire.snapshot) if wire.HasField("snapshot") else None
     return Message(
         kind=kind,
@@ -142,7 +144,7 @@ def _parse(wire: W, data: bytes) -> W:
         wire.ParseFromString(data)
     except DecodeError as error:
         name = type(wire).__name__
-        raise DecodingError(f"not a record of kind {name}: {error}") from None
+        raise DecodingError(f"invalid {name} record: {error}") from None
     return wire
 
 
@@ -158,7 +160,7 @@ def _entry_to_wire(entry: Entry) -> raft_pb2.Entry:
 def _entry_from_wire(wire: raft_pb2.Entry) -> Entry:
     kind = _ENTRY_KINDS_BY_NUMBER.get(wire.kind)
     if kind is None:
-        raise DecodingError(f"an entry of kind {wire.kind}")
+        raise DecodingError(f"unknown log entry kind {wire.kind}")
     return Entry(term=wire.term, index=wire.index, kind=kind, data=wire.data)
 
 

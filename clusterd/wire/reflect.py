@@ -1,4 +1,4 @@
-"""Types as data: what the codec needs to know of one, read once."""
+"""Classify type annotations into the shapes that the JSON codec supports."""
 
 import dataclasses
 import types
@@ -113,7 +113,7 @@ def shape_of(kind: object) -> Shape:
         return Table(*arguments)
     if isinstance(kind, type):
         return _class(kind)
-    raise TypeError(f"the codec has no form for {kind!r}")
+    raise TypeError(f"the codec does not support {kind!r}")
 
 
 def _plain(kind: object) -> object:
@@ -142,7 +142,7 @@ def _class(kind: type) -> Shape:
         return Scalar(kind)
     if kind is bytes:
         return Binary()
-    raise TypeError(f"the codec has no form for {kind!r}")
+    raise TypeError(f"the codec does not support {kind!r}")
 
 
 def _fields(kind: Any) -> tuple[RecordField, ...]:

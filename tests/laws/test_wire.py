@@ -1,7 +1,6 @@
-"""Laws of the wire: whatever the types allow survives the journey, unchanged.
+"""Property tests: every value that a serialized type allows round-trips unchanged.
 
-The values are drawn from the types themselves, so a field added in another room
-and forgotten here is found.
+The strategies are derived from the types, so new fields are covered automatically.
 """
 
 import json
@@ -95,13 +94,12 @@ MESSAGES = st.builds(
 
 
 @given(values_of(Proposal))
-def test_every_command_survives(proposal: Proposal) -> None:
-    """What is committed is what was proposed."""
+def test_every_command_round_trips(proposal: Proposal) -> None:
     assert command_from_bytes(command_to_bytes(proposal)) == proposal
 
 
 def assert_round_trip(codec: Codec[Any], value: object) -> None:
-    """Assert that the value comes back, and that it has one form only."""
+    """Assert that the value round-trips and that its encoding is canonical."""
     data = codec.encode(value)
 
     assert codec.decode(data) == value
@@ -116,42 +114,36 @@ INPUTS = Codec[Input](Input)
 
 
 @given(values_of(Replicated))
-def test_every_state_survives_and_has_one_form(state: Replicated) -> None:
-    """A snapshot is the state; equal states are equal bytes."""
+def test_every_state_round_trips_canonically(state: Replicated) -> None:
     assert_round_trip(REPLICATED, state)
 
 
 @given(values_of(ClusterState) | values_of(Transition))
-def test_what_the_planner_is_told_and_says_survives(
+def test_scheduler_input_and_output_round_trip(
     value: ClusterState | Transition,
 ) -> None:
-    """The plan is made from the state, not from a likeness of it."""
     codec = CLUSTER_STATES if isinstance(value, ClusterState) else TRANSITIONS
 
     assert_round_trip(codec, value)
 
 
 @given(values_of(Reply))
-def test_every_reply_survives(reply: Reply) -> None:
-    """Users are told what the state machine said."""
+def test_every_reply_round_trips(reply: Reply) -> None:
     assert_round_trip(REPLIES, reply)
 
 
 @given(values_of(Input))
-def test_every_executor_input_survives(value: Input) -> None:
-    """What the runner reports is what the executor hears."""
+def test_every_executor_input_round_trips(value: Input) -> None:
     assert_round_trip(INPUTS, value)
 
 
 @given(values_of(LinkMessage, TEXTS))
-def test_every_heartbeat_survives(message: LinkMessage) -> None:
-    """All fields: a lease rests on them."""
+def test_every_heartbeat_round_trips(message: LinkMessage) -> None:
     assert frame_from_bytes(frame_to_bytes(message)) == message
 
 
 @given(st.lists(MESSAGES, max_size=3).map(tuple))
-def test_every_consensus_message_survives(messages: tuple[Message, ...]) -> None:
-    """All fields, several messages in one frame, in order."""
+def test_every_raft_batch_round_trips(messages: tuple[Message, ...]) -> None:
     batch = RaftBatch(messages)
 
     data = frame_to_bytes(batch)
@@ -160,8 +152,8 @@ def test_every_consensus_message_survives(messages: tuple[Message, ...]) -> None
     assert len(data) <= 16 + sum(estimate_size(each) + 8 for each in messages)
 
 
-def test_no_field_of_a_consensus_message_is_left_out_of_the_law() -> None:
-    """The strategy above names them by hand; `responses` never leave the node."""
+def test_message_strategy_covers_every_field() -> None:
+    """`MESSAGES` lists the fields by hand; `responses` is never sent."""
     shape = reflect.shape_of(Message)
 
     assert isinstance(shape, reflect.Record)
@@ -169,18 +161,16 @@ def test_no_field_of_a_consensus_message_is_left_out_of_the_law() -> None:
 
 
 @given(values_of(Entry), values_of(HardState), values_of(Snapshot))
-def test_what_a_voter_keeps_survives(
+def test_stored_raft_records_round_trip(
     entry: Entry, state: HardState, snapshot: Snapshot
 ) -> None:
-    """Term, vote and log are the same after a restart."""
     assert entry_from_bytes(entry_to_bytes(entry)) == entry
     assert hard_state_from_bytes(hard_state_to_bytes(state)) == state
     assert snapshot_from_bytes(snapshot_to_bytes(snapshot)) == snapshot
 
 
 @given(st.binary(max_size=64))
-def test_no_bytes_from_the_network_do_more_than_raise_a_wire_fault(data: bytes) -> None:
-    """A peer may be broken; this node must not break with it."""
+def test_arbitrary_bytes_raise_only_wire_errors(data: bytes) -> None:
     for read in (frame_from_bytes, command_from_bytes):
         try:
             read(data)
@@ -199,8 +189,7 @@ json_values = st.recursive(
 
 
 @given(json_values)
-def test_no_json_does_more_than_raise_a_wire_fault(data: object) -> None:
-    """Well-formed and meaningless is the common case of a wrong version."""
+def test_arbitrary_json_raises_only_wire_errors(data: object) -> None:
     try:
         command_from_bytes(b"1.0 " + json.dumps(data).encode())
     except WireError:
@@ -208,8 +197,7 @@ def test_no_json_does_more_than_raise_a_wire_fault(data: object) -> None:
     raise AssertionError("random JSON was taken for a command")
 
 
-def test_conf_state_is_part_of_the_laws() -> None:
-    """Guards the guard: the snapshot's strategy must vary the voters."""
+def test_snapshot_strategy_covers_the_voter_configuration() -> None:
     shape = reflect.shape_of(Snapshot)
 
     assert isinstance(shape, reflect.Record)

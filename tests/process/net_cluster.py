@@ -1,4 +1,4 @@
-"""Some networks of members in one process, and a wire that can be cut."""
+"""Several `PeerNetwork`s in one process, and a TCP proxy that simulates partitions."""
 
 import asyncio
 import contextlib
@@ -27,7 +27,7 @@ TIMEOUT = 10.0
 
 
 def wall() -> float:
-    """Return the wall clock: it decides about certificates only."""
+    """Return a fixed wall-clock time for certificate checks."""
     return NOW
 
 
@@ -39,7 +39,7 @@ def credentials(
 
 
 class Endpoint:
-    """One PeerNetwork, and everything it heard."""
+    """A `PeerNetwork` that records everything it receives and logs."""
 
     def __init__(
         self,
@@ -74,37 +74,37 @@ class Endpoint:
 
     @property
     def address(self) -> str:
-        """Return where others reach it."""
+        """The address that peers connect to."""
         return f"{LOOPBACK}:{self.network.port}"
 
     async def answer(self, sender: NodeName, body: bytes) -> bytes:
-        """Answer a request: with what was asked, and by whom."""
+        """Answer a request with its body and the sender's name."""
         if body == b"never":
             await asyncio.Event().wait()
         return body + b" for " + sender.encode()
 
-    async def until(self, is_so: Callable[[], bool], timeout: float = TIMEOUT) -> None:
+    async def until(self, is_so: Callable[[], bool], seconds: float = TIMEOUT) -> None:
         """Wait for a condition without blocking the event loop."""
-        async with asyncio.timeout(timeout):
+        async with asyncio.timeout(seconds):
             while not is_so():
                 self._changed.clear()
-                # Counters change without a call: look again soon.
+                # Counters change without a callback, so poll as well.
                 with contextlib.suppress(TimeoutError):
                     await asyncio.wait_for(self._changed.wait(), 0.02)
 
-    async def wait_for_note(self, name: str, timeout: float = TIMEOUT) -> Note:
+    async def wait_for_note(self, name: str, seconds: float = TIMEOUT) -> Note:
         """Wait for a note of that name; return the first."""
-        await self.until(lambda: any(n.name == name for n in self.notes), timeout)
+        await self.until(lambda: any(n.name == name for n in self.notes), seconds)
         return next(each for each in self.notes if each.name == name)
 
     def is_connected(self, peer: NodeName) -> bool:
-        """Tell whether the heartbeat stream to `peer` is up."""
+        """Return whether the heartbeat stream to `peer` is up."""
         found = self.network.statistics().get(peer)
         return found is not None and found.connected
 
-    async def connected(self, peer: NodeName, timeout: float = TIMEOUT) -> None:
+    async def connected(self, peer: NodeName, seconds: float = TIMEOUT) -> None:
         """Wait for the heartbeat stream to `peer`."""
-        await self.until(lambda: self.is_connected(peer), timeout)
+        await self.until(lambda: self.is_connected(peer), seconds)
 
     def _on_raft(self, sender: NodeName, messages: tuple[Message, ...]) -> None:
         self.rafts.extend((sender, each) for each in messages)
@@ -121,7 +121,7 @@ class Endpoint:
 
 @contextlib.asynccontextmanager
 async def running(*endpoints: Endpoint) -> AsyncIterator[None]:
-    """Start these, and stop them whatever happens."""
+    """Start the endpoints, and stop them on exit."""
     for each in endpoints:
         await each.network.start()
     try:
@@ -132,7 +132,7 @@ async def running(*endpoints: Endpoint) -> AsyncIterator[None]:
 
 @contextlib.asynccontextmanager
 async def meshed(*endpoints: Endpoint) -> AsyncIterator[None]:
-    """Start these, introduce everybody to everybody, and wait for the streams."""
+    """Start the endpoints, connect all pairs and wait for the streams."""
     async with running(*endpoints):
         peers = {each.name: each.address for each in endpoints}
         for each in endpoints:
@@ -145,7 +145,7 @@ async def meshed(*endpoints: Endpoint) -> AsyncIterator[None]:
 
 
 class CuttableProxy:
-    """A TCP proxy before one port. Cut, it swallows everything and says nothing."""
+    """A TCP proxy to one port that can silently drop all traffic."""
 
     def __init__(self, target: int) -> None:
         self._target = target
@@ -170,7 +170,7 @@ class CuttableProxy:
         await asyncio.gather(*self._flows, return_exceptions=True)
 
     def cut(self) -> None:
-        """Swallow everything; what was connected stays so, and dead for ever."""
+        """Drop all traffic; existing connections stay open but never recover."""
         self._is_cut = True
 
     def heal(self) -> None:
@@ -219,7 +219,7 @@ class CuttableProxy:
 
 
 def run(scene: Callable[[], Awaitable[None]]) -> None:
-    """Play a scene in a loop of its own."""
+    """Run an async test in a new event loop, with a timeout."""
 
     async def play() -> None:
         async with asyncio.timeout(60):

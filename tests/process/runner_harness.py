@@ -1,4 +1,4 @@
-"""A runner of one's own, and a daemon's end of its socket that waits for answers."""
+"""Start a real runner, and talk to it as a daemon would."""
 
 import contextlib
 import socket
@@ -25,13 +25,13 @@ from clusterd.host.runner_protocol import (
 from scripts.lab.waiting import wait_until
 
 TIMEOUT = 20.0
-"""Seconds before a missing answer fails a test: far beyond any real one."""
+"""Seconds before a missing response fails a test."""
 
 Wanted = TypeVar("Wanted", bound=Message)
 
 
 class Daemon:
-    """One connection; what it heard and nobody asked for yet is kept."""
+    """A connection to the runner; buffers messages until a test expects them."""
 
     def __init__(self, path: Path) -> None:
         self._socket = socket.socket(socket.AF_UNIX)
@@ -63,7 +63,7 @@ class Daemon:
                     self._received.remove(message)
                     return message
             line = self._stream.readline(LINE_MAX)
-            assert line, f"the runner hung up before {kind.__name__} {facts}"
+            assert line, f"the runner disconnected before {kind.__name__} {facts}"
             self._received.append(decode(line))
 
     def run(self, order: Run) -> Exited:
@@ -72,24 +72,24 @@ class Daemon:
         return self.expect(Exited, run=order.run)
 
     def pending_messages(self) -> list[Message]:
-        """Return what came unasked, up to an answer asked for now."""
+        """Return the messages that arrived so far and were not expected."""
         self.send_raw(b'{"is":"nothing"}\n')
         self.expect(Trouble)
         return list(self._received)
 
     def notices(self) -> list[Noticed]:
-        """Return the unasked notices."""
+        """Return the pending `Noticed` events."""
         return [each for each in self.pending_messages() if isinstance(each, Noticed)]
 
     def close(self) -> None:
-        """Hang up."""
+        """Disconnect."""
         self._stream.close()
         self._socket.close()
 
 
 @dataclass
 class RunnerProcess:
-    """A runner and its folder; `agent` writes one into it."""
+    """A runner process and its directory."""
 
     directory: Path
     options: tuple[str, ...] = ()
@@ -99,12 +99,12 @@ class RunnerProcess:
 
     @property
     def socket(self) -> Path:
-        """Where it listens."""
+        """The path of its control socket."""
         return self.directory / "runner.sock"
 
     @property
     def pid(self) -> int:
-        """Its process."""
+        """Its process ID."""
         assert self._process is not None
         return self._process.pid
 
@@ -117,7 +117,7 @@ class RunnerProcess:
         wait_until("the runner listens", self._try_connect).close()
 
     def kill(self) -> None:
-        """End it as a crash would."""
+        """Kill it, simulating a crash."""
         if self._process is not None:
             self._process.kill()
             self._process.wait()
@@ -128,7 +128,7 @@ class RunnerProcess:
         return self._process.wait(TIMEOUT)
 
     def connect(self) -> Daemon:
-        """Be the daemon from now on."""
+        """Open a new connection, which replaces the previous one."""
         self._daemons.append(Daemon(self.socket))
         return self._daemons[-1]
 
@@ -140,7 +140,7 @@ class RunnerProcess:
         return file
 
     def close(self) -> None:
-        """Hang up and end it."""
+        """Close all connections and kill the runner."""
         for daemon in self._daemons:
             daemon.close()
         self.kill()
@@ -156,7 +156,7 @@ class RunnerProcess:
 def running_runner(
     directory: Path, *options: str, prefix: tuple[str, ...] = ()
 ) -> Iterator[RunnerProcess]:
-    """Start a runner, by `prefix` if given, and end it afterwards."""
+    """Run a runner for the duration of the block; `prefix` wraps its command."""
     runner = RunnerProcess(directory, options, prefix)
     try:
         runner.start()
@@ -168,7 +168,7 @@ def running_runner(
 def run_request(
     file: Path, action: str = "monitor", run: str = "r1", **more: object
 ) -> Run:
-    """Return an order to run `file`, with `environment`, `timeout` ... as given."""
+    """Return a `Run` request for `file`; keywords override its fields."""
     facts = {"instance": "vip", "timeout": 10.0, "environment": {}} | more
     environment = facts.pop("environment")
     assert isinstance(environment, Mapping)

@@ -1,4 +1,4 @@
-"""Fence agents as real processes, called here and through another node."""
+"""Real fence agent processes, run locally and through another node."""
 
 import asyncio
 from collections.abc import Iterable
@@ -29,7 +29,7 @@ PASSWORD = "hunter2-and-more"  # noqa: S105  # The secret that must not be seen.
 
 
 class FencingNode(Endpoint):
-    """A node that can call fence agents; it has a runner of its own."""
+    """A node with its own runner that can call fence agents."""
 
     def __init__(self, name: NodeName, directory: Path) -> None:
         super().__init__(name)
@@ -52,7 +52,7 @@ class FencingNode(Endpoint):
         return await self.calls.serve(body)
 
     async def call(self, call: CallFenceAgent) -> Answer:
-        """Do what the performer of effects does, and wait."""
+        """Execute the effect and wait for the agent's result."""
         self.calls.perform(call)
         async with asyncio.timeout(20.0):
             return (await self._answers.get()).answer
@@ -105,7 +105,7 @@ def _fence_call(
 
 
 def _run_calls(directory: Path, *orders: CallFenceAgent) -> list[Answer]:
-    """Let node1 call, one after the other."""
+    """Make the calls from node1, one after another."""
     (directory / "fence").symlink_to(AGENTS)
 
     async def story() -> list[Answer]:
@@ -120,8 +120,7 @@ def _log(switch: Path) -> list[str]:
     return (switch / "log").read_text().splitlines()
 
 
-def test_off_and_status_agree(tmp_path: Path) -> None:
-    """0 is done; status says 0 for on and 2 for off."""
+def test_status_reports_off_after_the_off_action(tmp_path: Path) -> None:
     device = _device(tmp_path)
     actions = (FenceAction.STATUS, FenceAction.OFF, FenceAction.STATUS)
 
@@ -131,8 +130,7 @@ def test_off_and_status_agree(tmp_path: Path) -> None:
     assert _log(tmp_path)[1] == "off 7 node9 args=0 service=pacemaker-fenced"
 
 
-def test_the_coordinator_lets_another_node_call(tmp_path: Path) -> None:
-    """It may be the only one that reaches the device."""
+def test_coordinator_can_delegate_the_call_to_another_node(tmp_path: Path) -> None:
     (answer,) = _run_calls(
         tmp_path, _fence_call(_device(tmp_path), FenceAction.OFF, N2)
     )
@@ -141,8 +139,9 @@ def test_the_coordinator_lets_another_node_call(tmp_path: Path) -> None:
     assert len(_log(tmp_path)) == 1
 
 
-def test_a_failing_agent_shows_its_words_without_the_password(tmp_path: Path) -> None:
-    """What goes into history and journal is harmless."""
+def test_failing_agent_output_is_returned_with_the_password_masked(
+    tmp_path: Path,
+) -> None:
     device = _device(tmp_path, mode="failing")
 
     here, there = _run_calls(
@@ -156,8 +155,7 @@ def test_a_failing_agent_shows_its_words_without_the_password(tmp_path: Path) ->
     assert there.stderr == here.stderr
 
 
-def test_a_hanging_agent_is_killed_at_its_limit(tmp_path: Path) -> None:
-    """On whichever node it hangs; the coordinator hears of it."""
+def test_hanging_agent_times_out_locally_and_remotely(tmp_path: Path) -> None:
     device = _device(tmp_path, mode="hanging")
 
     answers = _run_calls(
@@ -169,8 +167,7 @@ def test_a_hanging_agent_is_killed_at_its_limit(tmp_path: Path) -> None:
     assert [each.timed_out for each in answers] == [True, True]
 
 
-def test_an_agent_that_does_not_exist_is_an_answer_with_a_hint(tmp_path: Path) -> None:
-    """A package that is missing on one node."""
+def test_missing_agent_returns_an_error_with_the_search_path(tmp_path: Path) -> None:
     device = _device(tmp_path, "fence_nothing")
 
     (answer,) = _run_calls(tmp_path, _fence_call(device, FenceAction.OFF))
@@ -179,8 +176,8 @@ def test_an_agent_that_does_not_exist_is_an_answer_with_a_hint(tmp_path: Path) -
     assert "fence_nothing` not found in" in answer.error
 
 
-def test_a_line_break_in_a_value_is_refused(tmp_path: Path) -> None:
-    """It would smuggle in another action."""
+def test_line_break_in_a_parameter_is_rejected(tmp_path: Path) -> None:
+    """It could inject another action into the agent's stdin."""
     device = _device(tmp_path, mode="honest\naction=on")
 
     (answer,) = _run_calls(tmp_path, _fence_call(device, FenceAction.OFF))
@@ -189,8 +186,7 @@ def test_a_line_break_in_a_value_is_refused(tmp_path: Path) -> None:
     assert not (tmp_path / "log").exists()
 
 
-def test_a_node_that_does_not_answer_is_an_answer(tmp_path: Path) -> None:
-    """The fencer then tries another."""
+def test_unreachable_delegate_returns_an_error(tmp_path: Path) -> None:
     nobody = NodeName("node8")
 
     (answer,) = _run_calls(

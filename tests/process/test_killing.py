@@ -1,4 +1,4 @@
-"""Whose processes are killed: exactly those that carry the marker."""
+"""A kill pass kills exactly the processes that belong to the given instances."""
 
 import os
 import subprocess
@@ -23,8 +23,7 @@ def _sleeper(instance: str) -> Iterator[subprocess.Popen[bytes]]:
         process.kill()
 
 
-def test_every_process_of_the_instance_and_no_other_is_killed(tmp_path: Path) -> None:
-    """`db` is neither `db2` nor `db:1`."""
+def test_only_processes_with_the_exact_marker_are_killed(tmp_path: Path) -> None:
     mark = f"db-{os.getpid()}"
     with (
         _sleeper(mark) as one,
@@ -40,13 +39,13 @@ def test_every_process_of_the_instance_and_no_other_is_killed(tmp_path: Path) ->
         assert sibling.poll() is None
 
 
-def test_an_instance_without_processes_is_done(tmp_path: Path) -> None:
-    """Nothing to kill is what was wanted; a missing cgroup is no obstacle."""
+def test_instance_without_processes_or_cgroup_is_done(tmp_path: Path) -> None:
     assert kill_pass(["nobody-has-this"], tmp_path, OwnedObjects(tmp_path)) == ()
 
 
-def test_descent_tells_whose_a_process_is(tmp_path: Path) -> None:
-    """As that of a database, which is started with an environment of its own."""
+def test_process_with_a_cleared_environment_is_found_by_timer_slack(
+    tmp_path: Path,
+) -> None:
     owned_objects, name = OwnedObjects(tmp_path / "notes"), f"db-{os.getpid()}"
     words = ["env", "-i", "setsid", "sleep", "60"]
     with owned_objects.timer_slacks.inherited_by_children(name):

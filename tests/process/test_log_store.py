@@ -56,7 +56,7 @@ def _history() -> list[Save]:
 
 @dataclass(frozen=True, slots=True)
 class Pristine:
-    """A cleanly closed file; the two files of an open one; each state there was."""
+    """Undamaged file contents, closed and open, and the state after each save."""
 
     closed: bytes
     open: bytes
@@ -105,7 +105,6 @@ def _flipped(content: bytes, bit: int) -> bytes:
 
 
 def test_undamaged_files_are_loaded(pristine: Pristine) -> None:
-    """Also those a crash left: a main file and its write-ahead log."""
     assert _load(pristine.closed) == pristine.states[-1]
     assert _load(pristine.open, pristine.wal) == pristine.states[-1]
 
@@ -116,10 +115,9 @@ def test_undamaged_files_are_loaded(pristine: Pristine) -> None:
     suppress_health_check=[HealthCheck.function_scoped_fixture],
 )
 @given(data=st.data())
-def test_a_flipped_bit_gives_a_prefix_that_is_told_or_a_fault(
+def test_flipped_bit_gives_a_reported_prefix_or_an_error(
     pristine: Pristine, data: st.DataObject
 ) -> None:
-    """Never anything that was not saved, and never a silent loss."""
     saved = pristine.states[-1]
     bit = data.draw(st.integers(0, len(pristine.closed) * 8 - 1))
 
@@ -139,10 +137,9 @@ def test_a_flipped_bit_gives_a_prefix_that_is_told_or_a_fault(
     suppress_health_check=[HealthCheck.function_scoped_fixture],
 )
 @given(data=st.data())
-def test_a_flipped_bit_in_the_write_ahead_log_gives_an_earlier_state_or_a_fault(
+def test_flipped_bit_in_the_wal_gives_an_earlier_state_or_an_error(
     pristine: Pristine, data: st.DataObject
 ) -> None:
-    """SQLite replays its log up to the damage: whole transactions, in order."""
     bit = data.draw(st.integers(0, len(pristine.wal) * 8 - 1))
 
     found = _load(pristine.open, _flipped(pristine.wal, bit))
@@ -151,8 +148,7 @@ def test_a_flipped_bit_in_the_write_ahead_log_gives_an_earlier_state_or_a_fault(
 
 
 @pytest.mark.parametrize("after", [1, 7, 20])
-def test_what_was_acknowledged_survives_a_kill(tmp_path: Path, after: int) -> None:
-    """A process is killed while it writes; its word before that holds."""
+def test_acknowledged_saves_survive_sigkill(tmp_path: Path, after: int) -> None:
     path = tmp_path / "log.db"
     writer = subprocess.Popen(
         [sys.executable, "-c", _WRITER, str(path)], stdout=subprocess.PIPE
@@ -180,10 +176,9 @@ def test_what_was_acknowledged_survives_a_kill(tmp_path: Path, after: int) -> No
     )
 
 
-def test_the_writer_tells_every_ticket_in_order_and_groups_commits(
+def test_writer_confirms_saves_in_order_and_groups_commits(
     tmp_path: Path,
 ) -> None:
-    """Saves queued at once are far fewer syncs than saves."""
     told: list[tuple[int, ...]] = []
     raised: list[StorageError] = []
 
@@ -212,8 +207,7 @@ def test_the_writer_tells_every_ticket_in_order_and_groups_commits(
     assert [each.index for each in stored.entries] == list(range(1, 201))
 
 
-def test_the_writer_fails_once_and_writes_nothing_after(tmp_path: Path) -> None:
-    """A gap is a bug; like a broken disk it ends all writing."""
+def test_writer_reports_one_failure_and_then_writes_nothing(tmp_path: Path) -> None:
     told: list[tuple[int, ...]] = []
     failures: list[StorageError] = []
 

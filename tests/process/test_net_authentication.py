@@ -1,4 +1,4 @@
-"""Who is let in, who is not, and what they are told."""
+"""Peer authentication: which connections are rejected, and with what message."""
 
 import asyncio
 from dataclasses import replace
@@ -32,10 +32,11 @@ from tests.process.net_cluster import (
 pytestmark = pytest.mark.process
 
 YEAR = 365 * 86_400.0
+SENDER_MISMATCH = "sender claims to be `node1`, but its certificate is for `node2`"
 
 
 async def refused(endpoint: Endpoint, *frames: Frame) -> grpc.aio.AioRpcError:
-    """Dial as node2 with a good certificate, say these, and return the refusal."""
+    """Connect as node2, send the frames and return the resulting error."""
     channel = open_channel(endpoint.address, endpoint.name, credentials(N2))
     async with channel:
         call = channel.stream_stream(StreamKind.LINK.method, None, None)(None)
@@ -49,8 +50,7 @@ async def refused(endpoint: Endpoint, *frames: Frame) -> grpc.aio.AioRpcError:
     raise AssertionError("it was not refused")
 
 
-def test_a_foreign_cluster_is_recognised_by_both() -> None:
-    """Same name, same addresses, another authority: two clusters on one network."""
+def test_different_ca_is_reported_by_both_sides() -> None:
 
     async def scene() -> None:
         one, other = Endpoint(N1), Endpoint(N2, credentials(N2, OTHER_CA))
@@ -60,14 +60,13 @@ def test_a_foreign_cluster_is_recognised_by_both() -> None:
             ours = await one.wait_for_note("peer-unreachable")
             theirs = await other.wait_for_note("peer-unreachable")
 
-        assert "issued by another cluster's authority" in ours.text
-        assert "issued by another cluster's authority" in theirs.text
+        assert "issued by another cluster's CA" in ours.text
+        assert "issued by another cluster's CA" in theirs.text
 
     run(scene)
 
 
-def test_a_certificate_of_another_authority_is_not_let_in() -> None:
-    """Knowing our authority's certificate is not enough: it is public."""
+def test_client_certificate_from_another_ca_is_rejected() -> None:
 
     async def scene() -> None:
         stranger = credentials(N2, OTHER_CA)
@@ -89,14 +88,13 @@ def test_a_certificate_of_another_authority_is_not_let_in() -> None:
     run(scene)
 
 
-def test_an_expired_certificate_is_refused_and_both_are_told() -> None:
-    """The one that dials says whose it is; its owner says until when it was good."""
+def test_expired_certificate_is_reported_by_both_sides() -> None:
 
     async def scene() -> None:
         founded = NOW - 3 * YEAR
         authority = create_ca("blue", founded)
         one = Endpoint(N1, credentials(N1, authority))
-        # Good when its daemon started, a year and more ago.
+        # It was valid when its daemon started.
         clock = iter([NOW - 2 * YEAR])
         old = credentials(N2, authority, founded)
         two = Endpoint(N2, old, clock=lambda: next(clock, NOW))
@@ -107,14 +105,13 @@ def test_an_expired_certificate_is_refused_and_both_are_told() -> None:
             from_two = await two.wait_for_note("peer-unreachable")
 
         assert "its certificate has expired" in from_one.text
-        assert "it rejects our certificate" in from_two.text
+        assert "the peer rejects this node's certificate" in from_two.text
         assert "the certificate of `node2` expired on" in from_two.text
 
     run(scene)
 
 
-def test_a_node_with_expired_credentials_does_not_start() -> None:
-    """It could reach nobody; better said at once than after a night of retries."""
+def test_node_with_an_expired_certificate_does_not_start() -> None:
 
     async def scene() -> None:
         later = Endpoint(N1, clock=lambda: NOW + 3 * YEAR)
@@ -124,8 +121,7 @@ def test_a_node_with_expired_credentials_does_not_start() -> None:
     run(scene)
 
 
-def test_a_node_with_anothers_certificate_does_not_start() -> None:
-    """A copied data folder."""
+def test_node_with_another_nodes_certificate_does_not_start() -> None:
 
     async def scene() -> None:
         copied = Endpoint(N1, credentials(N2))
@@ -135,8 +131,7 @@ def test_a_node_with_anothers_certificate_does_not_start() -> None:
     run(scene)
 
 
-def test_another_node_at_the_address_is_recognised() -> None:
-    """Addresses were swapped: nothing may be said to the wrong node."""
+def test_wrong_node_at_an_address_is_reported() -> None:
 
     async def scene() -> None:
         one, three = Endpoint(N1), Endpoint(N2)
@@ -144,13 +139,12 @@ def test_another_node_at_the_address_is_recognised() -> None:
             one.network.set_peers({N2: one.address})
             note = await one.wait_for_note("peer-unreachable")
 
-        assert "another node answers there" in note.text
+        assert "belongs to a different node" in note.text
 
     run(scene)
 
 
-def test_plain_text_is_not_answered() -> None:
-    """No fallback, whatever a client offers."""
+def test_plaintext_client_is_rejected() -> None:
 
     async def scene() -> None:
         one = Endpoint(N1)
@@ -164,8 +158,7 @@ def test_plain_text_is_not_answered() -> None:
     run(scene)
 
 
-def test_a_server_without_tls_is_named_as_such() -> None:
-    """Something else took the port."""
+def test_server_without_tls_is_reported() -> None:
 
     async def scene() -> None:
         async def chat(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -179,13 +172,12 @@ def test_a_server_without_tls_is_named_as_such() -> None:
             one.network.set_peers({N2: f"{LOOPBACK}:{port}"})
             note = await one.wait_for_note("peer-unreachable")
 
-        assert "does not speak TLS" in note.text
+        assert "does not use TLS" in note.text
 
     run(scene)
 
 
-def test_a_hello_in_anothers_name_is_refused() -> None:
-    """The certificate says who it is, not the message."""
+def test_hello_with_another_nodes_name_is_rejected() -> None:
 
     async def scene() -> None:
         one = Endpoint(N1)
@@ -194,14 +186,13 @@ def test_a_hello_in_anothers_name_is_refused() -> None:
             note = await one.wait_for_note("peer-refused")
 
         assert error.code() is grpc.StatusCode.PERMISSION_DENIED
-        assert error.details() == "this is `node2` by its certificate, not `node1`"
+        assert error.details() == SENDER_MISMATCH
         assert note.level is Level.ERROR
 
     run(scene)
 
 
-def test_a_user_is_no_node() -> None:
-    """One authority signs both; what a person was given must not vote."""
+def test_user_certificate_is_rejected_on_the_peer_port() -> None:
 
     async def scene() -> None:
         person = issue_user_credentials(CA, "alice", 3600.0, NOW)
@@ -219,8 +210,7 @@ def test_a_user_is_no_node() -> None:
     run(scene)
 
 
-def test_a_heartbeat_in_anothers_name_is_refused() -> None:
-    """Or one node could keep the lease of another alive."""
+def test_heartbeat_with_another_nodes_name_is_rejected() -> None:
 
     async def scene() -> None:
         one = Endpoint(N1)
@@ -228,27 +218,25 @@ def test_a_heartbeat_in_anothers_name_is_refused() -> None:
         async with running(one):
             error = await refused(one, Hello(node=N2, instance="x"), false)
 
-        assert error.details() == "this is `node2` by its certificate, not `node1`"
+        assert error.details() == SENDER_MISMATCH
         assert one.links == []
 
     run(scene)
 
 
-def test_a_stream_without_hello_is_refused() -> None:
-    """Nothing is heard before it is known who speaks."""
+def test_stream_without_hello_is_rejected() -> None:
 
     async def scene() -> None:
         one = Endpoint(N1)
         async with running(one):
             error = await refused(one, Ping(1.0))
 
-        assert error.details() == "a stream begins with Hello"
+        assert error.details() == "the first frame must be Hello"
 
     run(scene)
 
 
-def test_a_protocol_from_the_future_is_refused_with_both_ranges() -> None:
-    """Two versions apart: the upgrade skipped one."""
+def test_unsupported_protocol_is_rejected_with_both_ranges() -> None:
 
     async def scene() -> None:
         one = Endpoint(N1)
@@ -256,13 +244,12 @@ def test_a_protocol_from_the_future_is_refused_with_both_ranges() -> None:
         async with running(one):
             error = await refused(one, hello)
 
-        assert "`node2` speaks 7 to 9, this node 1 to 1" in str(error.details())
+        assert "`node2` supports 7 to 9, this node 1 to 1" in str(error.details())
 
     run(scene)
 
 
-def test_a_second_daemon_of_the_same_name_is_refused_and_the_first_stays() -> None:
-    """A cloned machine: the same certificate, the same name, both alive."""
+def test_duplicate_daemon_is_rejected_and_the_first_stays_connected() -> None:
 
     async def scene() -> None:
         one, first, second = Endpoint(N1), Endpoint(N2), Endpoint(N2)
@@ -272,17 +259,16 @@ def test_a_second_daemon_of_the_same_name_is_refused_and_the_first_stays() -> No
             seen = await one.wait_for_note("peer-refused")
             one_is_there = first.is_connected(N1)
 
-        assert "another daemon called `node2` is connected" in told.text
+        assert "another daemon named `node2` is connected" in told.text
         assert told.level is Level.ERROR
-        assert "must not share a name" in seen.text
+        assert "must not share a node name" in seen.text
         assert one_is_there
         assert [each.name for each in first.notes] == ["peer-connected"]
 
     run(scene)
 
 
-def test_a_taken_port_is_named_at_the_start() -> None:
-    """Two daemons on one machine would share the connections by lot."""
+def test_port_in_use_fails_at_start() -> None:
 
     async def scene() -> None:
         one = Endpoint(N1)
@@ -294,8 +280,7 @@ def test_a_taken_port_is_named_at_the_start() -> None:
     run(scene)
 
 
-def test_who_came_in_by_the_old_authority_is_put_out() -> None:
-    """Members meet anew before, so their heartbeats go on."""
+def test_ca_rotation_closes_only_streams_with_the_old_ca() -> None:
     new = create_ca("blue", NOW)
 
     async def scene() -> None:
@@ -320,7 +305,7 @@ def test_who_came_in_by_the_old_authority_is_put_out() -> None:
                 while isinstance(await call.read(), bytes):
                     pass
                 ask = intruder.unary_unary("/clusterd.wire.v1.Peers/Ask", None, None)
-                with pytest.raises(grpc.aio.AioRpcError, match="an old authority"):
+                with pytest.raises(grpc.aio.AioRpcError, match="a retired CA"):
                     await ask(request_to_bytes(b"who"), timeout=5.0)
 
             assert one.is_connected(N2)

@@ -58,7 +58,7 @@ def test_non_member_may_replicate_but_not_propose_or_ask(standing, monkeypatch):
             await member.until(lambda: len(member.rafts) >= 2 and bool(member.links))
 
             assert [each.kind for _, each in member.rafts] == [MessageKind.APP] * 2
-            with pytest.raises(PeerUnreachableError, match="it refused"):
+            with pytest.raises(PeerUnreachableError, match="refused by the peer"):
                 await other.network.request(N1, b"question", 5.0)
             assert other.removal_reporters == []
 

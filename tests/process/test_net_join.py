@@ -1,4 +1,4 @@
-"""Joining a cluster on loopback: the way in, and everything that bars it."""
+"""Joining a cluster over loopback: success and each kind of failure."""
 
 import contextlib
 import dataclasses
@@ -49,7 +49,7 @@ pytestmark = pytest.mark.process
 
 
 class Registrar:
-    """A cluster of one that admits machines; keeps the contract of the daemon's."""
+    """A one-node cluster that admits joining nodes as the daemon does."""
 
     def __init__(self, authority: CertificateAuthority = CA) -> None:
         self.authority = authority
@@ -64,7 +64,7 @@ class Registrar:
         )
 
     async def admit(self, request: JoinRequest) -> JoinResponse:
-        """Admit whoever has an unused secret."""
+        """Admit a node that presents an unused secret."""
         if request.secret not in self.secrets:
             return JoinRefused(reason="the token was used", hint="make a new one")
         self.secrets.discard(request.secret)
@@ -87,7 +87,7 @@ class Registrar:
         )
 
     def token(self, *addresses: str) -> Token:
-        """Make a token, by way of its text."""
+        """Create a token and pass it through its text form."""
         secret = create_secret()
         self.secrets.add(secret)
         known = addresses or (f"{LOOPBACK}:{self.server.port}",)
@@ -114,8 +114,7 @@ async def join_as_node2(token: Token, now_wall: float = NOW) -> JoinResult:
     return await join(token, N2, "127.0.0.1:7700", now_wall=now_wall, version="0.1.0")
 
 
-def test_a_token_is_enough_to_become_a_member() -> None:
-    """Certificate, authority with its key, members: all it needs, in one answer."""
+def test_join_returns_certificate_ca_and_members() -> None:
 
     async def scene() -> None:
         async with running_registrar() as registrar:
@@ -131,8 +130,7 @@ def test_a_token_is_enough_to_become_a_member() -> None:
     run(scene)
 
 
-def test_the_new_member_speaks_with_the_old_one() -> None:
-    """The certificate it was given is the one the others believe."""
+def test_joined_node_can_connect_to_an_existing_member() -> None:
 
     async def scene() -> None:
         async with running_registrar() as registrar:
@@ -145,8 +143,7 @@ def test_the_new_member_speaks_with_the_old_one() -> None:
     run(scene)
 
 
-def test_a_token_works_once() -> None:
-    """A line left in a chat must not admit a second machine."""
+def test_token_is_single_use() -> None:
 
     async def scene() -> None:
         async with running_registrar() as registrar:
@@ -162,8 +159,7 @@ def test_a_token_works_once() -> None:
     run(scene)
 
 
-def test_another_cluster_at_the_address_hears_no_secret() -> None:
-    """Whoever answers must hold the authority the token was made with."""
+def test_secret_is_not_sent_to_another_cluster() -> None:
 
     async def scene() -> None:
         async with (
@@ -181,8 +177,7 @@ def test_another_cluster_at_the_address_hears_no_secret() -> None:
     run(scene)
 
 
-def test_a_server_that_shows_a_borrowed_authority_hears_no_secret() -> None:
-    """The authority's certificate is public; only its signature proves."""
+def test_secret_is_not_sent_to_a_server_with_a_copied_ca_certificate() -> None:
 
     async def scene() -> None:
         liar = Registrar(OTHER_CA)
@@ -212,8 +207,7 @@ def test_a_server_that_shows_a_borrowed_authority_hears_no_secret() -> None:
     run(scene)
 
 
-def test_members_that_are_down_are_passed_over() -> None:
-    """A token names all members: one that answers is enough."""
+def test_unreachable_members_are_skipped() -> None:
 
     async def scene() -> None:
         async with running_registrar() as registrar:
@@ -225,8 +219,7 @@ def test_members_that_are_down_are_passed_over() -> None:
     run(scene)
 
 
-def test_unreachable_members_are_listed_each_with_its_cause() -> None:
-    """A closed port and a wrong port are different troubles."""
+def test_error_lists_each_unreachable_member_with_its_cause() -> None:
 
     async def scene() -> None:
         one = Endpoint(N1)
@@ -236,17 +229,16 @@ def test_unreachable_members_are_listed_each_with_its_cause() -> None:
                 await join_as_node2(token)
 
         assert "refused" in caught.value.causes[f"{LOOPBACK}:1"].lower()
-        assert "enrol port" in str(caught.value)
-        assert "does not show a cluster's authority" in caught.value.causes[one.address]
+        assert "join port" in str(caught.value)
+        assert "did not present a cluster CA" in caught.value.causes[one.address]
 
     run(scene)
 
 
 @pytest.mark.parametrize(
-    ("offset", "words"), [(-400 * 86_400.0, "valid from"), (8e8, "expired on")]
+    ("offset", "words"), [(-400 * 86_400.0, "not valid before"), (8e8, "expired on")]
 )
-def test_a_wrong_clock_is_named(offset: float, words: str) -> None:
-    """A machine without a battery believes it is 1970."""
+def test_wrong_clock_is_reported(offset: float, words: str) -> None:
 
     async def scene() -> None:
         async with running_registrar() as registrar:
@@ -259,8 +251,7 @@ def test_a_wrong_clock_is_named(offset: float, words: str) -> None:
     run(scene)
 
 
-def test_a_version_that_is_too_new_is_refused_by_the_cluster() -> None:
-    """Before a member is added that nobody can talk to."""
+def test_unsupported_protocol_version_is_refused() -> None:
 
     async def scene() -> None:
         async with running_registrar() as registrar:
@@ -275,13 +266,12 @@ def test_a_version_that_is_too_new_is_refused_by_the_cluster() -> None:
             answer = await registrar.server.handle(request)
 
         assert isinstance(answer, JoinRefused)
-        assert "speaks 8 to 9" in answer.reason
+        assert "supports 8 to 9" in answer.reason
 
     run(scene)
 
 
-def test_garbage_at_the_enrol_port_is_refused() -> None:
-    """Anybody can reach it."""
+def test_malformed_join_request_is_rejected() -> None:
 
     async def scene() -> None:
         async with running_registrar() as registrar:
@@ -300,8 +290,7 @@ def test_garbage_at_the_enrol_port_is_refused() -> None:
     run(scene)
 
 
-def test_a_cluster_that_fails_to_decide_is_a_fault_with_a_hint() -> None:
-    """A bug in the daemon must not look like a network problem."""
+def test_server_exception_becomes_a_join_error_with_a_hint() -> None:
 
     async def scene() -> None:
         async def fail(_: JoinRequest) -> JoinResponse:
@@ -312,7 +301,7 @@ def test_a_cluster_that_fails_to_decide_is_a_fault_with_a_hint() -> None:
         )
         await server.start()
         registrar = Registrar()
-        with pytest.raises(JoinError, match="look into the log of that member"):
+        with pytest.raises(JoinError, match="check that member's log"):
             await join_as_node2(registrar.token(f"{LOOPBACK}:{server.port}"))
         await server.stop()
 

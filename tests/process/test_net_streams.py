@@ -1,4 +1,4 @@
-"""Streams between members on loopback: what arrives, what is lost, what returns."""
+"""Peer streams over loopback: delivery, loss, reconnection and link failover."""
 
 import asyncio
 import itertools
@@ -33,26 +33,25 @@ def renew(sender: NodeName, sequence: int = 1) -> Renew:
 
 
 def ack(sender: NodeName, sequence: int = 1) -> RenewAck:
-    """Make the answer to a renewal."""
+    """Make the acknowledgement of a renewal."""
     return RenewAck(
         sender=sender, session=1, sequence=sequence, sent_at=1.0, granted=True
     )
 
 
 def append(index: int, data: bytes = b"x") -> Message:
-    """Make a consensus message that carries one entry."""
+    """Make a Raft message with one entry."""
     entry = Entry(term=1, index=index, data=data)
     return Message(kind=MessageKind.APP, to=2, sender=1, index=index, entries=(entry,))
 
 
 def snapshot(size: int) -> Message:
-    """Make a consensus message that carries a snapshot of `size` bytes."""
+    """Make a Raft message with a snapshot of `size` bytes."""
     content = Snapshot(index=1, term=1, data=b"s" * size)
     return Message(kind=MessageKind.SNAP, to=2, sender=1, snapshot=content)
 
 
-def test_streams_carry_heartbeats_and_consensus_with_the_proven_sender() -> None:
-    """Three members, everybody to everybody."""
+def test_heartbeats_and_raft_messages_arrive_with_the_authenticated_sender() -> None:
 
     async def scene() -> None:
         one, two, three = Endpoint(N1), Endpoint(N2), Endpoint(N3)
@@ -68,8 +67,7 @@ def test_streams_carry_heartbeats_and_consensus_with_the_proven_sender() -> None
     run(scene)
 
 
-def test_consensus_messages_arrive_in_order() -> None:
-    """Raft tolerates disorder, but pays for it."""
+def test_raft_messages_arrive_in_order() -> None:
 
     async def scene() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
@@ -83,8 +81,7 @@ def test_consensus_messages_arrive_in_order() -> None:
     run(scene)
 
 
-def test_answers_return_on_the_stream_of_the_question() -> None:
-    """Where the asker is known to be reachable: it may not be dialled at all."""
+def test_ack_returns_on_the_stream_of_the_renewal() -> None:
 
     async def scene() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
@@ -101,8 +98,7 @@ def test_answers_return_on_the_stream_of_the_question() -> None:
     run(scene)
 
 
-def test_heartbeats_use_the_peers_stream_while_ours_is_down() -> None:
-    """One direction of dialling suffices for both directions of heartbeats."""
+def test_heartbeats_use_the_inbound_stream_while_the_outbound_is_down() -> None:
 
     async def scene() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
@@ -112,7 +108,7 @@ def test_heartbeats_use_the_peers_stream_while_ours_is_down() -> None:
             await one.connected(N2)
 
             def is_heard() -> bool:
-                # Said again and again, as heartbeats are: the first may come too soon.
+                # Repeated like real heartbeats; the first may be too early.
                 two.network.send_link(N1, renew(N2))
                 return bool(one.links)
 
@@ -123,8 +119,7 @@ def test_heartbeats_use_the_peers_stream_while_ours_is_down() -> None:
     run(scene)
 
 
-def test_a_request_is_answered_by_the_other_node() -> None:
-    """The API forwards to the coordinator."""
+def test_request_is_answered_by_the_peer() -> None:
 
     async def scene() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
@@ -136,8 +131,7 @@ def test_a_request_is_answered_by_the_other_node() -> None:
     run(scene)
 
 
-def test_a_request_that_cannot_be_answered_says_why() -> None:
-    """Nothing listens; nobody of that name; no answer in time."""
+def test_failed_request_reports_the_cause() -> None:
 
     async def scene() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
@@ -147,14 +141,14 @@ def test_a_request_that_cannot_be_answered_says_why() -> None:
                 await one.network.request(N3, b"status", 2.0)
             with pytest.raises(PeerUnreachableError, match="not a member"):
                 await one.network.request(NodeName("node9"), b"status", 2.0)
-            with pytest.raises(PeerUnreachableError, match="no answer in time"):
+            with pytest.raises(PeerUnreachableError, match="request timed out"):
                 await one.network.request(N2, b"never", 0.2)
 
     run(scene)
 
 
 async def answered(endpoint: Endpoint, peer: NodeName) -> bytes:
-    """Ask until there is an answer."""
+    """Retry a request until it succeeds."""
     while True:
         try:
             return await endpoint.network.request(peer, b"status", 0.5)
@@ -162,8 +156,8 @@ async def answered(endpoint: Endpoint, peer: NodeName) -> bytes:
             await asyncio.sleep(0.1)
 
 
-def test_requests_work_again_soon_after_the_peer_is_back() -> None:
-    """The default back-off of gRPC, up to two minutes, does not apply."""
+def test_requests_succeed_soon_after_the_peer_restarts() -> None:
+    """The default gRPC back-off of up to two minutes must not apply."""
 
     async def scene() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
@@ -183,8 +177,7 @@ def test_requests_work_again_soon_after_the_peer_is_back() -> None:
     run(scene)
 
 
-def test_requests_do_not_hang_on_a_connection_that_died() -> None:
-    """Heartbeats notice a cut within a second; requests learn it from them."""
+def test_request_channel_is_reset_with_the_heartbeat_stream() -> None:
 
     async def scene() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
@@ -203,8 +196,7 @@ def test_requests_do_not_hang_on_a_connection_that_died() -> None:
     run(scene)
 
 
-def test_a_snapshot_of_any_size_arrives_and_heartbeats_overtake_it() -> None:
-    """It has a connection of its own."""
+def test_large_snapshot_arrives_without_delaying_heartbeats() -> None:
 
     async def scene() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
@@ -223,8 +215,7 @@ def test_a_snapshot_of_any_size_arrives_and_heartbeats_overtake_it() -> None:
     run(scene)
 
 
-def test_a_second_snapshot_is_dropped_while_one_is_on_its_way() -> None:
-    """Two would only be slower; Raft sends again."""
+def test_second_snapshot_is_dropped_during_a_transfer() -> None:
 
     async def scene() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
@@ -260,8 +251,7 @@ def test_restarted_peer_is_reconnected() -> None:
     run(scene)
 
 
-def test_silence_tears_the_stream_down_and_a_healed_wire_is_found() -> None:
-    """TCP alone would wait for its own time-outs, up to half a minute."""
+def test_silent_stream_is_closed_and_reconnects_after_healing() -> None:
 
     async def scene() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
@@ -273,13 +263,12 @@ def test_silence_tears_the_stream_down_and_a_healed_wire_is_found() -> None:
             wire.heal()
             await one.connected(N2)
 
-        assert "silent for 1.0 s" in note.text
+        assert "nothing received for 1.0 s" in note.text
 
     run(scene)
 
 
-def test_the_server_ends_a_silent_stream_as_well() -> None:
-    """Else a node that lost its power would keep its name, and its replacement out."""
+def test_server_closes_a_silent_stream_so_that_a_restarted_node_connects() -> None:
 
     async def scene() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
@@ -299,8 +288,7 @@ def test_the_server_ends_a_silent_stream_as_well() -> None:
     run(scene)
 
 
-def test_sending_to_nobody_never_waits_and_is_counted() -> None:
-    """A dead peer costs nothing but a number."""
+def test_messages_to_a_dead_or_unknown_peer_are_dropped_and_counted() -> None:
 
     async def scene() -> None:
         one = Endpoint(N1)
@@ -319,8 +307,7 @@ def test_sending_to_nobody_never_waits_and_is_counted() -> None:
     run(scene)
 
 
-def test_a_peer_that_is_not_named_any_more_is_left_alone() -> None:
-    """Who left the cluster is not dialled."""
+def test_peer_removed_from_the_list_is_disconnected() -> None:
 
     async def scene() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
@@ -334,8 +321,7 @@ def test_a_peer_that_is_not_named_any_more_is_left_alone() -> None:
     run(scene)
 
 
-def test_an_unchanged_peer_keeps_its_streams() -> None:
-    """Telling the same members again must not cost a heartbeat."""
+def test_unchanged_peer_keeps_its_streams() -> None:
 
     async def scene() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
@@ -349,8 +335,7 @@ def test_an_unchanged_peer_keeps_its_streams() -> None:
     run(scene)
 
 
-def test_the_round_trip_is_measured() -> None:
-    """In seconds, by the first ping already."""
+def test_round_trip_time_is_measured() -> None:
 
     async def scene() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
@@ -364,8 +349,7 @@ def test_the_round_trip_is_measured() -> None:
     run(scene)
 
 
-def test_a_stopped_network_leaves_nothing_behind() -> None:
-    """No task, no port."""
+def test_stopped_network_leaves_no_task_or_port() -> None:
 
     async def scene() -> None:
         before = asyncio.all_tasks()
@@ -381,8 +365,7 @@ def test_a_stopped_network_leaves_nothing_behind() -> None:
     run(scene)
 
 
-def test_when_one_of_two_links_is_cut_the_other_carries_everything() -> None:
-    """Heartbeats go over both; consensus changes over long before an election."""
+def test_traffic_fails_over_when_one_of_two_links_is_cut() -> None:
 
     async def scene() -> None:
         one, two = Endpoint(N1), Endpoint(N2)
@@ -414,6 +397,6 @@ def test_when_one_of_two_links_is_cut_the_other_carries_everything() -> None:
 
         assert [each.is_connected for each in links] == [False, True]
         assert links[1].loss < 0.5
-        assert "silent" in links[0].last_error
+        assert "nothing received" in links[0].last_error
 
     run(scene)

@@ -1,4 +1,4 @@
-"""The runner as a process: real agents, good and bad."""
+"""A real runner process with well-behaved and misbehaving agents."""
 
 import fcntl
 import os
@@ -45,21 +45,20 @@ echo $! | tee "$CLUSTERD_WATCH"
 
 @pytest.fixture
 def runner(tmp_path: Path) -> Iterator[RunnerProcess]:
-    """Start a runner in a folder of its own."""
+    """Start a runner in a temporary directory."""
     with running_runner(tmp_path) as started:
         yield started
 
 
 @pytest.fixture
 def daemon(runner: RunnerProcess) -> Daemon:
-    """Connect to it."""
+    """Connect to the runner."""
     return runner.connect()
 
 
-def test_an_agent_finds_the_surroundings_of_the_standard(
+def test_agent_gets_the_ocf_process_attributes_and_environment(
     runner: RunnerProcess, daemon: Daemon
 ) -> None:
-    """OCF.md section 1: group, stdin, umask, folder, environment, no other files."""
     text = """
     test "$(umask)" = 0026 && test "$PWD" = / || exit 1
     test ! -t 0 && test -z "$HOME" || exit 1
@@ -80,10 +79,7 @@ def test_an_agent_finds_the_surroundings_of_the_standard(
     assert words == [path, "C", str(runner.directory / "scratch"), "vip", "a b", ""]
 
 
-def test_an_agent_reads_what_the_order_says(
-    runner: RunnerProcess, daemon: Daemon
-) -> None:
-    """Fence agents take their parameters so: no file, no argument, no environment."""
+def test_agent_reads_the_request_stdin(runner: RunnerProcess, daemon: Daemon) -> None:
     text = "cat; env | grep -c hunter2; ls -l /proc/self/fd | wc -l"
     agent = runner.agent("A", text)
 
@@ -92,10 +88,10 @@ def test_an_agent_reads_what_the_order_says(
     assert exited.stdout == "action=off\npasswd=hunter2 ü\n0\n5\n"
 
 
-def test_sigpipe_kills_an_agent_as_anywhere_else(
+def test_agent_has_the_default_sigpipe_action(
     runner: RunnerProcess, daemon: Daemon
 ) -> None:
-    """Python ignores the signal, and what is ignored stays so over exec."""
+    """Python ignores SIGPIPE, and exec would preserve that."""
     agent = runner.agent("A", "kill -PIPE $$; exit 0")
 
     exited = daemon.run(run_request(agent))
@@ -103,8 +99,7 @@ def test_sigpipe_kills_an_agent_as_anywhere_else(
     assert (exited.status, exited.signal) == (None, signal.SIGPIPE)
 
 
-def test_a_leased_agent_is_told_of_the_guard(tmp_path: Path) -> None:
-    """Only that one: what others bring up does not live by the lease."""
+def test_only_a_leased_run_gets_the_guard_socket(tmp_path: Path) -> None:
     with running_runner(tmp_path, "--guard", "/run/guard.sock") as runner:
         daemon = runner.connect()
         agent = runner.agent("A", 'echo "<$CLUSTERD_GUARD>"')
@@ -116,10 +111,9 @@ def test_a_leased_agent_is_told_of_the_guard(tmp_path: Path) -> None:
     assert other.stdout == "<>\n"
 
 
-def test_a_hanging_agent_is_killed_with_its_group(
+def test_timeout_kills_the_process_group_but_not_a_daemonized_child(
     runner: RunnerProcess, daemon: Daemon
 ) -> None:
-    """At once, without SIGTERM; what made a session of its own survives."""
     text = "trap '' TERM; sleep 300 & echo $!; setsid sleep 300 & echo $!; wait"
     agent = runner.agent("A", text)
 
@@ -133,8 +127,9 @@ def test_a_hanging_agent_is_killed_with_its_group(
     os.kill(daemonised, signal.SIGKILL)
 
 
-def test_a_run_can_be_killed(runner: RunnerProcess, daemon: Daemon) -> None:
-    """A stop does not wait for a monitor; it is not a timeout."""
+def test_killed_run_is_not_reported_as_a_timeout(
+    runner: RunnerProcess, daemon: Daemon
+) -> None:
     agent = runner.agent("A", "sleep 300")
     daemon.send(run_request(agent))
 
@@ -144,10 +139,9 @@ def test_a_run_can_be_killed(runner: RunnerProcess, daemon: Daemon) -> None:
     assert (exited.signal, exited.timed_out) == (signal.SIGKILL, False)
 
 
-def test_a_result_does_not_wait_for_a_daemon_that_keeps_the_pipes(
+def test_result_does_not_wait_for_a_daemon_that_keeps_the_pipes(
     runner: RunnerProcess, daemon: Daemon
 ) -> None:
-    """A badly daemonised service holds stdout: waiting for its end would hang."""
     text = f"""
     cd {runner.directory}
     (setsid sh -c 'read go <gate; echo late; echo $$ > pid; exec sleep 300' &)
@@ -165,10 +159,9 @@ def test_a_result_does_not_wait_for_a_daemon_that_keeps_the_pipes(
         os.kill(int(wait_for_text(runner.directory / "pid")), signal.SIGKILL)
 
 
-def test_megabytes_of_output_are_bounded_and_the_end_is_kept(
+def test_large_output_is_truncated_to_its_end(
     runner: RunnerProcess, daemon: Daemon
 ) -> None:
-    """The exit reason is the last thing an agent says."""
     text = "head -c 8000000 /dev/zero; head -c 300000 /dev/urandom >&2; echo END >&2"
     agent = runner.agent("A", text)
 
@@ -189,7 +182,7 @@ def test_megabytes_of_output_are_bounded_and_the_end_is_kept(
         pytest.param("#!\n", 0o755, None, 8, id="not a program"),
     ],
 )
-def test_bad_agents_are_told_apart(
+def test_exec_failures_are_distinguished_from_exit_codes(
     daemon: Daemon,
     runner: RunnerProcess,
     text: str,
@@ -197,7 +190,6 @@ def test_bad_agents_are_told_apart(
     status: int | None,
     errno: int | None,
 ) -> None:
-    """Nothing of it ends the runner."""
     agent = runner.agent("A", text, mode=mode)
 
     exited = daemon.run(run_request(agent))
@@ -205,17 +197,15 @@ def test_bad_agents_are_told_apart(
     assert (exited.status, exited.errno) == (status, errno)
 
 
-def test_a_missing_agent_is_a_result(daemon: Daemon) -> None:
-    """It may vanish between the look for it and the exec."""
+def test_missing_agent_is_reported_as_enoent(daemon: Daemon) -> None:
     exited = daemon.run(run_request(Path("/nowhere/agent")))
 
     assert (exited.status, exited.errno) == (None, 2)
 
 
-def test_a_run_asked_for_twice_is_run_once(
+def test_repeated_run_id_runs_once_until_collected(
     runner: RunnerProcess, daemon: Daemon
 ) -> None:
-    """While it runs and afterwards; only what was collected is forgotten."""
     agent = runner.agent("A", f"echo x >> {runner.directory}/count; sleep 0.2")
 
     daemon.send(run_request(agent))
@@ -230,10 +220,9 @@ def test_a_run_asked_for_twice_is_run_once(
     assert (runner.directory / "count").read_text() == "x\nx\n"
 
 
-def test_a_new_daemon_gets_what_the_old_one_missed(
+def test_reconnected_daemon_gets_uncollected_results(
     runner: RunnerProcess, daemon: Daemon
 ) -> None:
-    """Results wait until they are collected; runs go on without a daemon."""
     quick, slow = runner.agent("Q", "exit 3"), runner.agent("S", "sleep 0.4; exit 4")
     daemon.run(run_request(quick, run="quick"))
     daemon.send(run_request(slow, run="slow"))
@@ -253,7 +242,6 @@ def test_a_new_daemon_gets_what_the_old_one_missed(
 
 
 def test_fifty_agents_run_in_parallel(runner: RunnerProcess, daemon: Daemon) -> None:
-    """All have started before the first one is allowed to finish."""
     started, gate = runner.directory / "started", runner.directory / "gate"
     started.mkdir()
     text = f"touch {started}/$$; flock --shared {gate} echo $CLUSTERD_RESOURCE"
@@ -271,8 +259,9 @@ def test_fifty_agents_run_in_parallel(runner: RunnerProcess, daemon: Daemon) -> 
     assert [each.stdout for each in ends] == [f"r{number}\n" for number in range(50)]
 
 
-def test_nothing_leaks(runner: RunnerProcess, daemon: Daemon) -> None:
-    """It runs for years: no descriptor, child or record is left."""
+def test_runs_leak_no_descriptors_children_or_records(
+    runner: RunnerProcess, daemon: Daemon
+) -> None:
     agent = runner.agent("A", "exit 0")
     daemon.run(run_request(agent, run="first"))
     before = len(list(Path(f"/proc/{runner.pid}/fd").iterdir()))
@@ -300,10 +289,9 @@ def test_killed_process_is_reported_without_a_monitor(
     assert noticed == Noticed(instance="vip", what=f"process {pid} exited")
 
 
-def test_a_process_that_nobody_named_is_noticed_too(
+def test_exit_of_an_unreported_process_is_noticed(
     runner: RunnerProcess, daemon: Daemon
 ) -> None:
-    """Agents of databases say nothing, and start them with an empty environment."""
     text = "env -i setsid sleep 300 </dev/null >/dev/null 2>&1 & echo $!"
     agent = runner.agent("A", text)
     pid = int(daemon.run(run_request(agent, "start", watch=True)).stdout)
@@ -313,10 +301,9 @@ def test_a_process_that_nobody_named_is_noticed_too(
     assert daemon.expect(Noticed).what == f"process {pid} exited"
 
 
-def test_what_is_stopped_on_purpose_is_not_noticed(
+def test_unwatched_process_exit_is_not_reported(
     runner: RunnerProcess, daemon: Daemon
 ) -> None:
-    """The file is forgotten with it: the pid will belong to somebody else."""
     agent = runner.agent("A", WATCHED)
     pid = int(daemon.run(run_request(agent, "start", watch=True)).stdout)
 
@@ -329,10 +316,9 @@ def test_what_is_stopped_on_purpose_is_not_noticed(
     assert list((runner.directory / "runner.d" / "watch").iterdir()) == []
 
 
-def test_a_loss_is_told_once_although_the_file_still_names_it(
+def test_dead_pid_left_in_the_watch_file_is_reported_once(
     runner: RunnerProcess, daemon: Daemon
 ) -> None:
-    """Each good monitor looks at the file again; a dead pid in it must not loop."""
     text = 'test "$1" = start && { sleep 0 & echo $! > "$CLUSTERD_WATCH"; }; exit 0'
     agent = runner.agent("A", text)
 
@@ -343,10 +329,7 @@ def test_a_loss_is_told_once_although_the_file_still_names_it(
     assert daemon.notices() == []
 
 
-def test_a_new_runner_watches_what_the_old_one_watched(
-    runner: RunnerProcess, daemon: Daemon
-) -> None:
-    """Resources outlive their runner."""
+def test_new_runner_resumes_the_watches(runner: RunnerProcess, daemon: Daemon) -> None:
     agent = runner.agent("A", WATCHED)
     run = run_request(agent, "start", watch=True, instance="a/b.c:1")
     pid = int(daemon.run(run).stdout)
@@ -361,10 +344,9 @@ def test_a_new_runner_watches_what_the_old_one_watched(
     assert noticed.instance == "a/b.c:1"
 
 
-def test_a_new_runner_begins_although_something_ended_meanwhile(
+def test_new_runner_starts_although_a_watched_process_has_exited(
     runner: RunnerProcess, daemon: Daemon
 ) -> None:
-    """Else the node would never come back: each runner would find the same."""
     agent = runner.agent("A", WATCHED)
     pid = int(daemon.run(run_request(agent, "start", watch=True)).stdout)
     runner.kill()
@@ -375,10 +357,9 @@ def test_a_new_runner_begins_although_something_ended_meanwhile(
     assert runner.connect().hello.boot != daemon.hello.boot
 
 
-def test_agents_of_a_dead_runner_are_ended_by_the_next(
+def test_new_runner_kills_orphaned_agents(
     runner: RunnerProcess, daemon: Daemon
 ) -> None:
-    """Their results are lost; what recovers the resource must not meet them."""
     agent = runner.agent("A", f"echo $$ > {runner.directory}/pid; sleep 300")
     daemon.send(run_request(agent))
     pid = int(wait_for_text(runner.directory / "pid"))
@@ -410,8 +391,7 @@ def cgroup() -> Iterator[Path]:
     root.rmdir()  # Only possible because the runner removes what is empty.
 
 
-def test_processes_of_a_resource_share_a_cgroup(tmp_path: Path, cgroup: Path) -> None:
-    """Then they can be killed exactly, wherever they hide."""
+def test_agent_runs_in_its_resource_cgroup(tmp_path: Path, cgroup: Path) -> None:
     with running_runner(tmp_path, "--cgroup", str(cgroup)) as runner:
         daemon = runner.connect()
         agent = runner.agent("A", "grep clusterd-test /proc/self/cgroup")
@@ -421,8 +401,7 @@ def test_processes_of_a_resource_share_a_cgroup(tmp_path: Path, cgroup: Path) ->
     assert exited.stdout.rstrip().endswith("/clusterd-test/haproxy:1")
 
 
-def test_the_end_of_the_last_process_is_noticed(tmp_path: Path, cgroup: Path) -> None:
-    """Also with agents that do not say what they start; monitors change nothing."""
+def test_empty_cgroup_is_reported_once(tmp_path: Path, cgroup: Path) -> None:
     start = "for i in 1 2; do setsid sleep 300 >/dev/null 2>&1 & echo $!; done"
     with running_runner(tmp_path, "--cgroup", str(cgroup)) as runner:
         daemon = runner.connect()
@@ -441,20 +420,18 @@ def test_the_end_of_the_last_process_is_noticed(tmp_path: Path, cgroup: Path) ->
         assert daemon.notices() == []
 
 
-def test_a_second_runner_for_the_same_socket_gives_way(runner: RunnerProcess) -> None:
-    """Two would run everything twice."""
+def test_second_runner_on_the_same_socket_exits(runner: RunnerProcess) -> None:
     command = [sys.executable, "-m", "clusterd.runner"]
     paths = ["--socket", str(runner.socket), "--scratch", str(runner.directory)]
 
     second = subprocess.run([*command, *paths], check=False, capture_output=True)
 
     assert second.returncode == 75
-    assert b"another runner serves" in second.stderr
+    assert b"another runner is already running" in second.stderr
     assert runner.connect().hello.boot
 
 
-def test_a_vanished_address_and_a_lost_link_are_noticed(tmp_path: Path) -> None:
-    """D7: the kernel tells at once; nothing is said after an intended end."""
+def test_removed_address_and_lost_carrier_are_reported(tmp_path: Path) -> None:
     if subprocess.run(["unshare", "-n", "true"], check=False).returncode:
         pytest.skip("needs a network namespace of its own")
     text = """
@@ -488,8 +465,9 @@ def test_a_vanished_address_and_a_lost_link_are_noticed(tmp_path: Path) -> None:
         assert daemon.notices() == []
 
 
-def test_garbage_is_answered_and_survived(daemon: Daemon) -> None:
-    """A wrong line has a sentence as its answer, and the next one is read."""
+def test_invalid_line_gets_a_warning_and_the_connection_stays_open(
+    daemon: Daemon,
+) -> None:
     for line in (b"\xff\n", b'{"is":"run"}\n', b'{"is":"kill","run":[]}\n'):
         daemon.send_raw(line)
         daemon.expect(Trouble)
@@ -498,18 +476,18 @@ def test_garbage_is_answered_and_survived(daemon: Daemon) -> None:
     assert daemon.expect(type(daemon.hello)).boot == daemon.hello.boot
 
 
-def test_a_line_without_end_is_hung_up_on(
+def test_overlong_line_closes_the_connection(
     runner: RunnerProcess, daemon: Daemon
 ) -> None:
-    """Memory is bounded, whoever talks."""
     with pytest.raises((BrokenPipeError, ConnectionResetError)):
         daemon.send_raw(b"x" * (8 << 20))
 
     assert runner.connect().hello.boot == daemon.hello.boot
 
 
-def test_a_daemon_that_does_not_read_stops_nothing(runner: RunnerProcess) -> None:
-    """15 MB wait for it; the next one gets all, as fast as it reads."""
+def test_daemon_that_does_not_read_blocks_no_runs_and_loses_no_results(
+    runner: RunnerProcess,
+) -> None:
     deaf = socket.socket(socket.AF_UNIX)
     deaf.connect(str(runner.socket))
     ends = runner.directory / "ends"
@@ -527,8 +505,7 @@ def test_a_daemon_that_does_not_read_stops_nothing(runner: RunnerProcess) -> Non
     deaf.close()
 
 
-def test_end_waits_for_what_is_running(runner: RunnerProcess, daemon: Daemon) -> None:
-    """A node that stops gracefully has stopped its resources before."""
+def test_end_waits_for_running_agents(runner: RunnerProcess, daemon: Daemon) -> None:
     agent = runner.agent("A", "sleep 0.2; exit 5")
     daemon.send(run_request(agent))
 
@@ -539,14 +516,13 @@ def test_end_waits_for_what_is_running(runner: RunnerProcess, daemon: Daemon) ->
     assert not runner.socket.exists()
 
 
-def test_without_a_daemon_it_ends_when_nothing_is_left(tmp_path: Path) -> None:
-    """A killed daemon may never come back; what runs is still looked after."""
+def test_runner_without_a_daemon_exits_once_nothing_is_watched(tmp_path: Path) -> None:
     with running_runner(tmp_path, "--patience", "0.2") as runner:
         daemon = runner.connect()
         agent = runner.agent("A", WATCHED)
         pid = int(daemon.run(run_request(agent, "start", watch=True)).stdout)
         daemon.close()
-        time.sleep(0.5)  # Longer than it would wait.
+        time.sleep(0.5)  # Longer than the idle timeout.
         runner.connect().close()
 
         os.kill(pid, signal.SIGKILL)
@@ -554,10 +530,9 @@ def test_without_a_daemon_it_ends_when_nothing_is_left(tmp_path: Path) -> None:
         assert runner.wait() == 0
 
 
-def test_what_needs_a_lease_is_not_begun_after_its_end(
+def test_run_is_not_started_after_its_deadline(
     runner: RunnerProcess, daemon: Daemon, tmp_path: Path
 ) -> None:
-    """A frozen runner must not bring up what may by now run elsewhere."""
     agent = runner.agent("A", f"touch {tmp_path}/begun")
 
     late = daemon.run(replace(run_request(agent), not_after=boot_time()))
@@ -569,8 +544,9 @@ def test_what_needs_a_lease_is_not_begun_after_its_end(
     assert (in_time.too_late, in_time.status) == (False, 0)
 
 
-def test_a_secret_reaches_the_agent_and_nobody_else(tmp_path: Path) -> None:
-    """Not the configuration, not the log; without it nothing starts, but all stops."""
+def test_secret_is_resolved_and_redacted_and_a_stop_runs_without_it(
+    tmp_path: Path,
+) -> None:
     directory = tmp_path / "secrets"
     directory.mkdir()
     (directory / "db").write_text("hunter2\n")
@@ -587,5 +563,5 @@ def test_a_secret_reaches_the_agent_and_nobody_else(tmp_path: Path) -> None:
 
     assert (told.status, told.stdout) == (0, "it is ***\n")
     assert refused.status == 5
-    assert "ocf-exit-reason:no secret `no` on this node" in refused.stderr
-    assert stopped.status == 1, "the agent itself was asked"
+    assert "ocf-exit-reason:cannot read secret `no` on this node" in refused.stderr
+    assert stopped.status == 1, "the agent itself was run"

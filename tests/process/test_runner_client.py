@@ -1,4 +1,4 @@
-"""Daemon and runner together: the executor's effects come back as its inputs."""
+"""`RunnerClient` with a real runner: executor effects in, executor inputs out."""
 
 import asyncio
 import contextlib
@@ -29,7 +29,7 @@ Wanted = TypeVar("Wanted")
 
 
 class InputRecorder:
-    """Hears inputs, and lets a test wait for one of them."""
+    """Records the client's inputs and log notes, so that tests can await them."""
 
     def __init__(self) -> None:
         self._notes: asyncio.Queue[Note] = asyncio.Queue()
@@ -37,12 +37,12 @@ class InputRecorder:
         self._news = asyncio.Event()
 
     def on_input(self, what: Input) -> None:
-        """Take one input."""
+        """Record an input."""
         self.inputs.append(what)
         self._news.set()
 
     def on_note(self, note: Note) -> None:
-        """Take one note."""
+        """Record a note."""
         self._notes.put_nowait(note)
 
     async def expect_note(self, name: str) -> None:
@@ -77,14 +77,14 @@ class Node:
         self._agents.mkdir(parents=True)
 
     def agent(self, name: str, text: str) -> RunAgent:
-        """Write an agent; return an order to run it."""
+        """Write an agent and return the effect that runs it."""
         (self._agents / name).write_text(f"#!/bin/sh\n{text}\n")
         (self._agents / name).chmod(0o755)
         return run_effect(name)
 
     @contextlib.asynccontextmanager
     async def daemon(self) -> AsyncIterator[tuple[RunnerClient, InputRecorder]]:
-        """Be the daemon for a while."""
+        """Connect a new client for the duration of the block."""
         recorder = InputRecorder()
         client = RunnerClient(self.settings, recorder.on_input, recorder.on_note)
         client.start()
@@ -105,7 +105,7 @@ class Node:
 
 
 def run_effect(name: str, run: str = "1", **more: object) -> RunAgent:
-    """Return an order to run agent `ocf:test:NAME`."""
+    """Return the effect that starts the agent `ocf:test:NAME`."""
     facts: dict[str, object] = {"timeout": 10.0, "environment": {}} | more
     return RunAgent(
         run=run,
@@ -117,7 +117,7 @@ def run_effect(name: str, run: str = "1", **more: object) -> RunAgent:
 
 
 def run(node: Node, story: Coroutine[None, None, None]) -> None:
-    """Run a story; end the runner it left behind."""
+    """Run an async test, then kill the runner that it started."""
     try:
         asyncio.run(story)
     finally:
@@ -125,8 +125,7 @@ def run(node: Node, story: Coroutine[None, None, None]) -> None:
             os.kill(node.runner_pid(), signal.SIGKILL)
 
 
-def test_the_daemon_starts_a_runner_and_gets_results(tmp_path: Path) -> None:
-    """Nobody answered at first; a second daemon finds the same runner."""
+def test_client_spawns_a_runner_that_a_second_client_reuses(tmp_path: Path) -> None:
     node = Node(tmp_path)
     order = node.agent("A", "echo hello; exit 7")
 
@@ -146,8 +145,7 @@ def test_the_daemon_starts_a_runner_and_gets_results(tmp_path: Path) -> None:
     run(node, story())
 
 
-def test_a_result_that_came_between_two_daemons_is_heard_once(tmp_path: Path) -> None:
-    """The daemon restarts in the middle of a start."""
+def test_result_spanning_a_daemon_restart_is_delivered_once(tmp_path: Path) -> None:
     node = Node(tmp_path)
     order = node.agent("A", "sleep 0.3; exit 4")
     node.agent("Q", "exit 0")
@@ -176,8 +174,7 @@ def test_a_result_that_came_between_two_daemons_is_heard_once(tmp_path: Path) ->
     run(node, story())
 
 
-def test_an_agent_that_does_not_exist_is_an_answer(tmp_path: Path) -> None:
-    """With the places where it was looked for; nothing is executed."""
+def test_missing_agent_is_reported_with_the_search_path(tmp_path: Path) -> None:
     node = Node(tmp_path)
 
     async def story() -> None:
@@ -194,8 +191,7 @@ def test_an_agent_that_does_not_exist_is_an_answer(tmp_path: Path) -> None:
     run(node, story())
 
 
-def test_a_killed_runner_is_replaced(tmp_path: Path) -> None:
-    """The daemon hears of the loss, and the new one has a new boot."""
+def test_killed_runner_is_replaced(tmp_path: Path) -> None:
     node = Node(tmp_path)
     order = node.agent("A", "sleep 300")
 
@@ -213,8 +209,7 @@ def test_a_killed_runner_is_replaced(tmp_path: Path) -> None:
     run(node, story())
 
 
-def test_a_run_is_killed_and_a_process_noticed(tmp_path: Path) -> None:
-    """The other two effects and the other input, over the whole way."""
+def test_kill_effect_and_noticed_input_pass_through(tmp_path: Path) -> None:
     node = Node(tmp_path)
     hanging = node.agent("H", "sleep 300")
     text = "sleep 300 </dev/null >/dev/null 2>&1 & echo $! | tee $CLUSTERD_WATCH"
@@ -237,8 +232,7 @@ def test_a_run_is_killed_and_a_process_noticed(tmp_path: Path) -> None:
     run(node, story())
 
 
-def test_a_runner_that_cannot_start_is_mentioned(tmp_path: Path) -> None:
-    """And tried again: the reason may be mended meanwhile."""
+def test_failed_runner_start_is_logged_and_retried(tmp_path: Path) -> None:
     node = Node(tmp_path)
     (tmp_path / "scratch").write_text("a file where a folder should be")
 
@@ -252,8 +246,7 @@ def test_a_runner_that_cannot_start_is_mentioned(tmp_path: Path) -> None:
     run(node, story())
 
 
-def test_the_runner_outlives_the_daemon(tmp_path: Path) -> None:
-    """It is in a session of its own; no signal to the daemon's group reaches it."""
+def test_runner_has_its_own_session(tmp_path: Path) -> None:
     node = Node(tmp_path)
 
     async def story() -> None:
@@ -267,8 +260,7 @@ def test_the_runner_outlives_the_daemon(tmp_path: Path) -> None:
     run(node, story())
 
 
-def test_the_runner_leaves_when_it_is_told(tmp_path: Path) -> None:
-    """A node that stops leaves nothing behind; a closed client starts none anew."""
+def test_runner_exits_on_shutdown_and_is_not_respawned(tmp_path: Path) -> None:
     node = Node(tmp_path)
 
     async def story() -> None:
@@ -284,8 +276,7 @@ def test_the_runner_leaves_when_it_is_told(tmp_path: Path) -> None:
     run(node, story())
 
 
-def test_the_runner_is_small(tmp_path: Path) -> None:
-    """D4: it starts with the machine and stays; no gRPC, no asyncio in it."""
+def test_runner_imports_no_heavy_libraries(tmp_path: Path) -> None:
     code = (
         "import sys; import clusterd.runner.__main__; "
         "print([m for m in ('asyncio', 'grpc', 'google', 'yaml') if m in sys.modules])"

@@ -1,4 +1,4 @@
-"""Agents that keep nothing in their process share one."""
+"""Reusable agents share worker processes."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -56,19 +56,19 @@ run(Shared)
 
 @pytest.fixture
 def runner(tmp_path: Path) -> Iterator[RunnerProcess]:
-    """Start a runner that has the kit imported."""
+    """Start a runner with the SDK preloaded."""
     with running_runner(tmp_path) as started:
         yield started
 
 
 @pytest.fixture
 def agent(runner: RunnerProcess) -> Path:
-    """Write an agent whose process may be asked again."""
+    """Write a reusable agent."""
     return runner.agent("Shared", AGENT)
 
 
 def pid_of(exited: Exited) -> int:
-    """Return who answered."""
+    """Return the pid that the agent printed."""
     return int(exited.stdout.split()[0])
 
 
@@ -77,10 +77,9 @@ def children(runner: RunnerProcess) -> list[str]:
     return Path(f"/proc/{runner.pid}/task/{runner.pid}/children").read_text().split()
 
 
-def test_one_process_answers_for_many_resources(
+def test_one_worker_serves_several_resources_with_separate_results(
     runner: RunnerProcess, agent: Path
 ) -> None:
-    """Each hears its own parameters, and its answer has its own output and code."""
     daemon = runner.connect()
 
     ends = [
@@ -108,8 +107,7 @@ def test_one_process_answers_for_many_resources(
     ]
 
 
-def test_many_at_once_need_few_processes(runner: RunnerProcess, agent: Path) -> None:
-    """Each would cost ten times as much as the answer."""
+def test_burst_of_runs_uses_few_workers(runner: RunnerProcess, agent: Path) -> None:
     daemon = runner.connect()
 
     for number in range(50):
@@ -119,8 +117,7 @@ def test_many_at_once_need_few_processes(runner: RunnerProcess, agent: Path) -> 
     assert len({pid_of(each) for each in ends}) < 25
 
 
-def test_slow_ones_do_not_hold_up_others(runner: RunnerProcess, agent: Path) -> None:
-    """All have started before the first one is allowed to finish."""
+def test_slow_runs_do_not_block_others(runner: RunnerProcess, agent: Path) -> None:
     daemon = runner.connect()
     gate = runner.directory / "gate"
     gate.mkdir()
@@ -135,8 +132,7 @@ def test_slow_ones_do_not_hold_up_others(runner: RunnerProcess, agent: Path) -> 
     assert {each.status for each in ends} == {0}
 
 
-def test_any_action_can_be_the_next(runner: RunnerProcess, agent: Path) -> None:
-    """Not only monitors."""
+def test_worker_is_reused_across_actions(runner: RunnerProcess, agent: Path) -> None:
     daemon = runner.connect()
 
     actions = ("monitor", "start", "monitor")
@@ -149,10 +145,9 @@ def test_any_action_can_be_the_next(runner: RunnerProcess, agent: Path) -> None:
     assert len({pid_of(each) for each in ends}) == 1
 
 
-def test_who_leaves_something_behind_is_not_asked_again(
+def test_worker_that_left_a_child_is_not_reused(
     runner: RunnerProcess, agent: Path
 ) -> None:
-    """A child of one question would be there at the next."""
     daemon = runner.connect()
     leaving = {"OCF_RESKEY_leaves": "sleep 5"}
 
@@ -163,10 +158,9 @@ def test_who_leaves_something_behind_is_not_asked_again(
     assert pid_of(first) != pid_of(second)
 
 
-def test_a_monitor_that_hangs_ends_with_its_process(
+def test_hanging_run_is_killed_without_affecting_others(
     runner: RunnerProcess, agent: Path
 ) -> None:
-    """At its limit, or when it is killed, also before it began; others go on."""
     daemon = runner.connect()
     hanging = {"OCF_RESKEY_takes": "60s"}
     daemon.run(run_request(agent, run="0"))
@@ -181,8 +175,7 @@ def test_a_monitor_that_hangs_ends_with_its_process(
     assert daemon.expect(Exited, run="well").status == 0
 
 
-def test_a_process_that_nobody_asks_ends(runner: RunnerProcess, agent: Path) -> None:
-    """With everything that was kept for it."""
+def test_idle_worker_exits_without_leaks(runner: RunnerProcess, agent: Path) -> None:
     daemon = runner.connect()
     before = len(list(Path(f"/proc/{runner.pid}/fd").iterdir()))
 

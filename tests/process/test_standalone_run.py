@@ -1,4 +1,4 @@
-"""One operation without a cluster, through executor and runner."""
+"""Running one operation through executor and runner, without a cluster."""
 
 import os
 from pathlib import Path
@@ -45,8 +45,7 @@ def run(
     )
 
 
-def test_it_is_what_the_daemon_would_do(tmp_path: Path) -> None:
-    """Environment in, meaning and everything printed out."""
+def test_run_passes_parameters_and_returns_output_and_result(tmp_path: Path) -> None:
     text = """echo "$OCF_RESOURCE_INSTANCE $OCF_RESKEY_x"
     echo 'ocf-exit-reason:no paper' >&2
     exit 5"""
@@ -60,20 +59,18 @@ def test_it_is_what_the_daemon_would_do(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("status", [10, 42, 126, 127, 255])
-def test_undefined_exit_codes_are_errors_that_name_the_number(
+def test_undefined_exit_code_is_a_generic_error_with_the_number(
     status: int, tmp_path: Path
 ) -> None:
-    """OCF.md section 1: they become 1 before anything looks at them."""
     result = run(tmp_path, f"exit {status}").result
 
     assert (result.outcome, result.code) == (Outcome.DONE, ExitCode.GENERIC_ERROR)
     assert str(status) in result.reason
 
 
-def test_one_that_ignores_sigterm_dies_at_its_limit_with_its_children(
+def test_timeout_kills_the_process_group_even_if_sigterm_is_ignored(
     tmp_path: Path,
 ) -> None:
-    """The whole group, by SIGKILL, with what it had printed."""
     text = """trap '' TERM INT HUP
     (trap '' TERM; sleep 300) & echo $!
     sleep 300"""
@@ -85,8 +82,7 @@ def test_one_that_ignores_sigterm_dies_at_its_limit_with_its_children(
     wait_for_exit(int(done.stdout))
 
 
-def test_what_has_a_session_of_its_own_survives(tmp_path: Path) -> None:
-    """A service that was started well is for the recovery to stop."""
+def test_daemonized_child_survives_the_timeout(tmp_path: Path) -> None:
     text = "setsid sh -c 'echo $$ >pid; exec sleep 300' >/dev/null 2>&1 & sleep 300"
 
     run(tmp_path, f"cd {tmp_path}; {text}", timeout=0.7)
@@ -96,8 +92,7 @@ def test_what_has_a_session_of_its_own_survives(tmp_path: Path) -> None:
     os.kill(pid, 9)
 
 
-def test_a_daemon_that_keeps_the_pipe_may_still_write(tmp_path: Path) -> None:
-    """The result does not wait for it, nor does it die of SIGPIPE when we leave."""
+def test_daemon_that_inherited_the_pipe_does_not_get_sigpipe(tmp_path: Path) -> None:
     gate, alive = tmp_path / "gate", tmp_path / "alive"
     os.mkfifo(gate)
     text = f"(read go <{gate}; echo late; echo alive >{alive}) & exit 0"
@@ -110,8 +105,7 @@ def test_a_daemon_that_keeps_the_pipe_may_still_write(tmp_path: Path) -> None:
         assert wait_for_text(alive) == "alive"
 
 
-def test_a_stop_that_fails_is_called_once(tmp_path: Path) -> None:
-    """What the daemon does about it would hide what is wrong with the agent."""
+def test_failed_stop_is_not_retried(tmp_path: Path) -> None:
     text = f"echo call >>{tmp_path}/calls; [ $(wc -l <{tmp_path}/calls) -gt 1 ]"
 
     done = run(tmp_path, text, action="stop")
@@ -120,37 +114,33 @@ def test_a_stop_that_fails_is_called_once(tmp_path: Path) -> None:
     assert (tmp_path / "calls").read_text() == "call\n"
 
 
-def test_binary_output_is_text_with_marks(tmp_path: Path) -> None:
-    """What is no UTF-8 becomes U+FFFD; nothing else is lost."""
+def test_invalid_utf8_output_is_replaced(tmp_path: Path) -> None:
     done = run(tmp_path, r"printf 'a\377\000b'; exit 1")
 
     assert done.stdout == "a\ufffd\0b"
 
 
-def test_64_kib_in_a_parameter_arrive(tmp_path: Path) -> None:
-    """The kernel takes 128 KiB for one variable."""
+def test_parameter_of_64_kib_is_passed(tmp_path: Path) -> None:
     done = run(tmp_path, 'printf %s "$OCF_RESKEY_x" | wc -c', x="x" * 65536)
 
     assert done.stdout.strip() == "65536"
 
 
-def test_a_parameter_beyond_the_kernels_bound_is_an_error(tmp_path: Path) -> None:
-    """E2BIG is a result like others, not a crash."""
+def test_parameter_above_the_kernel_limit_fails_with_e2big(tmp_path: Path) -> None:
     result = run(tmp_path, "exit 0", x="x" * 200_000).result
 
     assert result.code is ExitCode.GENERIC_ERROR
     assert "E2BIG" in result.reason
 
 
-def test_no_value_stands_in_any_command_line(tmp_path: Path) -> None:
-    """Everybody may read /proc/PID/cmdline. The pattern does not find itself."""
+def test_parameter_values_appear_in_no_command_line(tmp_path: Path) -> None:
+    """The bracket in the pattern keeps grep from matching itself."""
     text = "cat /proc/[0-9]*/cmdline | tr '\\0' ' ' | grep -c hunter[2]; exit 0"
 
-    assert run(tmp_path, text, password="hunter2").stdout.strip() == "0"  # noqa: S106  # Nobody's.
+    assert run(tmp_path, text, password="hunter2").stdout.strip() == "0"  # noqa: S106  # A test value.
 
 
-def test_helper_commands_are_first_in_the_path(tmp_path: Path) -> None:
-    """By name, or by HA_SBIN_DIR: agents do both."""
+def test_helper_commands_are_found_through_path_and_ha_sbin_dir(tmp_path: Path) -> None:
     tools = tmp_path / "tools"
     tools.mkdir()
     tool = tools / "crm_node"
@@ -162,10 +152,9 @@ def test_helper_commands_are_first_in_the_path(tmp_path: Path) -> None:
     assert done.stdout == "ours\nours\n"
 
 
-def test_an_agent_that_vanishes_while_it_runs_is_missing_the_next_time(
+def test_agent_deleted_during_a_run_is_missing_on_the_next(
     tmp_path: Path,
 ) -> None:
-    """The running one goes on: the kernel has it."""
     done = run(tmp_path, 'rm "$0"; exit 0')
 
     assert done.result.code is ExitCode.SUCCESS

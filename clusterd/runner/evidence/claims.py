@@ -1,4 +1,4 @@
-"""The paths, addresses and names that a run mentions, to attribute host changes."""
+"""Extract the paths, addresses and names in a run, to attribute host changes."""
 
 import os
 import re

@@ -1,4 +1,4 @@
-"""Classify a running resource after its start or probe.
+"""Determine a running resource's release class after its start or probe.
 
 The first rule that applies gives the class:
 

@@ -1,4 +1,4 @@
-"""A kernel that the guard's switch can hold things in, and let go."""
+"""An in-memory host for the guard: clock, addresses, filter, processes and state."""
 
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
@@ -20,7 +20,7 @@ OTHER = Hold(resource="web", address=Address(ip="2001:db8::9", prefix=64, nic="e
 
 @dataclass
 class FakeKernel:
-    """Addresses, filter, processes and the diary; `log` is the order of events."""
+    """Implements all of the enforcer's dependencies; `log` records the calls."""
 
     now: float = 100.0
     log: list[str] = field(default_factory=list)
@@ -41,11 +41,11 @@ class FakeKernel:
     teardown: Mapping[str, object] | None = None
 
     def clock(self) -> float:
-        """Return the time, as it was set."""
+        """Return the simulated time."""
         return self.now
 
     def put(self, address: Address, *, valid: int) -> None:
-        """Add or wind up; takes `slow` seconds."""
+        """Add an address or set its lifetime; takes `slow` seconds."""
         self.now += self.slow
         if address.nic == self.broken_nic:
             raise NetlinkError(19, "No such device")
@@ -53,7 +53,7 @@ class FakeKernel:
         self.valid[address] = valid
 
     def delete(self, address: Address) -> bool:
-        """Remove."""
+        """Remove an address; fails while `is_locked`."""
         if self.is_locked:
             raise NetlinkError(16, "Device or resource busy")
         self.log.append(f"delete {address.ip}")
@@ -98,13 +98,13 @@ class FakeKernel:
         return True
 
     def withdraw(self, ips: Iterable[str]) -> None:
-        """Forget."""
+        """Remove elements from the filter."""
         for ip in ips:
             self.leased.pop(ip, None)
             self.log.append(f"withdraw {ip}")
 
     def kill(self, instances: Iterable[str]) -> tuple[str, ...]:
-        """Kill all but the undying."""
+        """Kill the instances; return those in `unkillable`."""
         doomed = tuple(instances)
         self.log += [f"kill {each}" for each in doomed]
         return tuple(each for each in doomed if each in self.unkillable)
@@ -125,21 +125,21 @@ class FakeKernel:
         self.teardown = None
 
     def save(self, state: GuardState) -> None:
-        """Keep the newest memory."""
+        """Store the state; fails while `is_full`."""
         if self.is_full:
             raise OSError(28, "No space left on device")
         self.state = state
         self.log.append(f"note {len(state.held)}")
 
     def save_deadline(self, until: float) -> None:
-        """Keep the newest deadline."""
+        """Store the deadline."""
         self.until = until
 
 
 def make_enforcer(
     kernel: FakeKernel, *, with_nft: bool = True, watchdog: float = 0.0
 ) -> LeaseEnforcer:
-    """Return the switch of that machine."""
+    """Return an enforcer that runs on `kernel`."""
     return LeaseEnforcer(
         addresses=LeasedAddresses(kernel, kernel if with_nft else None, kernel.clock),
         store=kernel,
@@ -153,12 +153,12 @@ def make_enforcer(
 def lease(
     enforcer: LeaseEnforcer, until: float, session: int = 1, **exclusive: str
 ) -> None:
-    """Prolong the lease, under which these live, each with its release class."""
+    """Send a lease; the keywords map instances to their release classes."""
     longer = Lease(until=until, session=session, exclusive=exclusive)
     assert enforcer.handle(longer) is None
 
 
 def after(seconds, kernel, enforcer):
-    """Let time pass, and the switch do what is due."""
+    """Advance the clock and run the enforcer's tick."""
     kernel.now += seconds
     enforcer.tick()

@@ -1,4 +1,4 @@
-"""The dead man's switch with a clock that is moved by hand and a kernel of lists."""
+"""The lease enforcer, with a simulated clock and kernel."""
 
 import pytest
 
@@ -16,8 +16,7 @@ from tests.unit.guard.fake_kernel import (
 )
 
 
-def test_a_held_address_has_both_clocks_wound_up_to_the_deadline() -> None:
-    """Milliseconds in the filter, whole seconds (rounded up) in the lifetime."""
+def test_hold_sets_filter_timeout_and_address_lifetime() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 102.5)
@@ -29,8 +28,7 @@ def test_a_held_address_has_both_clocks_wound_up_to_the_deadline() -> None:
     assert kernel.valid == {VIP.address: 3}
 
 
-def test_an_address_is_noted_before_it_is_taken() -> None:
-    """Killed in between, a new guard must know it."""
+def test_address_is_saved_before_it_is_added() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 102.5)
@@ -47,10 +45,7 @@ def test_an_address_is_noted_before_it_is_taken() -> None:
         (100.04, "this node has no valid lease"),
     ],
 )
-def test_nothing_is_held_without_a_lease_worth_having(
-    until: float | None, reason: str
-) -> None:
-    """With less than 50 ms left an address would be gone before it is announced."""
+def test_hold_is_refused_without_enough_lease(until: float | None, reason: str) -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     if until is not None:
@@ -63,8 +58,7 @@ def test_nothing_is_held_without_a_lease_worth_having(
     assert kernel.valid == {}
 
 
-def test_the_end_comes_in_order_addresses_processes_word() -> None:
-    """Clients first: they must not reach a service that is being killed."""
+def test_expiry_removes_addresses_then_kills_then_reports() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 103.0, vip="kernel", db="process", shared="fence")
@@ -79,8 +73,7 @@ def test_the_end_comes_in_order_addresses_processes_word() -> None:
     assert enforcer.deadline() is None
 
 
-def test_a_renewal_after_the_deadline_was_missed_still_counts() -> None:
-    """The lease is what the daemon says now: nobody else may have taken over."""
+def test_late_renewal_counts_if_expiry_was_not_processed_yet() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 101.0)
@@ -97,8 +90,7 @@ def test_a_renewal_after_the_deadline_was_missed_still_counts() -> None:
     assert status["late_renewals"] == 1
 
 
-def test_a_lease_in_the_past_releases_now() -> None:
-    """How the daemon gives up everything: eviction, shutdown."""
+def test_lease_in_the_past_releases_immediately() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 110.0)
@@ -111,8 +103,8 @@ def test_a_lease_in_the_past_releases_now() -> None:
     assert enforcer.events == [{"event": "released", "at": 100.0, "session": 1}]
 
 
-def test_a_renewal_that_came_too_late_is_undone() -> None:
-    """Frozen between looking at the clock and telling the kernel (CONSENSUS 2.4)."""
+def test_renewal_that_finishes_after_the_deadline_is_undone() -> None:
+    """The guard is frozen between reading the clock and the system call."""
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 101.0)
@@ -126,8 +118,7 @@ def test_a_renewal_that_came_too_late_is_undone() -> None:
     assert enforcer.events[-1]["event"] == "released"
 
 
-def test_a_renewal_that_was_interrupted_is_repeated_with_fresh_times() -> None:
-    """Otherwise the timeout would end after the deadline by the interruption."""
+def test_interrupted_renewal_is_repeated_with_a_new_timeout() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 110.0)
@@ -139,8 +130,7 @@ def test_a_renewal_that_was_interrupted_is_repeated_with_fresh_times() -> None:
     assert kernel.leased[VIP.address.ip] == pytest.approx(9.0), "not 10.0"
 
 
-def test_an_address_that_somebody_removed_is_not_brought_back() -> None:
-    """Neither an operator's nor an agent's removal is undone by a renewal."""
+def test_renewal_does_not_restore_an_externally_removed_address() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     addresses = enforcer._addresses
@@ -149,7 +139,9 @@ def test_an_address_that_somebody_removed_is_not_brought_back() -> None:
     enforcer.handle(OTHER)
     del kernel.valid[VIP.address]
 
-    enforcer.report_lost(addresses.notice([Removal(ip=VIP.address.ip, port=0)]))
+    enforcer.report_lost(
+        addresses.handle_removals([Removal(ip=VIP.address.ip, port=0)])
+    )
     lease(enforcer, 111.0)
 
     assert list(kernel.valid) == [OTHER.address]
@@ -159,8 +151,7 @@ def test_an_address_that_somebody_removed_is_not_brought_back() -> None:
     assert kernel.state.held == (OTHER,)
 
 
-def test_our_own_removal_of_an_address_held_again_is_no_loss() -> None:
-    """Notices arrive later than the address does."""
+def test_late_notification_of_own_removal_is_not_a_loss() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 110.0)
@@ -168,14 +159,15 @@ def test_our_own_removal_of_an_address_held_again_is_no_loss() -> None:
     enforcer.handle(Release(resource="vip", ip=VIP.address.ip))
     enforcer.handle(VIP)
 
-    lost = enforcer._addresses.notice([Removal(ip=VIP.address.ip, port=kernel.port)])
+    lost = enforcer._addresses.handle_removals(
+        [Removal(ip=VIP.address.ip, port=kernel.port)]
+    )
 
     assert lost == ()
     assert enforcer._addresses.held == (VIP,)
 
 
-def test_a_vanished_interface_costs_only_its_own_addresses() -> None:
-    """The others are renewed all the same."""
+def test_removed_interface_loses_only_its_own_addresses() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     gone = Hold(resource="lan", address=Address(ip="192.0.2.10", prefix=24, nic="eth1"))
@@ -213,8 +205,7 @@ def test_many_lifetimes_are_extended_in_turns_and_outlast_the_lease():
         assert all(3.0 <= end - kernel.now < 6.0 for end in ends.values())
 
 
-def test_a_flushed_filter_is_built_anew() -> None:
-    """A firewall was reloaded; every address is leased again in one batch."""
+def test_flushed_filter_is_rebuilt() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 110.0)
@@ -228,8 +219,7 @@ def test_a_flushed_filter_is_built_anew() -> None:
     assert set(kernel.leased) == {VIP.address.ip, OTHER.address.ip}
 
 
-def test_processes_that_survive_are_told_and_killed_again() -> None:
-    """`released` is only said when nothing is left."""
+def test_surviving_processes_are_reported_and_killed_again() -> None:
     kernel = FakeKernel(unkillable={"db"})
     enforcer = make_enforcer(kernel)
     lease(enforcer, 101.0, db="process", web="process")
@@ -248,8 +238,7 @@ def test_processes_that_survive_are_told_and_killed_again() -> None:
     ]
 
 
-def test_without_a_filter_lifetimes_are_rounded_down_and_trimmed() -> None:
-    """So the kernel, up to 1 s late, stays within 1.25 s, and is never early."""
+def test_without_nftables_lifetimes_are_rounded_down_and_renewed_last() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel, with_nft=False)
     lease(enforcer, 102.7)
@@ -267,8 +256,7 @@ def test_without_a_filter_lifetimes_are_rounded_down_and_trimmed() -> None:
     assert enforcer.deadline() == 102.7
 
 
-def test_a_new_guard_resumes_what_the_old_one_knew() -> None:
-    """Deadline, addresses that are still there, and whom to kill."""
+def test_restarted_guard_resumes_the_saved_lease() -> None:
     kernel = FakeKernel(valid={VIP.address: 2})
     enforcer = make_enforcer(kernel)
     lease = Lease(until=101.0, session=1, exclusive={"db": "process"})
@@ -283,8 +271,7 @@ def test_a_new_guard_resumes_what_the_old_one_knew() -> None:
     assert "kill db" in kernel.log
 
 
-def test_the_same_address_on_another_interface_is_refused() -> None:
-    """Two resources that want one address are a mistake worth a sentence."""
+def test_same_address_on_another_interface_is_refused() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 110.0)
@@ -300,8 +287,7 @@ def test_the_same_address_on_another_interface_is_refused() -> None:
     assert enforcer._addresses.held == (VIP,)
 
 
-def test_what_cannot_be_noted_is_not_held() -> None:
-    """A new guard would not know that it has to take it away."""
+def test_hold_is_refused_if_the_state_cannot_be_saved() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 110.0)
@@ -311,13 +297,12 @@ def test_what_cannot_be_noted_is_not_held() -> None:
 
     assert response == {
         "ok": False,
-        "reason": "cannot remember it: No space left on device",
+        "reason": "cannot save guard state: No space left on device",
     }
     assert kernel.valid == {}
 
 
-def test_a_full_disk_does_not_keep_us_from_letting_go() -> None:
-    """The daemon hears of both: the trouble and the release."""
+def test_full_disk_does_not_prevent_the_release() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 101.0)

@@ -1,4 +1,4 @@
-"""An address that a foreign agent adds lives by the lease before it is there."""
+"""Addresses of third-party agents are under the lease before they are added."""
 
 import pytest
 
@@ -12,7 +12,7 @@ COMING = Expect(resource="vip", ip=IP, session=1)
 
 
 def expecting(*, with_nft: bool = True) -> tuple[FakeKernel, LeaseEnforcer]:
-    """Return a machine with one second of lease, on which an agent may begin."""
+    """Return a guard with one second of lease that expects an address."""
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel, with_nft=with_nft)
     lease(enforcer, 101.0, vip="kernel")
@@ -21,8 +21,7 @@ def expecting(*, with_nft: bool = True) -> tuple[FakeKernel, LeaseEnforcer]:
 
 
 @pytest.mark.parametrize("is_flushed", [False, True])
-def test_the_filter_has_it_and_no_interface(*, is_flushed: bool) -> None:
-    """To add it is the agent's work, however long that takes."""
+def test_expected_address_is_in_the_filter_but_not_added(*, is_flushed: bool) -> None:
     kernel, enforcer = expecting()
     assert kernel.leased == {IP: 1.0}
     kernel.is_flushed = is_flushed
@@ -33,8 +32,7 @@ def test_the_filter_has_it_and_no_interface(*, is_flushed: bool) -> None:
 
 
 @pytest.mark.parametrize("with_nft", [True, False])
-def test_address_and_agent_end_with_the_lease(*, with_nft: bool) -> None:
-    """Also with one that is given up early. It stays guarded: silent."""
+def test_lease_end_removes_the_address_and_kills_the_agent(*, with_nft: bool) -> None:
     kernel, enforcer = expecting(with_nft=with_nft)
     kernel.put(VIP.address, valid=999)
     kernel.log.clear()
@@ -45,8 +43,7 @@ def test_address_and_agent_end_with_the_lease(*, with_nft: bool) -> None:
     assert kernel.leased == ({IP: 0.0} if with_nft else {})
 
 
-def test_nothing_is_released_while_the_agent_lives() -> None:
-    """It could still add the address."""
+def test_release_is_not_reported_while_the_agent_survives() -> None:
     kernel, enforcer = expecting()
     kernel.unkillable = {"vip"}
 
@@ -57,8 +54,7 @@ def test_nothing_is_released_while_the_agent_lives() -> None:
 
 
 @pytest.mark.parametrize(("until", "session"), [(0.0, 1), (102.0, 2)])
-def test_no_agent_begins_for_a_session_that_is_over(until: float, session: int) -> None:
-    """Whether or not there is a new one."""
+def test_expect_from_an_ended_session_is_refused(until: float, session: int) -> None:
     kernel, enforcer = expecting()
     lease(enforcer, until, session)
 
@@ -70,8 +66,9 @@ def test_no_agent_begins_for_a_session_that_is_over(until: float, session: int) 
 
 
 @pytest.mark.parametrize(("until", "passes"), [(102.0, True), (0.0, False)])
-def test_a_new_guard_expects_it_too(until: float, *, passes: bool) -> None:
-    """It builds the filter anew, and must not leave it out."""
+def test_restarted_guard_keeps_the_expected_address_in_the_filter(
+    until: float, *, passes: bool
+) -> None:
     kernel, enforcer = expecting()
     lease(enforcer, until, vip="kernel")
 
@@ -87,14 +84,13 @@ def test_removal_by_an_announced_stop_is_not_reported_or_undone():
     assert VIP.address in kernel.valid, "the agent's stop must see its address"
     del kernel.valid[VIP.address]
 
-    lost = enforcer._addresses.notice([Removal(ip=IP, port=99)])
+    lost = enforcer._addresses.handle_removals([Removal(ip=IP, port=99)])
     lease(enforcer, 105.0, vip="kernel")
 
     assert (lost, kernel.valid) == ((), {})
 
 
-def test_once_held_it_is_an_address_as_any_other() -> None:
-    """Nobody is killed for it, and nothing stays in the filter."""
+def test_hold_turns_an_expected_address_into_a_normal_one() -> None:
     kernel, enforcer = expecting()
 
     enforcer.handle(VIP)
@@ -108,8 +104,9 @@ def test_once_held_it_is_an_address_as_any_other() -> None:
 @pytest.mark.parametrize(
     "last", [Release(resource="vip", ip=IP), Lease(until=102.0, session=2), End()]
 )
-def test_nothing_of_it_is_left_behind(last: Request) -> None:
-    """Not by a runner that died before it could tell the end of the start, either."""
+def test_expected_address_is_cleaned_up_by_release_new_session_or_end(
+    last: Request,
+) -> None:
     kernel, enforcer = expecting()
     kernel.put(VIP.address, valid=999)
 

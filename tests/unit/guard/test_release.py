@@ -1,4 +1,4 @@
-"""The end of a lease: force first, then the agents' stops, and the watchdog."""
+"""Releasing resources after a lease ends: kills, agent stops and the watchdog."""
 
 from dataclasses import replace
 
@@ -25,9 +25,9 @@ def lease_ended(rule, watchdog=0.0):
 
 def restarted(kernel):
     kernel.teardown = None
-    enforcer = make_enforcer(kernel, watchdog=kernel.memory.watchdog)
-    until = replace(kernel.memory.lease, until=kernel.until)
-    enforcer.resume(replace(kernel.memory, lease=until))
+    enforcer = make_enforcer(kernel, watchdog=kernel.state.watchdog)
+    until = replace(kernel.state.lease, until=kernel.until)
+    enforcer.resume(replace(kernel.state, lease=until))
     return enforcer
 
 

@@ -1,4 +1,4 @@
-"""Sessions: what was let go stays so, and what nobody could let go is told."""
+"""Sessions in the guard: a release is final, and an incomplete one is reported."""
 
 from dataclasses import replace
 
@@ -11,8 +11,7 @@ from clusterd.host.guard_protocol import (
 from tests.unit.guard.fake_kernel import VIP, FakeKernel, after, lease, make_enforcer
 
 
-def test_a_released_session_never_gets_anything_again() -> None:
-    """The node said "released", and another one may hold everything by now."""
+def test_released_session_is_never_granted_again() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 101.0)
@@ -27,8 +26,7 @@ def test_a_released_session_never_gets_anything_again() -> None:
     assert [each["event"] for each in enforcer.events] == ["released", "released"]
 
 
-def test_the_word_given_outlives_the_guard() -> None:
-    """A new guard refuses the session that the old one released."""
+def test_restarted_guard_refuses_a_released_session() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 101.0)
@@ -43,8 +41,7 @@ def test_the_word_given_outlives_the_guard() -> None:
     assert successor.handle(VIP) != {"ok": True}
 
 
-def test_a_new_session_begins_with_nothing_held() -> None:
-    """It exists because the node was evicted: what it held may be elsewhere."""
+def test_new_session_releases_the_previous_one() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 110.0, db="process")
@@ -58,8 +55,7 @@ def test_a_new_session_begins_with_nothing_held() -> None:
     assert enforcer.handle(VIP) == {"ok": True}
 
 
-def test_a_message_of_an_earlier_session_changes_nothing() -> None:
-    """It was under way while the new one began."""
+def test_lease_from_an_earlier_session_is_ignored() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 110.0, session=2)
@@ -71,8 +67,7 @@ def test_a_message_of_an_earlier_session_changes_nothing() -> None:
     assert enforcer.deadline() == 110.0
 
 
-def test_a_session_with_survivors_is_forfeited_but_not_released() -> None:
-    """No lease any more, and no word that it is over."""
+def test_session_with_survivors_is_forfeited_but_not_released() -> None:
     kernel = FakeKernel(unkillable={"db"})
     enforcer = make_enforcer(kernel)
     lease(enforcer, 101.0, db="process")
@@ -88,11 +83,8 @@ def test_a_session_with_survivors_is_forfeited_but_not_released() -> None:
     assert enforcer.handle(VIP) != {"ok": True}
 
 
-def test_what_was_begun_while_the_guard_stood_still_is_killed_as_well() -> None:
-    """The daemon told of it, but the guard let go before it came to read that.
-
-    Spared, the process ran on although the node had said "released".
-    """
+def test_resource_started_while_the_guard_was_frozen_is_killed() -> None:
+    """The guard ended the session before it read the lease that names `web`."""
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 101.0, db="process")
@@ -110,8 +102,8 @@ def test_what_was_begun_while_the_guard_stood_still_is_killed_as_well() -> None:
     assert enforcer.events == [{"event": "released", "at": 105.0, "session": 1}]
 
 
-def test_what_was_killed_and_begun_again_is_killed_again() -> None:
-    """A daemon that has not heard yet that it is over recovers what "failed"."""
+def test_resource_restarted_after_the_kill_is_killed_again() -> None:
+    """A daemon that has not seen the release yet recovers the killed resource."""
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 101.0, web="process")
@@ -125,8 +117,7 @@ def test_what_was_killed_and_begun_again_is_killed_again() -> None:
     assert enforcer.events[-1]["event"] == "released"
 
 
-def test_a_latecomer_that_cannot_be_killed_is_stuck() -> None:
-    """And is killed again until it is gone."""
+def test_unkillable_late_resource_is_reported_stuck_and_retried() -> None:
     kernel = FakeKernel(unkillable={"web"})
     enforcer = make_enforcer(kernel)
     lease(enforcer, 101.0)
@@ -140,8 +131,7 @@ def test_a_latecomer_that_cannot_be_killed_is_stuck() -> None:
     assert enforcer.deadline() == 106.0 + KILL_RETRY_INTERVAL
 
 
-def test_a_question_is_answered_when_all_it_names_is_gone() -> None:
-    """The daemon begins nothing more, and knows better what there was."""
+def test_release_request_is_confirmed_when_all_its_resources_are_gone() -> None:
     kernel = FakeKernel(unkillable={"web"})
     enforcer = make_enforcer(kernel)
     lease(enforcer, 101.0)
@@ -162,8 +152,7 @@ def test_a_question_is_answered_when_all_it_names_is_gone() -> None:
     assert (released["event"], released["asked"]) == ("released", 101.5)
 
 
-def test_a_daemon_that_is_behind_ends_nothing_of_a_later_session() -> None:
-    """It has just started, and reads in its log what was long ago."""
+def test_lagging_daemon_does_not_release_a_later_session() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 101.0, db="process")
@@ -178,8 +167,7 @@ def test_a_daemon_that_is_behind_ends_nothing_of_a_later_session() -> None:
     assert enforcer.deadline() == 110.0
 
 
-def test_an_agent_that_hung_since_an_earlier_session_gets_no_address() -> None:
-    """By now it may have been ordered elsewhere."""
+def test_hold_from_an_earlier_session_is_refused() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 101.0)
@@ -191,12 +179,11 @@ def test_an_agent_that_hung_since_an_earlier_session_gets_no_address() -> None:
     prompt = enforcer.handle(replace(VIP, session=2))
 
     assert late is not None
-    assert late["reason"] == "it was ordered in session 1, which is over"
+    assert late["reason"] == "the operation belongs to session 1, which has ended"
     assert prompt == {"ok": True}
 
 
-def test_an_address_the_kernel_would_not_take_is_tried_again() -> None:
-    """Nothing is released before it is gone."""
+def test_failed_address_removal_is_retried_before_the_release_is_reported() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 110.0)
@@ -213,8 +200,7 @@ def test_an_address_the_kernel_would_not_take_is_tried_again() -> None:
     assert enforcer.events[-1]["event"] == "released"
 
 
-def test_what_only_a_reset_ends_is_overdue_with_the_lease() -> None:
-    """Class fence: the watchdog is not fed any more."""
+def test_fence_class_resource_is_overdue_when_the_lease_ends() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 101.0, disk="fence")
@@ -227,8 +213,7 @@ def test_what_only_a_reset_ends_is_overdue_with_the_lease() -> None:
     assert enforcer.is_overdue
 
 
-def test_what_was_never_begun_under_a_lease_resets_nothing() -> None:
-    """A daemon asks about a session in which this machine ran nothing."""
+def test_fence_class_resource_that_was_never_leased_causes_no_reset() -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
 
@@ -240,8 +225,9 @@ def test_what_was_never_begun_under_a_lease_resets_nothing() -> None:
 
 
 @pytest.mark.parametrize("is_overtaken", [False, True])
-def test_what_was_begun_while_we_stood_still_is_overdue(*, is_overtaken: bool) -> None:
-    """The daemon did not wait until we had read what it may start."""
+def test_fence_class_resource_started_while_frozen_is_overdue(
+    *, is_overtaken: bool
+) -> None:
     kernel = FakeKernel()
     enforcer = make_enforcer(kernel)
     lease(enforcer, 101.0)
@@ -258,8 +244,7 @@ def test_what_was_begun_while_we_stood_still_is_overdue(*, is_overtaken: bool) -
     assert enforcer.is_overdue
 
 
-def test_a_process_that_survives_is_overdue_until_it_is_gone() -> None:
-    """A hanging disk: the watchdog decides whether to wait for it."""
+def test_surviving_process_is_overdue_until_it_is_gone() -> None:
     kernel = FakeKernel(unkillable={"db"})
     enforcer = make_enforcer(kernel)
     lease(enforcer, 101.0, db="process")

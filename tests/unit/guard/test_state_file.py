@@ -1,4 +1,4 @@
-"""What a restarted guard finds, and what it must not believe."""
+"""Saving and loading the guard's state."""
 
 import json
 from pathlib import Path
@@ -13,7 +13,7 @@ VIP = Hold(
 )
 
 
-def _recall(socket_path: Path) -> GuardState:
+def _load(socket_path: Path) -> GuardState:
     file = StateFile(socket_path)
     try:
         return file.load()
@@ -21,15 +21,14 @@ def _recall(socket_path: Path) -> GuardState:
         file.close()
 
 
-def _note(socket_path: Path, state: GuardState) -> None:
+def _save(socket_path: Path, state: GuardState) -> None:
     file = StateFile(socket_path)
     file.save_deadline(state.lease.until)
     file.save(state)
     file.close()
 
 
-def test_what_was_noted_is_recalled(tmp_path: Path) -> None:
-    """Addresses with all their parts, the exclusive ones, and the deadline."""
+def test_state_round_trip(tmp_path: Path) -> None:
     state = GuardState(
         held=(VIP,),
         expected={"192.0.2.10": "foreign"},
@@ -38,30 +37,27 @@ def test_what_was_noted_is_recalled(tmp_path: Path) -> None:
         released=2,
     )
 
-    _note(tmp_path / "guard.sock", state)
+    _save(tmp_path / "guard.sock", state)
 
-    assert _recall(tmp_path / "guard.sock") == state
-
-
-def test_a_first_guard_recalls_nothing(tmp_path: Path) -> None:
-    """No files, no lease."""
-    assert _recall(tmp_path / "guard.sock") == GuardState()
+    assert _load(tmp_path / "guard.sock") == state
 
 
-def test_the_deadline_of_another_boot_is_worthless(tmp_path: Path) -> None:
-    """The clock began anew: an old deadline would be a lease nobody granted."""
+def test_missing_files_give_an_empty_state(tmp_path: Path) -> None:
+    assert _load(tmp_path / "guard.sock") == GuardState()
+
+
+def test_state_from_another_boot_is_ignored(tmp_path: Path) -> None:
     path = tmp_path / "guard.sock"
-    _note(path, GuardState(held=(VIP,), lease=Lease(until=99999.0, session=1)))
+    _save(path, GuardState(held=(VIP,), lease=Lease(until=99999.0, session=1)))
     held = tmp_path / "guard.sock.held"
     held.write_text(json.dumps({**json.loads(held.read_text()), "boot": "other"}))
 
-    assert _recall(path) == GuardState()
+    assert _load(path) == GuardState()
 
 
-def test_an_unreadable_memory_is_none(tmp_path: Path) -> None:
-    """Better to hold nothing: the kernel's clocks end what is there."""
+def test_unreadable_file_gives_an_empty_state(tmp_path: Path) -> None:
     path = tmp_path / "guard.sock"
-    _note(path, GuardState(held=(VIP,), lease=Lease(until=5.0, session=1)))
+    _save(path, GuardState(held=(VIP,), lease=Lease(until=5.0, session=1)))
     (tmp_path / "guard.sock.held").write_text("{half")
 
-    assert _recall(path) == GuardState()
+    assert _load(path) == GuardState()

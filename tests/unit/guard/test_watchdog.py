@@ -1,4 +1,4 @@
-"""The watchdog is fed as long as the guard can do its work."""
+"""When the guard feeds, starves and disarms the watchdog."""
 
 from dataclasses import dataclass, field
 
@@ -6,24 +6,24 @@ from clusterd.guard.watchdog import FEEDS_PER_TIMEOUT, WatchdogFeeder
 
 
 @dataclass
-class Dog:
-    """A watchdog that remembers."""
+class FakeWatchdog:
+    """A watchdog that records when it is fed."""
 
     timeout: int = 4
     fed: list[float] = field(default_factory=list)
     now: float = 100.0
-    is_awake: bool = True
+    is_armed: bool = True
 
     def feed(self) -> None:
-        """Remember."""
+        """Record the time."""
         self.fed.append(self.now)
 
     def disarm(self) -> None:
-        """Sleep."""
-        self.is_awake = False
+        """Record that it was disarmed."""
+        self.is_armed = False
 
     def clock(self) -> float:
-        """Return the time, as it was set."""
+        """Return the simulated time."""
         return self.now
 
 
@@ -33,9 +33,8 @@ def armed(device, clock):
     return feeder
 
 
-def test_it_is_fed_several_times_in_one_timeout() -> None:
-    """One late meal must not reset a healthy machine."""
-    device = Dog()
+def test_watchdog_is_fed_several_times_per_timeout() -> None:
+    device = FakeWatchdog()
     feeder = armed(device, device.clock)
 
     for _ in range(9):
@@ -46,7 +45,7 @@ def test_it_is_fed_several_times_in_one_timeout() -> None:
 
 
 def test_watchdog_starves_while_overdue_and_is_fed_at_once_afterwards():
-    device = Dog()
+    device = FakeWatchdog()
     feeder = armed(device, device.clock)
     device.now = 101.5
 
@@ -69,23 +68,21 @@ def test_overdue_guard_does_not_open_the_watchdog():
     assert feeder.timeout == 6.0
 
 
-def test_a_guard_that_ends_leaves_it_awake_over_what_is_held() -> None:
-    """The next guard feeds it. Where nothing is held it may sleep."""
-    holding, idle = Dog(), Dog()
+def test_watchdog_is_disarmed_at_exit_only_if_nothing_is_held() -> None:
+    holding, idle = FakeWatchdog(), FakeWatchdog()
 
-    armed(holding, holding.clock).end(is_holding=True)
-    armed(idle, idle.clock).end(is_holding=False)
+    armed(holding, holding.clock).stop(is_holding=True)
+    armed(idle, idle.clock).stop(is_holding=False)
 
-    assert holding.is_awake
-    assert not idle.is_awake
+    assert holding.is_armed
+    assert not idle.is_armed
 
 
-def test_without_a_watchdog_there_is_nothing_to_do() -> None:
-    """Most machines of a lab have none."""
+def test_feeder_without_a_device_does_nothing() -> None:
     feeder = armed(None, lambda: 100.0)
 
     feeder.tick(is_overdue=False)
-    feeder.end(is_holding=False)
+    feeder.stop(is_holding=False)
 
     assert feeder.timeout == 0
     assert feeder.deadline() is None

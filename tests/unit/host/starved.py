@@ -1,6 +1,6 @@
-"""Launch with `argv[1]` free descriptors; exit 0 if that ends as it should.
+"""Call `launch` with only `argv[1]` free descriptors; exit 0 if none leaks.
 
-A program of its own: other libraries in one process do not survive such a famine.
+A separate program, because other libraries do not survive descriptor exhaustion.
 """
 
 import contextlib
@@ -12,17 +12,17 @@ from pathlib import Path
 from clusterd.host.process import launch, reap
 
 NEEDED = 7
-"""Four for the pipes, one for its input, two by which it tells that it has begun."""
+"""Four for the output pipes, one for stdin, two for subprocess's error pipe."""
 
 
 def open_descriptors() -> set[int]:
-    """Return our descriptors, but for the one that this look needs."""
+    """Return the open descriptors, except the one used to list them."""
     listed = {int(each) for each in os.listdir("/proc/self/fd")}  # noqa: PTH208  # Names are wanted.
     return {each for each in listed if Path(f"/proc/self/fd/{each}").exists()}
 
 
 def starve(left: int) -> None:
-    """Take all descriptors but `left`, launch, and look what is left behind."""
+    """Use up all but `left` descriptors, launch, and check for leaks."""
     before = open_descriptors()
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max(before) + 16, hard))

@@ -1,4 +1,4 @@
-"""Finding agents and asking them what they are."""
+"""Agent lookup, command lines and `meta-data` calls."""
 
 from pathlib import Path
 
@@ -19,7 +19,7 @@ NAME = AgentName("ocf", "test", "Agent")
 
 
 def an_agent(directory: Path, text: str, mode: int = 0o755) -> Path:
-    """Write `test/Agent` below a folder of the path list."""
+    """Write `test/Agent` in a directory of the search path."""
     file = directory / "test" / "Agent"
     file.parent.mkdir(parents=True, exist_ok=True)
     file.write_text(text)
@@ -27,8 +27,7 @@ def an_agent(directory: Path, text: str, mode: int = 0o755) -> Path:
     return file
 
 
-def test_the_first_folder_that_has_it_wins(tmp_path: Path) -> None:
-    """OCF RA API 1.1, path list."""
+def test_first_directory_in_search_path_wins(tmp_path: Path) -> None:
     directories = [tmp_path / "a", tmp_path / "b", tmp_path / "c"]
     second = an_agent(directories[1], "")
     an_agent(directories[2], "")
@@ -46,13 +45,11 @@ def test_the_first_folder_that_has_it_wins(tmp_path: Path) -> None:
         AgentName("systemd", "", "sshd"),
     ],
 )
-def test_a_name_never_leads_out_of_the_folder(name: AgentName) -> None:
-    """It comes from the configuration; the file is run as root."""
+def test_ocf_name_cannot_escape_the_search_path(name: AgentName) -> None:
     assert find_agent(name, [Path("/etc")]) is None
 
 
-def test_only_executable_files_are_listed(tmp_path: Path) -> None:
-    """Each name once, sorted, hidden ones left out."""
+def test_list_has_only_visible_executables_once_each(tmp_path: Path) -> None:
     an_agent(tmp_path / "a", "")
     an_agent(tmp_path / "b", "")
     (tmp_path / "a" / "test" / ".hidden").write_text("")
@@ -62,8 +59,7 @@ def test_only_executable_files_are_listed(tmp_path: Path) -> None:
     assert list_agents([tmp_path / "b", tmp_path / "a"]) == (NAME,)
 
 
-def test_an_agent_on_the_kit_gets_the_interpreter_that_has_it(tmp_path: Path) -> None:
-    """`python3` of the system may not have our package."""
+def test_sdk_agent_runs_with_the_current_interpreter(tmp_path: Path) -> None:
     plain = an_agent(tmp_path / "a", "#!/usr/bin/env python3\nimport os\n")
     ours = an_agent(tmp_path / "b", "#!/usr/bin/env python3\nimport clusterd.ocf\n")
 
@@ -71,8 +67,9 @@ def test_an_agent_on_the_kit_gets_the_interpreter_that_has_it(tmp_path: Path) ->
     assert command_line(ours, "start")[1:] == (str(ours), "start")
 
 
-def test_metadata_is_what_the_agent_prints(tmp_path: Path) -> None:
-    """Without anything of our environment."""
+def test_metadata_call_returns_stdout_and_has_a_clean_environment(
+    tmp_path: Path,
+) -> None:
     text = "#!/bin/sh\necho \"<x $1='$OCF_RESOURCE_TYPE' home='$HOME'/>\""
     an_agent(tmp_path, text)
 
@@ -83,37 +80,34 @@ def test_metadata_is_what_the_agent_prints(tmp_path: Path) -> None:
     ("text", "mode", "why"),
     [
         pytest.param("#!/bin/sh\nexit 0", 0o644, "not executable", id="mode"),
-        pytest.param("#!/bin/sh\necho oh >&2; exit 3", 0o755, "with 3: oh", id="fails"),
+        pytest.param("#!/bin/sh\necho oh >&2; exit 3", 0o755, "code 3: oh", id="fails"),
         pytest.param("#!/nowhere/sh\n", 0o755, "No such file", id="no interpreter"),
-        pytest.param("#!/bin/sh\nsleep 60 & wait", 0o755, "than 0.2 s", id="hangs"),
+        pytest.param("#!/bin/sh\nsleep 60 & wait", 0o755, "after 0.2 s", id="hangs"),
     ],
 )
-def test_an_agent_that_does_not_answer_says_why(
+def test_failed_metadata_call_reports_the_cause(
     tmp_path: Path, text: str, mode: int, why: str
 ) -> None:
-    """A hanging one is killed with its children."""
     an_agent(tmp_path, text, mode)
 
     with pytest.raises(AgentUnreadableError, match=why):
         read_metadata(NAME, [tmp_path], timeout=0.2)
 
 
-def test_a_missing_agent_says_where_it_was_looked_for(tmp_path: Path) -> None:
-    """The likely mistake is a wrong folder."""
+def test_missing_agent_error_names_the_search_path(tmp_path: Path) -> None:
     with pytest.raises(AgentUnreadableError, match=f"not found in {tmp_path}"):
         read_metadata(NAME, [tmp_path])
 
 
-def test_what_is_missing_was_looked_for_somewhere() -> None:
-    """The place helps more than the fact."""
+def test_missing_fence_agent_message_names_the_directories() -> None:
     name = AgentName("fence", "", "fence_nowhere")
 
     assert agent_argv(name, (), "off") is None
     assert not_found_message(name, ()) == "not found in /usr/sbin, /sbin"
 
 
-def test_a_fence_agent_gets_no_argument(tmp_path: Path) -> None:
-    """With one it would read no parameters from its standard input."""
+def test_fence_agent_gets_no_arguments(tmp_path: Path) -> None:
+    """With an argument it would not read its parameters from stdin."""
     own = tmp_path / "fence" / "fence_own"
     own.parent.mkdir()
     own.touch()
@@ -123,14 +117,12 @@ def test_a_fence_agent_gets_no_argument(tmp_path: Path) -> None:
     assert found == (str(own),)
 
 
-def test_no_other_program_passes_for_a_fence_agent() -> None:
-    """They lie in one folder with `reboot`."""
+def test_fence_agent_name_requires_the_fence_prefix() -> None:
     assert find_agent(AgentName("fence", "", "nologin"), ()) is None
 
 
 @pytest.mark.skipif(not Path("/etc/init.d").is_dir(), reason="no init scripts here")
-def test_an_init_script_is_asked_for_its_status() -> None:
-    """It has no monitor."""
+def test_lsb_monitor_maps_to_status() -> None:
     script = next(e for e in Path("/etc/init.d").iterdir() if "." not in e.name)
     name = AgentName("lsb", "", script.name)
 
@@ -139,13 +131,11 @@ def test_an_init_script_is_asked_for_its_status() -> None:
 
 
 @pytest.mark.parametrize("standard", ["lsb", "service", "fence", "systemd"])
-def test_no_name_leads_out_of_its_folder(standard: str) -> None:
-    """Names come from configurations."""
+def test_name_cannot_escape_the_directory_of_any_standard(standard: str) -> None:
     assert find_agent(AgentName(standard, "", "../passwd"), ()) is None
 
 
-def test_an_ocf_agent_is_called_with_one_word(tmp_path: Path) -> None:
-    """Several agents reject more."""
+def test_ocf_agent_gets_only_the_action_as_argument(tmp_path: Path) -> None:
     file = an_agent(tmp_path, "exit 0")
 
     assert agent_argv(NAME, (tmp_path,), "monitor") == (str(file), "monitor")

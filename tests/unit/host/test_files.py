@@ -1,4 +1,4 @@
-"""Whole files: old or new, never half."""
+"""Atomic file replacement and removal."""
 
 from pathlib import Path
 
@@ -7,8 +7,7 @@ import pytest
 from clusterd.host.files import remove_file, write_atomically
 
 
-def test_the_content_and_the_mode_are_what_was_asked_for(tmp_path: Path) -> None:
-    """A secret is readable by its owner alone, from the first moment."""
+def test_written_file_has_the_content_and_is_private_by_default(tmp_path: Path) -> None:
     path = tmp_path / "key"
 
     write_atomically(path, b"secret")
@@ -17,8 +16,7 @@ def test_the_content_and_the_mode_are_what_was_asked_for(tmp_path: Path) -> None
     assert path.stat().st_mode & 0o777 == 0o600
 
 
-def test_a_former_file_is_replaced_and_nothing_else_is_left(tmp_path: Path) -> None:
-    """The temporary file has become the file."""
+def test_replacement_leaves_no_temporary_file(tmp_path: Path) -> None:
     path = tmp_path / "state"
     write_atomically(path, b"old and longer", mode=0o644)
 
@@ -28,8 +26,7 @@ def test_a_former_file_is_replaced_and_nothing_else_is_left(tmp_path: Path) -> N
     assert [each.name for each in tmp_path.iterdir()] == ["state"]
 
 
-def test_a_failure_leaves_the_former_state(tmp_path: Path) -> None:
-    """Here the target is a folder, so the rename fails at the very end."""
+def test_failed_rename_leaves_no_temporary_file(tmp_path: Path) -> None:
     path = tmp_path / "state"
     path.mkdir()
 
@@ -39,8 +36,7 @@ def test_a_failure_leaves_the_former_state(tmp_path: Path) -> None:
     assert [each.name for each in tmp_path.iterdir()] == ["state"]
 
 
-def test_removing_what_is_not_there_is_fine(tmp_path: Path) -> None:
-    """Removal is repeatable, as after a crash in the middle."""
+def test_removing_a_missing_file_succeeds(tmp_path: Path) -> None:
     path = tmp_path / "state"
     write_atomically(path, b"x")
 

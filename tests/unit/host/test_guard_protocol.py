@@ -1,4 +1,4 @@
-"""What the guard understands, and how it refuses the rest."""
+"""Parsing and validation of guard messages."""
 
 import pytest
 
@@ -16,16 +16,14 @@ from clusterd.host.guard_protocol import (
 from clusterd.netlink.addresses import Address
 
 
-def test_a_lease_survives_the_wire() -> None:
-    """The daemon's encoder and the guard's parser are each other's inverse."""
+def test_lease_round_trip() -> None:
     exclusive = {"vip": "kernel", "db:1": "process"}
     lease = Lease(until=812.5, session=3, exclusive=exclusive, sent=9.0)
 
     assert parse_request(lease_datagram(lease)) == lease
 
 
-def test_addresses_are_taken_in_the_kernel_s_spelling() -> None:
-    """Otherwise one address would be two."""
+def test_addresses_are_canonicalized() -> None:
     datagram = b"""{"verb": "hold", "resource": "vip", "address": "2001:DB8:0::9",
         "prefix": 64, "nic": "eth0"}"""
 
@@ -33,15 +31,13 @@ def test_addresses_are_taken_in_the_kernel_s_spelling() -> None:
     assert parse_request(datagram) == Hold(resource="vip", address=address)
 
 
-def test_a_release_needs_only_the_address() -> None:
-    """More may be said, as an agent sends what it sent to hold."""
+def test_release_ignores_extra_keys() -> None:
     datagram = b'{"verb":"release","resource":"vip","address":"192.0.2.9","prefix":2}'
 
     assert parse_request(datagram) == Release(resource="vip", ip="192.0.2.9")
 
 
-def test_some_messages_are_a_verb_alone() -> None:
-    """Nothing else is asked of them."""
+def test_messages_without_arguments_are_parsed() -> None:
     assert parse_request(b'{"verb":"status"}') == StatusRequest()
     assert parse_request(b'{"verb":"attach"}') == Attach()
     assert parse_request(b'{"verb":"end"}') == End()
@@ -78,9 +74,6 @@ def test_some_messages_are_a_verb_alone() -> None:
         ),
     ],
 )
-def test_what_is_not_a_message_is_refused_with_a_sentence(
-    datagram: bytes, said: str
-) -> None:
-    """An agent's author reads it; the guard goes on."""
+def test_invalid_message_is_rejected_with_a_reason(datagram: bytes, said: str) -> None:
     with pytest.raises(GuardProtocolError, match=said.replace("[", r"\[")):
         parse_request(datagram)

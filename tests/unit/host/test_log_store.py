@@ -1,4 +1,4 @@
-"""The log on disk: what was saved is loaded, and damage is never taken for data."""
+"""The Raft log store: persistence, compaction and corruption detection."""
 
 import sqlite3
 from pathlib import Path
@@ -50,13 +50,11 @@ def _damage(path: Path, statement: str) -> None:
     database.close()
 
 
-def test_a_new_store_is_empty(path: Path) -> None:
-    """Nothing was promised, so nothing is remembered."""
+def test_new_store_is_empty(path: Path) -> None:
     assert _read(path) == StoredLog()
 
 
-def test_what_was_saved_is_loaded_after_opening_anew(path: Path) -> None:
-    """Hard state, entries and identity survive a restart."""
+def test_saved_data_is_loaded_after_reopening(path: Path) -> None:
     store = LogStore(path)
     store.save(Save(hard_state=b"term 3", entries=_entries(1, 5)))
     store.save_identity(b"node1")
@@ -67,24 +65,22 @@ def test_what_was_saved_is_loaded_after_opening_anew(path: Path) -> None:
     )
 
 
-def test_entries_replace_everything_from_the_first_one_on(path: Path) -> None:
+def test_entries_replace_the_log_from_their_first_index(path: Path) -> None:
     """Raft, section 5.3: a conflicting entry and all that follow are deleted."""
     _write(path, Save(entries=_entries(1, 5)), Save(entries=_entries(3, 3, "'")))
 
     assert _read(path).entries == (*_entries(1, 2), *_entries(3, 3, "'"))
 
 
-def test_an_empty_hard_state_is_not_the_same_as_none(path: Path) -> None:
-    """`None` in a save keeps the former one."""
+def test_empty_hard_state_is_kept_and_differs_from_none(path: Path) -> None:
     _write(path, Save(hard_state=b""), Save(entries=_entries(1, 1)))
 
     assert _read(path).hard_state == b""
 
 
-def test_compacted_entries_are_gone_and_the_rest_follows_the_snapshot(
+def test_loaded_entries_start_after_the_snapshot(
     path: Path,
 ) -> None:
-    """Loaded entries begin right behind the snapshot, whatever tail was kept."""
     snapshot = Record(index=4, data=b"state at 4")
     _write(path, Save(entries=_entries(1, 6)), Save(snapshot=snapshot, compact_to=2))
 
@@ -94,8 +90,8 @@ def test_compacted_entries_are_gone_and_the_rest_follows_the_snapshot(
     assert stored.entries == _entries(5, 6)
 
 
-def test_a_snapshot_from_the_leader_stands_for_the_whole_log(path: Path) -> None:
-    """Raft, section 7: entries that contradict it go, also those beyond it."""
+def test_leader_snapshot_replaces_the_whole_log(path: Path) -> None:
+    """Raft, section 7: conflicting entries beyond the snapshot are dropped too."""
     snapshot = Record(index=4, data=b"another state at 4")
     _write(
         path,
@@ -106,8 +102,7 @@ def test_a_snapshot_from_the_leader_stands_for_the_whole_log(path: Path) -> None
     assert _read(path) == StoredLog(snapshot=snapshot, entries=_entries(5, 5, "'"))
 
 
-def test_a_snapshot_beyond_the_log_replaces_it(path: Path) -> None:
-    """There is no log with a gap, so the next entry follows the snapshot."""
+def test_snapshot_beyond_the_last_entry_replaces_the_log(path: Path) -> None:
     snapshot = Record(index=90, data=b"state at 90")
     _write(
         path,
@@ -119,8 +114,7 @@ def test_a_snapshot_beyond_the_log_replaces_it(path: Path) -> None:
     assert _read(path) == StoredLog(snapshot=snapshot, entries=_entries(91, 92))
 
 
-def test_a_gap_is_never_saved(path: Path) -> None:
-    """It would be a bug of the caller, and nothing of that save is kept."""
+def test_save_with_a_gap_is_rolled_back(path: Path) -> None:
     store = LogStore(path)
     store.save(Save(entries=_entries(1, 2)))
 
@@ -131,8 +125,7 @@ def test_a_gap_is_never_saved(path: Path) -> None:
     store.close()
 
 
-def test_a_damaged_last_entry_is_cut_and_told(path: Path) -> None:
-    """A torn write at the end is lost; the log before it is good."""
+def test_damaged_last_entry_is_truncated_and_reported_once(path: Path) -> None:
     _write(path, Save(hard_state=b"t", entries=_entries(1, 5)))
     _damage(path, "UPDATE entries SET data = x'00' WHERE id = 5")
 
@@ -141,12 +134,11 @@ def test_a_damaged_last_entry_is_cut_and_told(path: Path) -> None:
 
     assert stored.entries == _entries(1, 4)
     assert stored.truncated == TruncatedTail(first=5, last=5)
-    assert again.truncated is None, "told once; from then on the log simply ends there"
+    assert again.truncated is None, "the truncation is reported only once"
     assert again.entries == stored.entries
 
 
-def test_vanished_last_entries_are_told(path: Path) -> None:
-    """The head knows how long the log was."""
+def test_missing_last_entries_are_reported(path: Path) -> None:
     _write(path, Save(entries=_entries(1, 5)))
     _damage(path, "DELETE FROM entries WHERE id > 3")
 
@@ -161,10 +153,9 @@ def test_vanished_last_entries_are_told(path: Path) -> None:
         "DELETE FROM entries WHERE id = 3",
     ],
 )
-def test_damage_before_a_valid_entry_is_refused_with_place_and_hint(
+def test_damage_before_a_valid_entry_raises_with_location_and_hint(
     path: Path, statement: str
 ) -> None:
-    """Nothing was torn here: something acknowledged is wrong."""
     _write(path, Save(entries=_entries(1, 5)))
     _damage(path, statement)
 
@@ -176,8 +167,7 @@ def test_damage_before_a_valid_entry_is_refused_with_place_and_hint(
     assert "join again" in caught.value.hint
 
 
-def test_entries_that_changed_places_are_refused(path: Path) -> None:
-    """The checksum covers the place of a record."""
+def test_swapped_entries_are_detected(path: Path) -> None:
     _write(path, Save(entries=_entries(1, 4)))
     _damage(path, "UPDATE entries SET data = 'x', id = 9 WHERE id = 2")
     _damage(path, "UPDATE entries SET id = 2 WHERE id = 3")
@@ -197,10 +187,9 @@ def test_entries_that_changed_places_are_refused(path: Path) -> None:
         ("UPDATE identity SET sum = 1", "identity"),
     ],
 )
-def test_a_damaged_single_record_is_refused(
+def test_damaged_head_snapshot_or_identity_raises(
     path: Path, statement: str, place: str
 ) -> None:
-    """A forgotten vote or a lost snapshot cannot be cut off."""
     store = LogStore(path)
     store.save(Save(entries=_entries(1, 3)))
     store.save(Save(snapshot=Record(index=2, data=b"s"), compact_to=2))
@@ -214,8 +203,7 @@ def test_a_damaged_single_record_is_refused(
     assert caught.value.location == place
 
 
-def test_another_kind_of_file_is_refused(path: Path) -> None:
-    """Somebody's notes are not overwritten."""
+def test_non_database_file_is_rejected_and_left_intact(path: Path) -> None:
     path.write_bytes(b"these are my notes, not a database\n" * 100)
 
     with pytest.raises(NotADatabaseError):
@@ -224,16 +212,14 @@ def test_another_kind_of_file_is_refused(path: Path) -> None:
     assert path.read_bytes().startswith(b"these are my notes")
 
 
-def test_a_database_of_another_program_is_refused(path: Path) -> None:
-    """Its tables are left alone."""
+def test_database_of_another_program_is_rejected(path: Path) -> None:
     _damage(path, "CREATE TABLE theirs (x)")
 
-    with pytest.raises(NotADatabaseError, match="not one of clusterd"):
+    with pytest.raises(NotADatabaseError, match="not a clusterd log"):
         LogStore(path)
 
 
-def test_a_newer_format_is_refused(path: Path) -> None:
-    """An older program does not guess what a newer one wrote."""
+def test_newer_format_is_rejected(path: Path) -> None:
     _write(path, Save(hard_state=b"t"))
     _damage(path, "PRAGMA user_version = 99")
 
@@ -244,10 +230,10 @@ def test_a_newer_format_is_refused(path: Path) -> None:
 
 
 @pytest.mark.parametrize("content", [None, b""])
-def test_a_missing_log_is_a_fault_where_one_must_be(
+def test_missing_or_empty_log_raises_unless_created(
     path: Path, content: bytes | None
 ) -> None:
-    """A member whose log vanished must not start as if it had never voted."""
+    """A member that lost its log must not start as if it had never voted."""
     if content is not None:
         path.write_bytes(content)
 
@@ -255,16 +241,14 @@ def test_a_missing_log_is_a_fault_where_one_must_be(
         LogStore(path, create=False)
 
 
-def test_a_folder_that_does_not_exist_is_a_clear_fault(path: Path) -> None:
-    """Place and hint instead of `unable to open database file`."""
+def test_missing_directory_raises_with_a_hint(path: Path) -> None:
     with pytest.raises(StorageDeniedError) as caught:
         LogStore(path / "deeper" / "log.db")
 
     assert caught.value.hint
 
 
-def test_a_second_opener_is_refused(path: Path) -> None:
-    """Two daemons on one folder would vote for two."""
+def test_second_open_is_rejected(path: Path) -> None:
     store = LogStore(path)
     store.save(Save(hard_state=b"t"))
 

@@ -1,4 +1,4 @@
-"""What is noted of a resource, so that it can be ended by force."""
+"""Records of the systemd unit or IP address that a resource owns."""
 
 from pathlib import Path
 
@@ -41,13 +41,12 @@ UNIT = ("python3", "-m", UNIT_PROGRAM, "cinder-volume", "start")
         (("/IPaddr2", "meta-data"), {"OCF_RESOURCE_TYPE": "IPaddr2"}, None),
     ],
 )
-def test_only_what_the_agent_brings_up_is_noted(
+def test_only_units_and_addresses_managed_by_the_agent_are_recorded(
     argv: tuple[str, ...],
     environment: dict[str, str],
     noted: str | None,
     tmp_path: Path,
 ) -> None:
-    """Whatever is noted is taken away with the lease."""
     OwnedObjects(tmp_path).record_call("db:1", argv, environment)
 
     assert [each.read_text() for each in tmp_path.iterdir()] == (
@@ -55,8 +54,7 @@ def test_only_what_the_agent_brings_up_is_noted(
     )
 
 
-def test_without_a_note_nothing_is_left_to_end(tmp_path: Path) -> None:
-    """Most resources are processes, and nothing else."""
+def test_remove_without_a_record_succeeds(tmp_path: Path) -> None:
     assert OwnedObjects(tmp_path / "none").remove("db")
 
 

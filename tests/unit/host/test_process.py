@@ -1,4 +1,4 @@
-"""What can be said of processes without an agent."""
+"""Starting, killing and identifying processes."""
 
 import os
 import subprocess
@@ -35,14 +35,14 @@ from clusterd.host.process import (
         (b"", False),
     ],
 )
-def test_only_plain_python_on_the_kit_is_ours(program: bytes, *, is_ours: bool) -> None:
-    """Options of the interpreter are its author's wish: then it is executed."""
+def test_only_plain_python3_scripts_that_name_the_sdk_match(
+    program: bytes, *, is_ours: bool
+) -> None:
     assert is_python_script_using("clusterd.ocf", program) is is_ours
 
 
 @pytest.mark.parametrize("instance", ["vip", "haproxy:1", "../x", "a.b", "ü%2E"])
-def test_any_instance_has_a_file_name_that_leads_back(instance: str) -> None:
-    """Runner and guard find what an earlier runner left by it."""
+def test_file_name_is_safe_and_reversible(instance: str) -> None:
     name = file_name(instance)
 
     assert unquote(name) == instance
@@ -50,14 +50,12 @@ def test_any_instance_has_a_file_name_that_leads_back(instance: str) -> None:
     assert "." not in name
 
 
-def test_a_process_is_named_by_pid_and_start() -> None:
-    """Nobody has a pid that cannot exist."""
+def test_start_time_is_stable_and_none_for_a_missing_process() -> None:
     assert process_start_time(os.getpid()) == process_start_time(os.getpid())
     assert process_start_time(1 << 22) is None
 
 
-def test_an_exec_that_fails_is_told_apart_from_an_agent_that_fails() -> None:
-    """Shells exit with 127 for both."""
+def test_failed_exec_is_distinguished_from_exit_code_127() -> None:
     child = launch(["/bin/sh", "-c", "exit 127"], {})
 
     assert reap(child).status == 127
@@ -67,8 +65,7 @@ def test_an_exec_that_fails_is_told_apart_from_an_agent_that_fails() -> None:
     assert caught.value.filename == "/nowhere/sh"
 
 
-def test_a_fork_that_cannot_begin_says_why() -> None:
-    """Its record could not be written, for example."""
+def test_fork_reports_an_error_in_prepare() -> None:
 
     def fail() -> None:
         raise OSError(28, "No space left on device")
@@ -82,8 +79,7 @@ def test_a_fork_that_cannot_begin_says_why() -> None:
     close(child)
 
 
-def test_a_group_can_be_killed_at_once_after_its_start() -> None:
-    """Whoever of parent and child is first makes the group."""
+def test_group_can_be_killed_immediately_after_launch() -> None:
     child = launch(["/bin/sleep", "60"], {})
 
     kill_group(child)
@@ -93,8 +89,7 @@ def test_a_group_can_be_killed_at_once_after_its_start() -> None:
 
 
 @pytest.mark.parametrize("left", range(8))
-def test_without_descriptors_nothing_is_left_behind(left: int) -> None:
-    """Seven are needed; each may be the one too many."""
+def test_launch_leaks_nothing_when_out_of_descriptors(left: int) -> None:
     program = Path(__file__).with_name("starved.py")
 
     done = subprocess.run(
@@ -108,7 +103,7 @@ def test_without_descriptors_nothing_is_left_behind(left: int) -> None:
 
 
 def close(child: Child) -> None:
-    """Close what belongs to it."""
+    """Close the child's descriptors."""
     for each in (child.pidfd, child.stdout, child.stderr, child.error_pipe):
         if each is not None:
             os.close(each)

@@ -1,4 +1,4 @@
-"""The lines between daemon and runner."""
+"""Encoding and validation of runner messages."""
 
 import json
 
@@ -39,8 +39,7 @@ from clusterd.host.runner_protocol import (
     ],
     ids=lambda message: type(message).__name__,
 )
-def test_every_message_survives_the_wire(message: Message) -> None:
-    """As one line, whatever is in it."""
+def test_every_message_round_trips_as_one_line(message: Message) -> None:
     line = encode(message)
 
     assert line.endswith(b"\n")
@@ -53,10 +52,10 @@ def test_every_message_survives_the_wire(message: Message) -> None:
     [
         (b"", "not JSON"),
         (b"\xff", "not JSON"),
-        (b"[]", "no message"),
+        (b"[]", "unknown message type"),
         (b'{"is":"run"}', "incomplete"),
-        (b'{"is":"dance"}', "no message"),
-        (b'{"is":["run"]}', "no message"),
+        (b'{"is":"dance"}', "unknown message type"),
+        (b'{"is":["run"]}', "unknown message type"),
         (b'{"is":"kill","run":7}', "`run` of `kill` cannot be 7"),
         (b'{"is":"kill","run":null}', "cannot be None"),
         (b'{"is":"run","run":"1","argv":"/bin/sh","instance":"i"}', "`argv`"),
@@ -64,21 +63,19 @@ def test_every_message_survives_the_wire(message: Message) -> None:
         (b'{"is":"run","environment":{"a":1}}', "`environment`"),
     ],
 )
-def test_a_wrong_line_is_refused_with_a_reason(line: bytes, why: str) -> None:
-    """Neither end may fall over what the other says."""
+def test_invalid_line_is_rejected_with_a_reason(line: bytes, why: str) -> None:
     with pytest.raises(RunnerProtocolError, match=why):
         decode(line)
 
 
-def test_a_newer_end_may_say_more() -> None:
-    """A new daemon talks to the runner that its predecessor started."""
+def test_unknown_fields_are_ignored() -> None:
     line = json.dumps({"is": "kill", "run": "1", "softly": True}).encode()
 
     assert decode(line) == Kill(run="1")
 
 
-def test_the_longest_result_fits_into_a_line() -> None:
-    """Escaping makes a character of output six; both streams are full."""
+def test_largest_result_fits_in_a_line() -> None:
+    """Both streams are full, and JSON escaping makes six bytes of each character."""
     worst = "\0" * (64 << 10)
 
     line = encode(Exited(run="x" * 200, stdout=worst, stderr=worst))

@@ -1,4 +1,4 @@
-"""Inputs of transitions: whole or not at all, bounded, and told apart."""
+"""Saving, trimming and loading transition inputs."""
 
 from pathlib import Path
 
@@ -46,8 +46,7 @@ def _save(store: TransitionStore, *names: str) -> None:
         store.save(name, _state(), _transition())
 
 
-def test_what_is_saved_comes_back_bit_for_bit(tmp_path: Path) -> None:
-    """Replaying is worth nothing if the input is only nearly the same."""
+def test_saved_input_round_trips_exactly(tmp_path: Path) -> None:
     store = TransitionStore(tmp_path / "new" / "folder")
 
     store.save("4-17", _state(message="naïve \udcff"), _transition(), ("fence n1",))
@@ -58,8 +57,7 @@ def test_what_is_saved_comes_back_bit_for_bit(tmp_path: Path) -> None:
     assert saved.header.summary == ("fence n1",)
 
 
-def test_only_the_owner_may_read_it(tmp_path: Path) -> None:
-    """Parameters of resources may be secret."""
+def test_saved_inputs_are_private(tmp_path: Path) -> None:
     store = TransitionStore(tmp_path / "transitions")
 
     _save(store, "1-1")
@@ -68,8 +66,7 @@ def test_only_the_owner_may_read_it(tmp_path: Path) -> None:
     assert (tmp_path / "transitions" / "1-1.input").stat().st_mode & 0o777 == 0o600
 
 
-def test_the_newest_stay(tmp_path: Path) -> None:
-    """Newest by term and plan, which only grow; clocks do not, and 10 is after 9."""
+def test_newest_inputs_by_term_and_plan_number_are_kept(tmp_path: Path) -> None:
     store = TransitionStore(tmp_path, count_max=3)
 
     _save(store, "2-1", "1-9", "1-10", "10-1", "1-8")
@@ -77,8 +74,7 @@ def test_the_newest_stay(tmp_path: Path) -> None:
     assert store.names() == ("10-1", "2-1", "1-10")
 
 
-def test_the_room_is_bounded(tmp_path: Path) -> None:
-    """What does not fit goes, the oldest first."""
+def test_oldest_inputs_are_removed_beyond_the_size_limit(tmp_path: Path) -> None:
     _save(TransitionStore(tmp_path), "1-1")
     size = (tmp_path / "1-1.input").stat().st_size
     store = TransitionStore(tmp_path, bytes_max=2 * size + size // 2)
@@ -88,8 +84,7 @@ def test_the_room_is_bounded(tmp_path: Path) -> None:
     assert store.names() == ("1-4", "1-3")
 
 
-def test_the_newest_stays_however_large_it_is(tmp_path: Path) -> None:
-    """The last decision is the one people ask about."""
+def test_newest_input_is_kept_even_above_the_size_limit(tmp_path: Path) -> None:
     store = TransitionStore(tmp_path, bytes_max=1)
 
     _save(store, "1-1", "1-2")
@@ -97,8 +92,7 @@ def test_the_newest_stays_however_large_it_is(tmp_path: Path) -> None:
     assert store.names() == ("1-2",)
 
 
-def test_what_a_dead_writer_left_behind_is_removed(tmp_path: Path) -> None:
-    """After a power cut nobody knows the temporary file any more."""
+def test_temporary_file_of_a_crashed_writer_is_removed(tmp_path: Path) -> None:
     (tmp_path / ".1-1.input.x7f3").write_bytes(b"half")
 
     _save(TransitionStore(tmp_path), "1-2")
@@ -106,8 +100,7 @@ def test_what_a_dead_writer_left_behind_is_removed(tmp_path: Path) -> None:
     assert [each.name for each in tmp_path.iterdir()] == ["1-2.input"]
 
 
-def test_an_unknown_one_names_what_may_be_meant(tmp_path: Path) -> None:
-    """Near names, else the newest ones."""
+def test_unknown_id_suggests_similar_or_newest_ids(tmp_path: Path) -> None:
     store = TransitionStore(tmp_path)
     _save(store, "12-31", "12-32", "7-5")
 
@@ -120,19 +113,17 @@ def test_an_unknown_one_names_what_may_be_meant(tmp_path: Path) -> None:
     assert far.value.suggestions == ("12-32", "12-31", "7-5")
 
 
-def test_nothing_is_saved_under_a_name_that_is_none(tmp_path: Path) -> None:
-    """A name becomes part of a path."""
+def test_invalid_id_is_rejected(tmp_path: Path) -> None:
     store = TransitionStore(tmp_path)
 
-    with pytest.raises(ValueError, match="no id"):
+    with pytest.raises(ValueError, match="not a valid transition ID"):
         _save(store, "../1-1")
 
     assert store.names() == ()
 
 
 @pytest.mark.parametrize("kept", [0, 1, 40, 300, -1])
-def test_a_torn_file_is_a_fault_that_names_it(tmp_path: Path, kept: int) -> None:
-    """After a power cut on a disk that lies, or a copy that was interrupted."""
+def test_truncated_file_raises_with_its_path(tmp_path: Path, kept: int) -> None:
     store = TransitionStore(tmp_path)
     _save(store, "1-1")
     path = tmp_path / "1-1.input"
@@ -142,8 +133,7 @@ def test_a_torn_file_is_a_fault_that_names_it(tmp_path: Path, kept: int) -> None
         store.load("1-1")
 
 
-def test_one_wrong_bit_is_noticed(tmp_path: Path) -> None:
-    """Bit for bit is meant so."""
+def test_flipped_bit_fails_the_checksum(tmp_path: Path) -> None:
     store = TransitionStore(tmp_path)
     _save(store, "1-1")
     path = tmp_path / "1-1.input"
@@ -155,8 +145,7 @@ def test_one_wrong_bit_is_noticed(tmp_path: Path) -> None:
         store.load("1-1")
 
 
-def test_a_later_format_is_left_to_the_later_program(tmp_path: Path) -> None:
-    """With both numbers, and what to do."""
+def test_newer_format_is_rejected_with_both_versions(tmp_path: Path) -> None:
     store = TransitionStore(tmp_path)
     _save(store, "1-1")
     path = tmp_path / "1-1.input"
@@ -166,10 +155,9 @@ def test_a_later_format_is_left_to_the_later_program(tmp_path: Path) -> None:
         store.load("1-1")
 
 
-def test_the_list_reads_first_lines_only_and_tells_what_is_wrong(
+def test_damaged_header_does_not_hide_other_files(
     tmp_path: Path,
 ) -> None:
-    """One damaged file hides no others."""
     store = TransitionStore(tmp_path)
     _save(store, "1-1", "1-2")
     (tmp_path / "1-3.input").write_bytes(b"not one of ours")
@@ -184,8 +172,7 @@ def test_the_list_reads_first_lines_only_and_tells_what_is_wrong(
     ]
 
 
-def test_a_folder_that_is_not_there_is_empty(tmp_path: Path) -> None:
-    """A node that never coordinated."""
+def test_missing_directory_is_an_empty_store(tmp_path: Path) -> None:
     store = TransitionStore(tmp_path / "never")
 
     assert store.names() == ()

@@ -1,4 +1,4 @@
-"""The watchdog device, played by a pipe."""
+"""The watchdog device, with a FIFO in its place."""
 
 import os
 from pathlib import Path
@@ -8,8 +8,7 @@ import pytest
 from clusterd.host.watchdog import Watchdog
 
 
-def test_it_is_armed_fed_and_sent_to_sleep_by_the_magic_letter(tmp_path: Path) -> None:
-    """Closed without it, the real one resets the machine."""
+def test_open_feed_and_disarm_write_the_expected_bytes(tmp_path: Path) -> None:
     pipe = tmp_path / "watchdog"
     os.mkfifo(pipe)
     reader = os.open(pipe, os.O_RDONLY | os.O_NONBLOCK)
@@ -24,13 +23,11 @@ def test_it_is_armed_fed_and_sent_to_sleep_by_the_magic_letter(tmp_path: Path) -
     assert heard == b"\0\0V"
 
 
-def test_a_device_that_is_no_watchdog_is_refused() -> None:
-    """It would be taken for one, and never reset anything."""
+def test_device_that_is_not_a_watchdog_is_rejected() -> None:
     with pytest.raises(OSError, match="ioctl"):
         Watchdog(Path("/dev/null"), 5)
 
 
-def test_none_there_is_an_error(tmp_path: Path) -> None:
-    """Who asked for one shall hear that there is none."""
+def test_missing_device_raises(tmp_path: Path) -> None:
     with pytest.raises(FileNotFoundError):
         Watchdog(tmp_path / "watchdog", 5)

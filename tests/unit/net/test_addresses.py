@@ -1,4 +1,4 @@
-"""`host:port`, also for IPv6."""
+"""Parsing and formatting of `host:port` addresses."""
 
 import pytest
 
@@ -14,20 +14,17 @@ from clusterd.net.errors import NetworkError
         ("node1:7600", ("node1", 7600)),
     ],
 )
-def test_addresses_split_and_join(text: str, parts: tuple[str, int]) -> None:
-    """Both ways."""
+def test_split_and_format_are_inverses(text: str, parts: tuple[str, int]) -> None:
     assert split_address(text) == parts
     assert format_address(*parts) == text
 
 
 @pytest.mark.parametrize("text", ["", "node1", ":7600", "node1:", "node1:x", "a:70000"])
-def test_what_is_no_address_is_refused_with_a_hint(text: str) -> None:
-    """Before anybody tries to connect to it."""
+def test_invalid_address_is_rejected_with_a_hint(text: str) -> None:
     with pytest.raises(NetworkError, match="HOST:PORT"):
         split_address(text)
 
 
-def test_the_enrol_port_is_the_next_one() -> None:
-    """Nothing more to configure, and to open in a firewall."""
+def test_join_port_is_the_peer_port_plus_one() -> None:
     assert join_service_address("10.0.0.1:7600") == "10.0.0.1:7601"
     assert join_service_address("[fd00::1]:7600") == "[fd00::1]:7601"

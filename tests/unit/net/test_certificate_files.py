@@ -1,4 +1,4 @@
-"""Keys in files: private from the first byte on."""
+"""Saving and loading certificates and keys."""
 
 from pathlib import Path
 
@@ -18,8 +18,7 @@ CA = create_ca("blue", 1_800_000_000.0)
 CREDENTIALS = issue_node_credentials(CA, NodeName("node1"), [], 1_800_000_000.0)
 
 
-def test_what_is_saved_is_read(tmp_path: Path) -> None:
-    """Twice: the second time replaces the first."""
+def test_saved_credentials_and_ca_are_loaded(tmp_path: Path) -> None:
     directory = tmp_path / "keys"
     for _ in range(2):
         save_ca(directory, CA)
@@ -29,8 +28,7 @@ def test_what_is_saved_is_read(tmp_path: Path) -> None:
     assert load_ca(directory) == CA
 
 
-def test_keys_are_for_their_owner_only(tmp_path: Path) -> None:
-    """Certificates are public, keys are not."""
+def test_keys_are_private_and_certificates_are_public(tmp_path: Path) -> None:
     save_ca(tmp_path, CA)
     save_credentials(tmp_path, CREDENTIALS)
 
@@ -44,8 +42,7 @@ def test_keys_are_for_their_owner_only(tmp_path: Path) -> None:
     }
 
 
-def test_a_key_that_others_may_read_is_not_used(tmp_path: Path) -> None:
-    """It may be known to them by now."""
+def test_key_readable_by_others_is_rejected(tmp_path: Path) -> None:
     save_credentials(tmp_path, CREDENTIALS)
     (tmp_path / "node.key").chmod(0o640)
 
@@ -53,8 +50,7 @@ def test_a_key_that_others_may_read_is_not_used(tmp_path: Path) -> None:
         load_credentials(tmp_path)
 
 
-def test_a_missing_file_is_named(tmp_path: Path) -> None:
-    """With the way out: found or join a cluster."""
+def test_missing_file_error_names_the_file_and_gives_a_hint(tmp_path: Path) -> None:
     with pytest.raises(CertificateError) as caught:
         load_credentials(tmp_path)
 

@@ -1,4 +1,4 @@
-"""Certificates: what is issued, and what is believed."""
+"""Issuing, verifying and renewing certificates, and CA rotation."""
 
 import dataclasses
 
@@ -37,8 +37,7 @@ OTHER_CA = create_ca("blue", NOW)
 GOOD = issue_node_credentials(CA, N1, ["10.0.0.1", "fd00::1", "n1.example"], NOW)
 
 
-def test_a_certificate_bears_the_name_twice_and_the_addresses() -> None:
-    """Common name for us, alternative name for TLS."""
+def test_certificate_has_the_node_name_and_addresses() -> None:
     certificate = load_certificate(GOOD.certificate)
 
     names = certificate.extensions.get_extension_for_class(
@@ -53,8 +52,7 @@ def test_a_certificate_bears_the_name_twice_and_the_addresses() -> None:
     ]
 
 
-def test_lifetimes_are_ten_years_and_two() -> None:
-    """And both begin an hour ago: clocks of a young cluster differ."""
+def test_ca_lasts_ten_years_and_node_certificate_two() -> None:
     authority = load_certificate(CA.certificate)
     certificate = load_certificate(GOOD.certificate)
 
@@ -64,15 +62,13 @@ def test_lifetimes_are_ten_years_and_two() -> None:
 
 
 def test_keys_are_p256() -> None:
-    """Small and quick; every TLS library has it."""
     key = load_certificate(GOOD.certificate).public_key()
 
     assert isinstance(key, ec.EllipticCurvePublicKey)
     assert key.curve.name == "secp256r1"
 
 
-def test_the_name_is_what_the_cluster_says_not_what_is_asked_for() -> None:
-    """A joining machine must not be able to name itself after another."""
+def test_issued_name_overrides_the_name_in_the_request() -> None:
     request = signing_request(create_key(), N2)
 
     certificate = issue_certificate(CA, request, N1, [], NOW)
@@ -80,8 +76,7 @@ def test_the_name_is_what_the_cluster_says_not_what_is_asked_for() -> None:
     assert common_name(certificate) == N1
 
 
-def test_good_credentials_are_good() -> None:
-    """Today and on the last day."""
+def test_valid_credentials_pass_until_the_last_day() -> None:
     check_credentials(GOOD, N1, NOW)
     check_credentials(GOOD, N1, NOW + 729 * DAY)
 
@@ -95,18 +90,17 @@ def test_good_credentials_are_good() -> None:
         (
             dataclasses.replace(GOOD, trusted_cas=OTHER_CA.certificate),
             NOW,
-            "not issued by this cluster's authority",
+            "not issued by this cluster's CA",
         ),
-        (dataclasses.replace(GOOD, key=create_key()), NOW, "does not belong"),
+        (dataclasses.replace(GOOD, key=create_key()), NOW, "does not match"),
         (dataclasses.replace(GOOD, key=b"?"), NOW, "unreadable private key"),
         (dataclasses.replace(GOOD, certificate=b"?"), NOW, "unreadable certificate"),
     ],
     ids=["expired", "early", "name", "foreign", "key", "no-key", "no-certificate"],
 )
-def test_bad_credentials_say_what_is_wrong(
+def test_invalid_credentials_are_rejected_with_the_cause(
     credentials: Credentials, now: float, words: str
 ) -> None:
-    """Before the first connection fails for an unsaid reason."""
     with pytest.raises(CertificateError) as caught:
         check_credentials(credentials, N1, now)
 
@@ -114,27 +108,23 @@ def test_bad_credentials_say_what_is_wrong(
 
 
 @pytest.mark.parametrize("request_pem", [b"", b"?", GOOD.certificate])
-def test_what_is_no_request_gets_no_certificate(request_pem: bytes) -> None:
-    """Strangers reach the enrol port."""
-    with pytest.raises(CertificateError, match="unusable signing request"):
+def test_invalid_signing_request_is_rejected(request_pem: bytes) -> None:
+    with pytest.raises(CertificateError, match="invalid certificate signing request"):
         issue_certificate(CA, request_pem, N1, [], NOW)
 
 
 @pytest.mark.parametrize("name", ["", "x" * 65])
-def test_a_name_that_cannot_be_certified_is_refused(name: str) -> None:
-    """X.509 allows 64 characters."""
+def test_empty_or_overlong_name_is_rejected(name: str) -> None:
     with pytest.raises(CertificateError, match="1 to 64 characters"):
         signing_request(create_key(), NodeName(name))
 
 
-def test_fingerprints_tell_authorities_apart() -> None:
-    """Also two of the same cluster name."""
+def test_cas_with_the_same_name_have_different_fingerprints() -> None:
     assert fingerprint(CA.certificate) != fingerprint(OTHER_CA.certificate)
     assert len(fingerprint(CA.certificate)) == 64
 
 
-def test_a_certificate_is_renewed_in_time_and_only_by_a_good_clock() -> None:
-    """A clock that is years off would make one that nobody takes."""
+def test_renewal_is_due_before_expiry_but_not_with_a_wrong_clock() -> None:
     half = NODE_CERTIFICATE_LIFETIME / 2
     later = NOW + half.total_seconds() + DAY
 
@@ -145,8 +135,7 @@ def test_a_certificate_is_renewed_in_time_and_only_by_a_good_clock() -> None:
     assert not needs_renewal(GOOD, CA, NOW + 10_000 * DAY, half)
 
 
-def test_while_keys_are_exchanged_old_and_new_certificates_are_good() -> None:
-    """Members change one after the other."""
+def test_old_and_new_certificates_are_valid_during_ca_rotation() -> None:
     both = add_trusted_ca(GOOD, OTHER_CA.certificate)
     changed = renew_credentials(both, OTHER_CA, [], NOW)
 
@@ -157,10 +146,9 @@ def test_while_keys_are_exchanged_old_and_new_certificates_are_good() -> None:
         check_credentials(trust_only_ca(both, OTHER_CA.certificate), N1, NOW)
 
 
-def test_the_authority_that_signs_is_the_one_whose_key_is_there() -> None:
-    """Of several that are believed; a crash between two files changes nothing."""
+def test_signing_ca_is_selected_by_its_key() -> None:
     believed = CA.certificate + OTHER_CA.certificate
 
     assert find_ca_for_key(believed, OTHER_CA.key) == OTHER_CA
-    with pytest.raises(CertificateError, match="does not belong"):
+    with pytest.raises(CertificateError, match="does not match"):
         find_ca_for_key(CA.certificate, OTHER_CA.key)

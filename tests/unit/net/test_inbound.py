@@ -1,4 +1,4 @@
-"""One live daemon per name: the first stays."""
+"""Inbound streams, and the detection of duplicate daemons."""
 
 from clusterd.model.names import NodeName
 from clusterd.net.inbound import InboundStream, InboundStreams
@@ -9,32 +9,29 @@ SILENCE = 1.0
 
 
 def make_stream(purpose: StreamKind = StreamKind.LINK) -> InboundStream:
-    """Make a stream from somewhere."""
+    """Return an inbound stream."""
     return InboundStream(purpose, "ipv4:10.0.0.1:55000", create_queue(purpose))
 
 
-def test_a_second_daemon_of_the_same_name_is_refused() -> None:
-    """It holds the same certificate; only its instance differs."""
+def test_second_daemon_with_the_same_name_is_refused() -> None:
     inbound = InboundStreams(SILENCE)
     inbound.add(N1, "first", make_stream(), now=10.0)
 
     refusal = inbound.duplicate_reason(N1, "second", now=10.5)
 
-    assert "another daemon called `node1`" in refusal
+    assert "another daemon named `node1`" in refusal
     assert "ipv4:10.0.0.1:55000" in refusal
-    assert "heard 0.5 s ago" in refusal
+    assert "active 0.5 s ago" in refusal
 
 
-def test_another_stream_of_the_same_daemon_is_welcome() -> None:
-    """Heartbeats and consensus are two."""
+def test_second_stream_of_the_same_daemon_is_accepted() -> None:
     inbound = InboundStreams(SILENCE)
     inbound.add(N1, "first", make_stream(), now=10.0)
 
     assert not inbound.duplicate_reason(N1, "first", now=10.5)
 
 
-def test_a_restarted_daemon_comes_in_as_soon_as_the_old_streams_ended() -> None:
-    """A killed process is back at once: the kernel closed its streams."""
+def test_restarted_daemon_is_accepted_once_the_old_streams_closed() -> None:
     inbound = InboundStreams(SILENCE)
     old = make_stream()
     inbound.add(N1, "first", old, now=10.0)
@@ -44,8 +41,7 @@ def test_a_restarted_daemon_comes_in_as_soon_as_the_old_streams_ended() -> None:
     assert not inbound.duplicate_reason(N1, "second", now=10.1)
 
 
-def test_a_silent_daemon_does_not_keep_its_name() -> None:
-    """After a power cut nobody closes the streams."""
+def test_new_daemon_is_accepted_once_the_old_one_timed_out() -> None:
     inbound = InboundStreams(SILENCE)
     inbound.add(N1, "first", make_stream(), now=10.0)
 
@@ -53,8 +49,7 @@ def test_a_silent_daemon_does_not_keep_its_name() -> None:
     assert not inbound.duplicate_reason(N1, "second", now=11.1)
 
 
-def test_being_heard_keeps_the_name() -> None:
-    """Alive is who speaks."""
+def test_activity_keeps_a_daemon_live() -> None:
     inbound = InboundStreams(SILENCE)
     here = make_stream()
     inbound.add(N1, "first", here, now=10.0)
@@ -64,8 +59,7 @@ def test_being_heard_keeps_the_name() -> None:
     assert inbound.duplicate_reason(N1, "second", now=15.5)
 
 
-def test_last_words_are_not_heard_after_the_next_daemon_has_come() -> None:
-    """They may be read late, and would be taken for what is so now."""
+def test_superseded_stream_is_closed_and_its_data_ignored() -> None:
     inbound = InboundStreams(SILENCE)
     old, ended = make_stream(), []
     old.close = lambda: ended.append(old)
@@ -76,8 +70,7 @@ def test_last_words_are_not_heard_after_the_next_daemon_has_come() -> None:
     assert not inbound.record_activity(N1, old, now=12.1)
 
 
-def test_the_end_of_an_old_stream_does_not_touch_the_new_daemon() -> None:
-    """Streams of a dead daemon may end after its successor has come."""
+def test_removing_a_superseded_stream_does_not_affect_the_new_daemon() -> None:
     inbound = InboundStreams(SILENCE)
     old, new = make_stream(), make_stream()
     inbound.add(N1, "first", old, now=10.0)
@@ -89,8 +82,7 @@ def test_the_end_of_an_old_stream_does_not_touch_the_new_daemon() -> None:
     assert inbound.reply_queue(N1, StreamKind.LINK) is new.queue
 
 
-def test_the_way_back_is_the_newest_stream_of_that_purpose() -> None:
-    """An older one may be dead without our knowing."""
+def test_reply_queue_is_that_of_the_newest_stream_of_the_kind() -> None:
     inbound = InboundStreams(SILENCE)
     older, newer = make_stream(), make_stream()
     for each in (older, newer, make_stream(StreamKind.RAFT)):

@@ -1,12 +1,11 @@
-"""What is known of one way to a peer."""
+"""Round-trip time, loss rate and flapping of a link."""
 
 import pytest
 
 from clusterd.net.link_quality import ACK_TIMEOUT, FLAP_WINDOW, LinkQuality
 
 
-def test_the_round_trip_is_that_of_the_last_answer() -> None:
-    """Measured with every heartbeat, at no cost."""
+def test_rtt_comes_from_the_last_ack() -> None:
     quality = LinkQuality()
 
     quality.record_renewal(1, 10.0)
@@ -16,8 +15,7 @@ def test_the_round_trip_is_that_of_the_last_answer() -> None:
     assert quality.loss(11.0) == 0.0
 
 
-def test_what_is_not_answered_in_time_is_lost() -> None:
-    """An answer that comes later is of no use to a lease."""
+def test_renewal_without_a_timely_ack_counts_as_lost() -> None:
     quality = LinkQuality()
     for number in range(3):
         quality.record_renewal(number, 10.0 + number)
@@ -28,8 +26,7 @@ def test_what_is_not_answered_in_time_is_lost() -> None:
     assert quality.loss(13.1 + ACK_TIMEOUT) == 0.25
 
 
-def test_a_broken_connection_loses_what_was_under_way() -> None:
-    """And is held against the way for a while when it happens again and again."""
+def test_disconnects_lose_pending_renewals_and_count_as_flapping() -> None:
     quality = LinkQuality()
     for number in range(3):
         quality.set_connected(10.0 * number, is_up=True)

@@ -1,4 +1,4 @@
-"""What waits to be sent, and what is lost."""
+"""The bounded send queue and its overflow policies."""
 
 import asyncio
 
@@ -6,7 +6,7 @@ from clusterd.net.send_queue import Overflow, SendQueue
 
 
 def filled(overflow: Overflow, *, items: int = 3, weight: int = 100) -> SendQueue[int]:
-    """Make a mailbox that 1 to `items` were put into."""
+    """Return a queue that holds the numbers 1 to `items`."""
     queue: SendQueue[int] = SendQueue(items=items, weight=weight, overflow=overflow)
     for each in range(1, items + 1):
         queue.put(each, 10)
@@ -14,12 +14,11 @@ def filled(overflow: Overflow, *, items: int = 3, weight: int = 100) -> SendQueu
 
 
 def everything(queue: SendQueue[int]) -> list[int]:
-    """Take all that waits."""
+    """Take all queued items."""
     return asyncio.run(queue.take(1000))
 
 
-def test_a_full_box_of_heartbeats_loses_its_oldest() -> None:
-    """The newest says all that matters."""
+def test_full_heartbeat_queue_drops_the_oldest_item() -> None:
     queue = filled(Overflow.OLDEST)
 
     lost = queue.put(4, 10)
@@ -28,8 +27,7 @@ def test_a_full_box_of_heartbeats_loses_its_oldest() -> None:
     assert everything(queue) == [2, 3, 4]
 
 
-def test_a_full_box_of_consensus_takes_no_more() -> None:
-    """What is in it is still in order and without a hole."""
+def test_full_raft_queue_drops_the_new_item() -> None:
     queue = filled(Overflow.NEWEST)
 
     lost = queue.put(4, 10)
@@ -38,16 +36,14 @@ def test_a_full_box_of_consensus_takes_no_more() -> None:
     assert everything(queue) == [1, 2, 3]
 
 
-def test_weight_fills_a_box_as_well() -> None:
-    """A thousand large entries must not eat the memory."""
+def test_queue_is_also_bounded_by_weight() -> None:
     queue = filled(Overflow.NEWEST, weight=30)
     queue.clear()
 
     assert [queue.put(each, 20) for each in (1, 2)] == [0, 1]
 
 
-def test_one_item_always_fits() -> None:
-    """Or something larger than the box could never be sent."""
+def test_empty_queue_accepts_an_oversized_item() -> None:
     queue = filled(Overflow.NEWEST, weight=30)
     queue.clear()
 
@@ -55,8 +51,7 @@ def test_one_item_always_fits() -> None:
     assert everything(queue) == [1]
 
 
-def test_taking_stops_at_the_weight() -> None:
-    """A frame has a bound; the rest goes with the next."""
+def test_take_stops_at_the_weight_limit() -> None:
     queue = filled(Overflow.NEWEST)
 
     first = asyncio.run(queue.take(20))
@@ -65,16 +60,14 @@ def test_taking_stops_at_the_weight() -> None:
     assert everything(queue) == [3]
 
 
-def test_clearing_counts_what_is_lost() -> None:
-    """Statistics must not hide it."""
+def test_clear_returns_the_number_of_dropped_items() -> None:
     queue = filled(Overflow.OLDEST)
 
     assert queue.clear() == 3
     assert len(queue) == 0
 
 
-def test_a_reader_waits_for_the_first_item() -> None:
-    """An empty box is not an empty frame."""
+def test_take_waits_for_the_first_item() -> None:
 
     async def scene() -> list[int]:
         queue: SendQueue[int] = SendQueue(items=3, weight=100, overflow=Overflow.OLDEST)

@@ -1,4 +1,4 @@
-"""What both ends of a stream do."""
+"""Batching, timeout detection and task handling of streams."""
 
 import asyncio
 import time
@@ -13,15 +13,13 @@ VOTE = Message(kind=MessageKind.VOTE, to=1, sender=2, term=3)
 BEAT = Message(kind=MessageKind.HEARTBEAT, to=1, sender=2, term=3)
 
 
-def test_consensus_messages_that_wait_together_share_a_frame_in_order() -> None:
-    """One frame costs as much as one message."""
+def test_queued_raft_messages_share_one_frame_in_order() -> None:
     frames = frames_of([VOTE, Ping(1.0), BEAT])
 
     assert frames == [Ping(1.0), RaftBatch((VOTE, BEAT))]
 
 
-def test_a_quiet_stream_is_silent_after_its_time() -> None:
-    """Never earlier: that would drop a healthy peer."""
+def test_silence_is_not_detected_before_the_timeout() -> None:
 
     async def scene() -> float:
         clock = asyncio.get_running_loop()
@@ -32,8 +30,7 @@ def test_a_quiet_stream_is_silent_after_its_time() -> None:
     assert asyncio.run(scene()) > 0.2
 
 
-def test_a_stall_of_our_own_is_not_held_against_the_peer() -> None:
-    """What came meanwhile waits in the socket, and is read right after."""
+def test_local_stall_is_not_mistaken_for_peer_silence() -> None:
 
     async def scene() -> bool:
         clock = asyncio.get_running_loop()
@@ -45,15 +42,14 @@ def test_a_stall_of_our_own_is_not_held_against_the_peer() -> None:
         await asyncio.sleep(0)
         heard[0] = clock.time()  # ... and then what came is read.
         await asyncio.sleep(0.06)
-        accused = watching.done()
+        timed_out = watching.done()
         watching.cancel()
-        return accused
+        return timed_out
 
     assert not asyncio.run(scene())
 
 
-def test_the_first_that_ends_ends_the_others() -> None:
-    """Reading, writing and watching belong together."""
+def test_first_of_cancels_the_others_and_propagates_the_error() -> None:
 
     async def scene() -> list[str]:
         ended: list[str] = []

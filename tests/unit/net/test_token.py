@@ -1,4 +1,4 @@
-"""The join token as text."""
+"""Encoding and parsing of join tokens."""
 
 import pytest
 
@@ -18,55 +18,48 @@ TOKEN = Token(
 )
 
 
-def test_a_token_survives_copy_and_paste() -> None:
-    """Also through a terminal that wraps it and a mail that indents it."""
+def test_token_round_trips_even_with_inserted_white_space() -> None:
     text = token_text(TOKEN)
 
     assert parse_token(text) == TOKEN
     assert parse_token(f"  {text[:40]}\n   {text[40:]}\n") == TOKEN
 
 
-def test_a_token_is_one_word() -> None:
-    """A double click selects it; no shell quotes it."""
+def test_token_needs_no_shell_quoting() -> None:
     text = token_text(TOKEN)
 
     assert text.startswith("cluster1-")
     assert text.replace("-", "").replace("_", "").isalnum()
 
 
-def test_every_truncation_is_recognised() -> None:
-    """The commonest accident must not look like a wrong cluster."""
+def test_every_truncation_is_detected() -> None:
     text = token_text(TOKEN)
 
     for length in range(len("cluster1-"), len(text)):
-        with pytest.raises(InvalidTokenError, match="cut off"):
+        with pytest.raises(InvalidTokenError, match="truncated"):
             parse_token(text[:length])
 
 
-def test_every_altered_letter_is_recognised() -> None:
-    """Typed from a screen, or mangled by an editor."""
+def test_every_changed_character_is_detected() -> None:
     text = token_text(TOKEN)
 
     for place in range(len("cluster1-"), len(text) - 1):
         other = "A" if text[place] != "A" else "B"
-        with pytest.raises(InvalidTokenError, match="altered"):
+        with pytest.raises(InvalidTokenError, match="corrupted"):
             parse_token(text[:place] + other + text[place + 1 :])
 
 
 @pytest.mark.parametrize("text", ["", "hello", "cluster2-abc", "Cluster1-abc"])
-def test_what_is_no_token_says_so(text: str) -> None:
-    """Something else was in the clipboard."""
+def test_text_without_the_prefix_is_rejected(text: str) -> None:
     with pytest.raises(InvalidTokenError, match="not a join token"):
         parse_token(text)
 
 
-def test_the_secret_is_not_shown() -> None:
-    """Tokens end up in logs by accident."""
+def test_repr_hides_the_secret() -> None:
     assert "0123456789abcdef" not in repr(TOKEN)
 
 
-def test_only_the_digest_of_a_secret_is_stored() -> None:
-    """Both sides compute the same; two secrets never agree."""
+def test_digest_is_deterministic_and_differs_between_secrets() -> None:
     secret = create_secret()
 
     assert secret_digest(secret) == secret_digest(secret)

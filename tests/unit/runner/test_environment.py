@@ -1,4 +1,4 @@
-"""What the machine adds to an agent's environment."""
+"""The environment that the runner builds for an agent."""
 
 from pathlib import Path
 
@@ -9,8 +9,7 @@ from clusterd.runner.settings import Settings
 SETTINGS = Settings(socket=Path("/run/c/runner.sock"), guard=Path("/run/c/guard.sock"))
 
 
-def test_an_order_may_name_another_path_but_not_another_resource() -> None:
-    """The guard finds by the mark what it has to kill."""
+def test_request_overrides_path_but_not_the_resource_marker() -> None:
     request = Run(
         run="1",
         argv=("/a", "start"),
@@ -27,8 +26,7 @@ def test_an_order_may_name_another_path_but_not_another_resource() -> None:
     assert "CLUSTERD_WATCH" not in environment
 
 
-def test_watched_and_leased_runs_are_told_where() -> None:
-    """One file per instance; one guard per node."""
+def test_watched_and_leased_run_gets_watch_file_and_guard_socket() -> None:
     request = Run(
         run="1", argv=("/a", "start"), instance="a:1", watch=True, leased=True
     )

@@ -1,11 +1,10 @@
-"""Results wait in bounded memory."""
+"""The bounded buffer of uncollected results."""
 
 from clusterd.host.runner_protocol import Exited
 from clusterd.runner.results import Results
 
 
-def test_results_are_kept_until_they_are_dropped() -> None:
-    """In the order in which they came."""
+def test_results_are_kept_in_order_until_dropped() -> None:
     results = Results()
     for run in ("1", "2", "3"):
         results.add(Exited(run=run, status=0))
@@ -17,8 +16,7 @@ def test_results_are_kept_until_they_are_dropped() -> None:
     assert results.get("2") is None
 
 
-def test_the_oldest_outputs_go_before_any_result() -> None:
-    """An exit code is worth more than what was printed."""
+def test_output_limit_strips_the_oldest_output_and_keeps_statuses() -> None:
     results = Results(output_max=10)
 
     for run in ("1", "2", "3"):
@@ -30,8 +28,7 @@ def test_the_oldest_outputs_go_before_any_result() -> None:
     assert kept[0].lost_bytes == 5
 
 
-def test_too_many_results_lose_the_oldest() -> None:
-    """A daemon that never collects cannot fill the memory."""
+def test_count_limit_drops_the_oldest_result() -> None:
     results = Results(count_max=2)
 
     for run in ("1", "2", "3"):

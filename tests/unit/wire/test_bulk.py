@@ -1,4 +1,4 @@
-"""Large messages in pieces."""
+"""Chunking and reassembly of large Raft messages."""
 
 import pytest
 
@@ -13,35 +13,31 @@ LARGE = Message(
 
 
 def assembled(pieces: list[bytes]) -> Message:
-    """Put the pieces together."""
+    """Reassemble a message from its chunks."""
     assembly = ChunkAssembler()
     for piece in pieces:
         assembly.add(piece)
     return assembly.message()
 
 
-def test_pieces_make_the_message_again() -> None:
-    """Whatever its size."""
+def test_chunks_reassemble_to_the_message() -> None:
     pieces = list(chunks(LARGE))
 
     assert len(pieces) == 3
     assert assembled(pieces) == LARGE
 
 
-def test_a_missing_piece_is_noticed() -> None:
-    """A snapshot with a hole must never be installed."""
+def test_missing_chunk_is_detected() -> None:
     with pytest.raises(DecodingError, match="bytes arrived"):
         assembled(list(chunks(LARGE))[:-1])
 
 
-def test_nothing_at_all_is_not_a_message() -> None:
-    """A caller that hangs up at once."""
+def test_empty_transfer_is_rejected() -> None:
     with pytest.raises(DecodingError, match="0 of 0 bytes"):
         assembled([])
 
 
-def test_more_than_announced_is_refused_at_once() -> None:
-    """Nobody may fill our memory beyond what it said."""
+def test_data_beyond_the_announced_size_is_rejected() -> None:
     pieces = list(chunks(LARGE))
 
     with pytest.raises(DecodingError, match="announced"):

@@ -1,4 +1,4 @@
-"""The generic codec: what it writes, and what it refuses to read."""
+"""The JSON codec: canonical encoding and strict decoding."""
 
 import json
 from collections.abc import Mapping
@@ -20,7 +20,7 @@ Metres = NewType("Metres", float)
 
 
 class Colour(Enum):
-    """A closed set of words."""
+    """An enum."""
 
     RED = "red"
     BLUE = "blue"
@@ -35,7 +35,7 @@ class Leaf:
 
 @dataclass(frozen=True, slots=True)
 class Branch:
-    """The other one: it may contain itself."""
+    """A recursive union member."""
 
     left: "Tree"
     right: "Tree"
@@ -86,14 +86,13 @@ VIP = Primitive(
 
 
 def decoding_error(kind: type, data: object) -> DecodingError:
-    """Return the fault that reading these data raises."""
+    """Return the error that decoding `data` raises."""
     with pytest.raises(DecodingError) as caught:
         from_data(kind, data)
     return caught.value
 
 
-def test_every_kind_of_field_survives_the_journey() -> None:
-    """Decoding is the inverse of encoding."""
+def test_every_field_type_round_trips() -> None:
     data = encode(FULL, Everything)
 
     back = decode(Everything, data)
@@ -101,8 +100,7 @@ def test_every_kind_of_field_survives_the_journey() -> None:
     assert back == FULL
 
 
-def test_defaults_are_left_out() -> None:
-    """Small, and an older reader does not meet fields that say nothing."""
+def test_defaults_are_omitted() -> None:
     value = Everything(name="x", height=Metres(1.0))
 
     data = to_data(value, Everything)
@@ -111,7 +109,6 @@ def test_defaults_are_left_out() -> None:
 
 
 def test_equal_values_have_equal_bytes() -> None:
-    """The order in which a mapping was filled must not show."""
     forwards = Everything(
         name="x", height=Metres(1), texts={NodeName("a"): 1, NodeName("b"): 2}
     )
@@ -122,8 +119,7 @@ def test_equal_values_have_equal_bytes() -> None:
     assert encode(forwards, Everything) == encode(backwards, Everything)
 
 
-def test_members_of_a_union_bear_their_name() -> None:
-    """Without the tag nobody could tell them apart."""
+def test_union_members_are_tagged_with_their_class_name() -> None:
     codec = Codec[Tree](Branch | Leaf)
 
     text = codec.encode(Leaf(Colour.BLUE))
@@ -131,8 +127,7 @@ def test_members_of_a_union_bear_their_name() -> None:
     assert json.loads(text) == {"@": "Leaf", "colour": "blue"}
 
 
-def test_a_configuration_survives_with_nested_resources() -> None:
-    """Clones of groups of primitives: unions inside unions."""
+def test_configuration_with_nested_resources_round_trips() -> None:
     group = Group(name=ResourceName("g"), members=(VIP,))
     clone: Resource = Clone(name=ResourceName("c"), child=group, maximum=3)
     configuration = Configuration(resources=(VIP, clone))
@@ -142,8 +137,7 @@ def test_a_configuration_survives_with_nested_resources() -> None:
     assert back == configuration
 
 
-def test_output_that_is_not_utf8_survives_as_valid_json() -> None:
-    """Agents print what they like; surrogate escapes must not break the log."""
+def test_surrogate_escapes_round_trip_as_valid_json() -> None:
     output = b"caf\xe9".decode(errors="surrogateescape")
     value = Everything(name=output, height=Metres(0.0))
 
@@ -153,23 +147,20 @@ def test_output_that_is_not_utf8_survives_as_valid_json() -> None:
     assert json.loads(data.decode("utf-8"))["name"] == output
 
 
-def test_text_is_readable_where_it_is_valid() -> None:
-    """No escapes for what UTF-8 can say."""
+def test_valid_utf8_is_not_escaped() -> None:
     data = encode(Everything(name="Köln", height=Metres(0.0)), Everything)
 
     assert "Köln".encode() in data
 
 
-def test_infinity_is_refused_when_writing() -> None:
-    """JSON has no infinity; other readers would choke on it."""
+def test_infinity_cannot_be_encoded() -> None:
     value = Everything(name="x", height=Metres(float("inf")))
 
     with pytest.raises(ValueError, match="JSON compliant"):
         encode(value, Everything)
 
 
-def test_an_exit_code_stays_an_exit_code() -> None:
-    """An IntEnum comes back as its member, not as a number."""
+def test_int_enum_is_decoded_as_its_member() -> None:
     result = OperationResult(
         operation_id="1",
         node=NodeName("n"),
@@ -186,7 +177,7 @@ def test_an_exit_code_stays_an_exit_code() -> None:
 @pytest.mark.parametrize(
     ("data", "place", "cause"),
     [
-        ({"height": 1.0}, "the root", "needs `name`"),
+        ({"height": 1.0}, "the root", "requires field `name`"),
         ({"name": 1, "height": 1.0}, "name", "str expected, int found"),
         ({"name": "x", "height": "1"}, "height", "number expected, str found"),
         ({"name": "x", "height": True}, "height", "number expected, bool found"),
@@ -202,21 +193,19 @@ def test_an_exit_code_stays_an_exit_code() -> None:
         ({"name": "x", "height": 1, "either": 1.5}, "either", "found"),
         ({"name": "x", "height": 1, "new": 1}, "the root", "no field `new`"),
         ([], "the root", "an object expected, a list found"),
-        (None, "the root", "an object expected, nothing found"),
+        (None, "the root", "an object expected, null found"),
     ],
 )
-def test_wrong_data_are_refused_with_their_place(
+def test_invalid_data_is_rejected_with_its_location(
     data: object, place: str, cause: str
 ) -> None:
-    """Strict on reading: whoever wrote this meant something else."""
     error = decoding_error(Everything, data)
 
     assert error.location == place
     assert cause in error.cause
 
 
-def test_the_place_of_a_fault_is_a_path() -> None:
-    """Deep inside a document one must be told where."""
+def test_error_shows_the_path_to_a_nested_value() -> None:
     data = {"trees": [{"@": "Leaf", "colour": "red"}, {"@": "Leaf", "colour": "pink"}]}
 
     error = decoding_error(Everything, {"name": "x", "height": 1, **data})
@@ -225,8 +214,7 @@ def test_the_place_of_a_fault_is_a_path() -> None:
 
 
 @pytest.mark.parametrize("tag", [{}, {"@": "Root"}, {"@": 1}, {"@": None}])
-def test_a_union_without_a_known_tag_is_refused(tag: dict[str, object]) -> None:
-    """Guessing by the fields would read the wrong thing one day."""
+def test_union_without_a_known_tag_is_rejected(tag: dict[str, object]) -> None:
     data = {"name": "x", "height": 1, "trees": [{**tag, "colour": "red"}]}
 
     error = decoding_error(Everything, data)
@@ -235,20 +223,17 @@ def test_a_union_without_a_known_tag_is_refused(tag: dict[str, object]) -> None:
     assert "Branch, Leaf" in error.cause
 
 
-def test_bytes_that_are_no_json_are_a_decode_fault() -> None:
-    """Callers catch one kind of fault."""
+def test_invalid_json_raises_decoding_error() -> None:
     with pytest.raises(DecodingError, match="not JSON"):
         decode(Everything, b"{")
 
 
-def test_json_nested_without_end_is_a_decode_fault() -> None:
-    """Depth is an attack, not a reason to fall over."""
+def test_deeply_nested_json_raises_decoding_error() -> None:
     with pytest.raises(DecodingError, match="not JSON"):
         decode(Everything, b"[" * 100_000)
 
 
-def test_unknown_fields_pass_only_when_asked_to() -> None:
-    """A newer minor version may say more; everybody else made a mistake."""
+def test_unknown_fields_are_skipped_only_when_tolerant() -> None:
     codec = Codec[Leaf](Leaf)
     data = b'{"colour":"red","shade":3}'
 
@@ -260,13 +245,11 @@ def test_unknown_fields_pass_only_when_asked_to() -> None:
 
 
 @pytest.mark.parametrize("kind", [dict, list[int], object, tuple[object, ...]])
-def test_open_types_are_refused_when_the_codec_is_made(kind: object) -> None:
-    """At start of the program, not when the first value comes along."""
-    with pytest.raises(TypeError, match="no form"):
+def test_unsupported_type_is_rejected_when_the_codec_is_created(kind: object) -> None:
+    with pytest.raises(TypeError, match="does not support"):
         Codec[object](kind)
 
 
-def test_a_union_that_cannot_be_told_apart_is_refused() -> None:
-    """Two members that look alike in JSON would be read as the wrong one."""
-    with pytest.raises(TypeError, match="told apart"):
+def test_ambiguous_union_is_rejected() -> None:
+    with pytest.raises(TypeError, match="ambiguous"):
         Codec[object](tuple[int, ...] | frozenset[int])

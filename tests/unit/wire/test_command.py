@@ -1,4 +1,4 @@
-"""Commands and snapshots of the log as bytes."""
+"""Encoding of log commands and snapshots."""
 
 import pytest
 
@@ -15,8 +15,7 @@ from clusterd.wire.command import (
 from clusterd.wire.errors import DecodingError
 
 
-def test_a_command_has_this_form_on_disk() -> None:
-    """Changing these bytes changes the format: then the version must grow."""
+def test_command_has_the_expected_stored_bytes() -> None:
     evict = Evict(node=NodeName("node1"), session=3, reason="silent", wall=1.5)
 
     data = command_to_bytes(Proposal(request="r1", command=evict))
@@ -28,15 +27,13 @@ def test_a_command_has_this_form_on_disk() -> None:
     assert command_from_bytes(data).command == evict
 
 
-def test_a_state_survives() -> None:
-    """A snapshot is the state, whole."""
+def test_snapshot_round_trip_preserves_state() -> None:
     member = Member(name=NodeName("node1"), raft_id=1, address="10.0.0.1:7600")
     state = Replicated(index=7, cluster="c", members=(member,), next_raft_id=2)
 
     assert state_from_bytes(state_to_bytes(state)) == state
 
 
-def test_an_unknown_command_is_refused() -> None:
-    """Skipping it would make this replica differ from the others."""
+def test_unknown_command_is_rejected() -> None:
     with pytest.raises(DecodingError, match="'Explode', expected one of AddMember"):
         command_from_bytes(b'1.0 {"command":{"@":"Explode"},"request":"r"}')

@@ -1,4 +1,4 @@
-"""Versions before the bytes: what neighbours of two versions read."""
+"""Version prefixes, and compatibility between adjacent versions."""
 
 from dataclasses import dataclass
 
@@ -10,14 +10,14 @@ from clusterd.wire.errors import DecodingError, UnsupportedVersionError
 
 @dataclass(frozen=True, slots=True)
 class Old:
-    """What this version knows."""
+    """The type in the current version."""
 
     a: int
 
 
 @dataclass(frozen=True, slots=True)
 class New:
-    """What the next minor version knows."""
+    """The type in the next minor version."""
 
     a: int
     b: int = 0
@@ -29,59 +29,51 @@ def envelope(kind: type, minor: int = 0, *, tolerant: bool = False) -> Envelope[
     return Envelope(kind, subject="a thing", version=version, tolerant=tolerant)
 
 
-def test_the_version_stands_before_the_bytes() -> None:
-    """Readable in a database shell."""
+def test_version_precedes_the_json() -> None:
     assert envelope(Old, 3).pack(Old(1)) == b'1.3 {"a":1}'
 
 
-def test_the_next_version_reads_the_old_one() -> None:
-    """New fields have defaults."""
+def test_newer_version_reads_older_data() -> None:
     packed = envelope(Old).pack(Old(1))
 
     assert envelope(New, 1).unpack(packed) == New(1, 0)
 
 
-def test_a_new_field_that_is_not_used_yet_does_not_show() -> None:
-    """So neighbours N and N-1 run together until the upgrade is finalized."""
+def test_older_version_reads_newer_data_with_unused_fields() -> None:
     packed = envelope(New, 1).pack(New(1))
 
     assert envelope(Old).unpack(packed) == Old(1)
 
 
-def test_a_new_field_is_a_foreign_version_for_the_log() -> None:
-    """Replicas that skip different things no longer agree."""
+def test_used_new_field_raises_unsupported_version() -> None:
     packed = envelope(New, 1).pack(New(1, 2))
 
     with pytest.raises(UnsupportedVersionError, match=r"a thing has format 1\.1"):
         envelope(Old).unpack(packed)
 
 
-def test_a_new_field_is_skipped_where_that_is_harmless() -> None:
-    """An older client shows what it understands."""
+def test_used_new_field_is_skipped_when_tolerant() -> None:
     packed = envelope(New, 1).pack(New(1, 2))
 
     assert envelope(Old, tolerant=True).unpack(packed) == Old(1)
 
 
-def test_an_unknown_field_of_the_same_version_is_a_fault() -> None:
-    """Nobody may have written it: the bytes are wrong, not new."""
+def test_unknown_field_in_the_same_version_raises_decoding_error() -> None:
     with pytest.raises(DecodingError, match="no field `b`"):
         envelope(Old, tolerant=True).unpack(b'1.0 {"a":1,"b":2}')
 
 
-def test_another_major_version_says_what_to_do() -> None:
-    """Not an obscure fault about fields."""
+def test_other_major_version_is_rejected_with_a_hint() -> None:
     with pytest.raises(UnsupportedVersionError) as caught:
         envelope(Old).unpack(b'2.0 {"a":1}')
 
     assert str(caught.value) == (
         "a thing has format 2.0, this version reads 1.0 to 1.0; "
-        "hint: run the newer of the two versions here"
+        "hint: run the newer clusterd version on this node"
     )
 
 
 @pytest.mark.parametrize("data", [b"", b'{"a":1}', b"1.0", b'1.0{"a":1}', b"x" * 99])
-def test_bytes_without_version_are_refused(data: bytes) -> None:
-    """What does not say its version was not written by us."""
-    with pytest.raises(DecodingError, match="does not begin with its version"):
+def test_data_without_a_version_is_rejected(data: bytes) -> None:
+    with pytest.raises(DecodingError, match="has no format version prefix"):
         envelope(Old).unpack(data)

@@ -1,4 +1,4 @@
-"""Frames of the streams between nodes."""
+"""Encoding of stream frames, and protocol negotiation."""
 
 import pytest
 
@@ -45,14 +45,12 @@ FRAMES: tuple[Frame, ...] = (
 
 
 @pytest.mark.parametrize("frame", FRAMES, ids=lambda each: type(each).__name__)
-def test_every_frame_survives_the_journey(frame: Frame) -> None:
-    """Decoding is the inverse of encoding."""
+def test_every_frame_round_trips(frame: Frame) -> None:
     assert frame_from_bytes(frame_to_bytes(frame)) == frame
 
 
 @pytest.mark.parametrize("data", [b"", b"\xff\xff\xff", b"\xfa\x07\x00"])
-def test_what_is_no_frame_is_refused(data: bytes) -> None:
-    """Empty, broken, and of a kind that this version does not know."""
+def test_invalid_frame_is_rejected(data: bytes) -> None:
     with pytest.raises(DecodingError):
         frame_from_bytes(data)
 
@@ -67,10 +65,9 @@ def test_what_is_no_frame_is_refused(data: bytes) -> None:
         (PROTOCOL_MIN - 1, PROTOCOL_MIN - 1, None),
     ],
 )
-def test_neighbours_speak_the_newest_protocol_both_know(
+def test_newest_common_protocol_is_chosen(
     low: int, high: int, common: int | None
 ) -> None:
-    """And those without a common one do not speak at all."""
     hello = Hello(node=N1, instance="a", protocol_min=low, protocol_max=high)
 
     assert common_protocol(hello) == common

@@ -1,4 +1,4 @@
-"""Requests to join and their answers."""
+"""Encoding of join requests and responses."""
 
 import pytest
 
@@ -36,22 +36,19 @@ REPLY = JoinReply(
 )
 
 
-def test_a_request_survives() -> None:
-    """Decoding is the inverse of encoding."""
+def test_request_round_trip() -> None:
     assert request_from_bytes(request_to_bytes(REQUEST)) == REQUEST
 
 
 @pytest.mark.parametrize("answer", [REPLY, JoinRefused(reason="used", hint="new one")])
-def test_an_answer_survives(answer: JoinResponse) -> None:
-    """Welcome or not."""
+def test_response_round_trip(answer: JoinResponse) -> None:
     assert response_from_bytes(response_to_bytes(answer)) == answer
 
 
-def test_broken_bytes_are_decode_faults() -> None:
-    """Strangers reach the enrol port."""
+def test_invalid_bytes_raise_decoding_error() -> None:
     with pytest.raises(DecodingError):
         request_from_bytes(b"\xff")
     with pytest.raises(DecodingError):
         response_from_bytes(b"\xff")
-    with pytest.raises(DecodingError, match="no kind"):
+    with pytest.raises(DecodingError, match="unknown kind"):
         response_from_bytes(b"")

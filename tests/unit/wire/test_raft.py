@@ -1,4 +1,4 @@
-"""Consensus messages as protobuf."""
+"""Protobuf encoding of Raft messages and stored records."""
 
 import pytest
 
@@ -49,33 +49,28 @@ FULL = Message(
 
 
 @pytest.mark.parametrize("kind", sorted(set(MessageKind) - LOCAL_KINDS, key=str))
-def test_every_kind_that_travels_arrives_as_itself(kind: MessageKind) -> None:
-    """A new kind in `raft` without a number on the wire fails here."""
+def test_every_non_local_kind_round_trips(kind: MessageKind) -> None:
     message = Message(kind=kind, to=1, sender=2, term=3)
 
     assert message_from_wire(message_to_wire(message)) == message
 
 
-def test_every_field_arrives() -> None:
-    """All of today's fields at once; one that is added later fails in the laws."""
+def test_every_field_round_trips() -> None:
     assert message_from_wire(message_to_wire(FULL)) == FULL
 
 
 @pytest.mark.parametrize("kind", sorted(LOCAL_KINDS, key=str))
-def test_what_a_node_says_to_itself_has_no_form_on_the_wire(kind: MessageKind) -> None:
-    """Or another node could make it campaign."""
+def test_local_kinds_cannot_be_encoded(kind: MessageKind) -> None:
     with pytest.raises(KeyError):
         message_to_wire(Message(kind=kind))
 
 
-def test_an_unknown_kind_from_the_wire_is_refused() -> None:
-    """Number 0 is what a message without kind decodes to."""
+def test_unknown_kind_is_rejected() -> None:
     with pytest.raises(DecodingError, match="kind 0"):
         message_from_wire(raft_pb2.RaftMessage(to=1))
 
 
-def test_an_absent_snapshot_stays_absent() -> None:
-    """An empty snapshot is not none."""
+def test_absent_and_empty_snapshots_stay_distinct() -> None:
     empty = Message(kind=MessageKind.SNAP, snapshot=Snapshot())
     none = Message(kind=MessageKind.SNAP)
 
@@ -83,8 +78,7 @@ def test_an_absent_snapshot_stays_absent() -> None:
     assert message_from_wire(message_to_wire(none)) == none
 
 
-def test_entries_and_hard_state_and_snapshots_survive_the_disk() -> None:
-    """What a voter remembers across a crash."""
+def test_entry_hard_state_and_snapshot_round_trip() -> None:
     state = HardState(term=5, vote=3, commit=4)
 
     assert entry_from_bytes(entry_to_bytes(ENTRY)) == ENTRY
@@ -92,14 +86,12 @@ def test_entries_and_hard_state_and_snapshots_survive_the_disk() -> None:
     assert snapshot_from_bytes(snapshot_to_bytes(SNAPSHOT)) == SNAPSHOT
 
 
-def test_broken_records_are_decode_faults() -> None:
-    """The log store reports them as corruption."""
-    with pytest.raises(DecodingError, match="kind Entry"):
+def test_invalid_record_raises_decoding_error() -> None:
+    with pytest.raises(DecodingError, match="invalid Entry record"):
         entry_from_bytes(b"\xff\xff\xff")
 
 
-def test_the_weight_is_never_below_the_size() -> None:
-    """By the weight it is decided what fits on the stream."""
+def test_size_estimate_is_a_close_upper_bound() -> None:
     size = len(message_to_wire(FULL).SerializeToString())
 
     assert size <= estimate_size(FULL) <= size + 512

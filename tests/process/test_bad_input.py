@@ -121,12 +121,12 @@ def test_missing_file_is_reported_without_traceback(node: LocalDaemon) -> None:
     ("text", "mode", "expected"),
     [
         pytest.param("exit 0", 0o644, "is it executable? try chmod +x", id="no x bit"),
-        pytest.param("sleep 1000", 0o755, "did not answer `meta-data`", id="hangs"),
+        pytest.param("sleep 1000", 0o755, "did not return `meta-data`", id="hangs"),
         pytest.param("exit 127", 0o755, "exit status 127", id="exits 127"),
         pytest.param(
-            "head -c 8000000 /dev/zero", 0o755, "makes no sense", id="megabytes"
+            "head -c 8000000 /dev/zero", 0o755, "invalid `meta-data`", id="megabytes"
         ),
-        pytest.param("echo '<a>'", 0o755, "makes no sense", id="no XML"),
+        pytest.param("echo '<a>'", 0o755, "invalid `meta-data`", id="no XML"),
         pytest.param("kill -9 $$", 0o755, "interrupted by SIGKILL", id="killed"),
     ],
 )
@@ -154,7 +154,7 @@ def test_hanging_meta_data_does_not_block_other_agents(node: LocalDaemon) -> Non
     done = node.apply(f'{GOOD}  fine: {{agent: "test:Fine"}}\n{lines}')
 
     assert done.returncode == 64, done
-    assert done.stderr.count("did not answer `meta-data`") == 9
+    assert done.stderr.count("did not return `meta-data`") == 9
     assert "test:Fine` cannot" not in done.stderr
 
 

@@ -157,7 +157,7 @@ def test_move_preview_times_out_when_planner_hangs(
     moved = _run(server.path, "move", "vip", "n2", "--dry-run")
 
     assert moved.returncode == 124
-    assert "[E-TIMEOUT]: nothing was planned within" in moved.stderr
+    assert "[E-TIMEOUT]: the planner did not respond within" in moved.stderr
 
 
 def test_simulate_uses_live_state_without_changing_it(
@@ -191,7 +191,8 @@ def test_change_without_quorum_exits_7(
 
     assert done.returncode == 7
     assert (
-        "Error [E-NO-QUORUM]: not changed. This node sees 1 of 3 votes" in done.stderr
+        "[E-NO-QUORUM]: no quorum; nothing was changed. This node sees 1 of 3 votes"
+        in done.stderr
     )
 
 
@@ -243,7 +244,7 @@ def test_standby_is_idempotent_and_online_ends_it(
     assert (away.returncode, again.returncode, back.returncode) == (0, 0, 0)
     assert (held[0]["author"], held[0]["message"]) == ("alice", "kernel")
     assert held[0]["undo"] == "clusterctl online n1"
-    assert "n1 is in standby already" in again.stdout
+    assert "n1 is already in standby" in again.stdout
     assert after["holds"] == []
     assert after["nodes"][0]["state"] == "online"
 
@@ -353,7 +354,7 @@ def test_wait_returns_when_state_is_reached_or_times_out(
 
     assert (lost.returncode, never.returncode) == (0, 124)
     assert "n3 is lost after" in lost.stdout
-    assert "the cluster goes on" in never.stderr
+    assert "the cluster keeps working" in never.stderr
 
 
 def test_status_check_uses_nagios_exit_codes(server: ApiServerThread) -> None:

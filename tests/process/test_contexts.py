@@ -67,11 +67,11 @@ def test_remote_user_has_access_until_removed(
     assert status.stdout.startswith("demo "), status
     assert who.stdout == "alice, role operate (127.0.0.1)\n"
     assert denied.returncode == FORBIDDEN
-    assert "for those who may admin" in denied.stderr
+    assert "requires role `admin`" in denied.stderr
     assert out.returncode == FORBIDDEN
     assert (tmp_path / "clusterd/demo.access").stat().st_mode & 0o777 == 0o600
     assert "audit: " in node.log
-    assert "asked: user-create name=alice" in node.log
+    assert "requested: user-create name=alice" in node.log
 
 
 def test_context_add_list_use_and_remove(node: LocalDaemon, tmp_path: Path) -> None:

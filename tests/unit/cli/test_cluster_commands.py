@@ -60,7 +60,7 @@ def test_retry_with_same_request_id_is_applied_once(
     )
 
     assert (first.code, again.code, two.code, rest.code) == (0, 0, 0, 0)
-    assert "done before, as entry" in again.stdout
+    assert "already applied as log entry" in again.stdout
     kinds = [each.kind for each in server.backend.replicated.history]
     assert kinds.count("restart") == 1
     assert kinds.count("standby") == 2
@@ -263,6 +263,6 @@ def test_quorum_shows_node_without_vote(
     )
 
     assert (taken.code, again.code, shown.code) == (0, 0, 0), taken.stderr
-    assert "n3 has no vote already" in again.stdout
+    assert "n3 already has no vote" in again.stdout
     assert "quorum 2/2, 2 needed" in shown.stdout
     assert "none" in shown.stdout

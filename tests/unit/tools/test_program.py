@@ -232,7 +232,7 @@ def test_agents_cannot_change_cluster_properties(tmp_path: Path) -> None:
     status, _, words = call(tmp_path, "crm_attribute -n stonith-enabled -v false")
 
     assert status == 1
-    assert "option of the cluster" in words
+    assert "is a cluster property" in words
 
 
 def test_setting_attribute_without_quorum_fails(tmp_path: Path) -> None:

@@ -92,7 +92,7 @@ def _score_table(
         key=lambda each: (each.node != finding.node, -_sort_score(each), each.node)
     )
     rows = [_row(each, finding.node) for each in shown]
-    lines = table(("", "node", "total", "why"), rows)
+    lines = table(("", "node", "score", "reason"), rows)
     column = _last_column(lines[0]) + 2
     indent = " " * column
     yield line("  ", *lines[0])

@@ -84,7 +84,7 @@ def _remaining_checks(checks: tuple[Check, ...], width: int) -> Lines:
     if not labels:
         return ()
     first, *others = labels
-    parts = (line(f"  · not yet checked: {first}"), *(line(f"· {e}") for e in others))
+    parts = (line(f"  · remaining checks: {first}"), *(line(f"· {e}") for e in others))
     return flow_parts(parts, width, indent=4, gap=1)
 
 

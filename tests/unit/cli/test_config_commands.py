@@ -223,7 +223,7 @@ def test_apply_expands_includes_and_variables(
         f"config diff {site} --var vip=192.0.2.9",
     )
 
-    assert "`${vip}` has no value" in missing.stderr
+    assert "`${vip}` is not defined" in missing.stderr
     assert (applied.code, again.code) == (0, 0)
     assert '"192.0.2.9"' in _text(server)
     assert "name: test" in _text(server)

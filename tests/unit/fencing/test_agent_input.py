@@ -52,7 +52,7 @@ def test_the_clusters_own_parameters_stay_here() -> None:
 def test_another_word_may_be_sent() -> None:
     """pcmk_reboot_action=cycle."""
     assert _lines(
-        switch("a", words={FenceAction.REBOOT: "cycle"}), FenceAction.REBOOT
+        switch("a", action_overrides={FenceAction.REBOOT: "cycle"}), FenceAction.REBOOT
     ).startswith("action=cycle\n")
 
 

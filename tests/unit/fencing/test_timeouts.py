@@ -147,7 +147,7 @@ def test_several_devices_switch_off_first_and_on_afterwards() -> None:
 def test_some_devices_stay_off_after_an_emulated_reboot() -> None:
     """Meant to (pcmk_reboot_action=off), unable to, or unfencing."""
     devices = (
-        switch("meant", words={FenceAction.REBOOT: "off"}),
+        switch("meant", action_overrides={FenceAction.REBOOT: "off"}),
         switch("unable", actions=("off", "status")),
         switch("fabric", unfences=True),
     )

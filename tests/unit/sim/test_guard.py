@@ -30,7 +30,7 @@ def test_each_class_ends_within_its_bound_and_before_the_report(temper):
         for name in STOPS:
             machine.agents.set_behavior(N1, name, temper)
 
-        machine.world.run(20.0)
+        machine.loop.run(20.0)
 
         for name, rule in RULES.items():
             bound = BOUNDS.of(Release(rule), has_filter=True, stop=4.0)
@@ -54,7 +54,7 @@ def test_renewal_in_time_keeps_everything():
     machine = running()
     machine.lease(3.0, RULES, STOPS)
 
-    machine.world.run(2.9)
+    machine.loop.run(2.9)
 
     assert machine.ended == {}
 
@@ -63,12 +63,12 @@ def test_frozen_guard_loses_addresses_at_once_and_the_rest_when_it_thaws():
     machine = running()
     machine.guard.process.freeze()
 
-    machine.world.run(5.0)
+    machine.loop.run(5.0)
     assert list(machine.ended) == ["vip"]
     assert machine.ended["vip"] <= 1.0 + BOUNDS.kernel_filter
 
     machine.guard.process.thaw()
-    machine.world.run(10.0)
+    machine.loop.run(10.0)
     assert machine.truth.on(N1) == []
 
 
@@ -76,11 +76,11 @@ def test_thawed_guard_reads_the_newest_lease_before_its_clock():
     machine = running()
     machine.guard.process.freeze()
     machine.lease(1.5, RULES, STOPS)
-    machine.world.run(2.0)
+    machine.loop.run(2.0)
     machine.lease(9.0, RULES, STOPS)
 
     machine.guard.process.thaw()
-    machine.world.run(8.0)
+    machine.loop.run(8.0)
 
     assert machine.truth.on(N1) == ["db", "route"]
 
@@ -91,7 +91,7 @@ def test_restarted_guard_continues_from_the_state_file():
     machine.start_guard()
     assert machine.guard.holds("vip")
 
-    machine.world.run(10.0)
+    machine.loop.run(10.0)
 
     assert machine.truth.on(N1) == []
 
@@ -111,10 +111,10 @@ def test_bad_stop_resets_the_machine_in_time_despite_guard_restarts(temper):
     machine = running(watchdog=2)
     machine.agents.set_behavior(N1, "route", temper)
 
-    while not machine.resets and machine.world.now < 30.0:
+    while not machine.resets and machine.loop.now < 30.0:
         machine.guard.kill()
         machine.start_guard()
-        machine.world.run(machine.world.now + 1.0)
+        machine.loop.run(machine.loop.now + 1.0)
 
     (reset,) = machine.resets
     bound = BOUNDS.of(Release.STOP, has_filter=True, watchdog=2.0, stop=4.0)
@@ -126,7 +126,7 @@ def test_failed_stop_without_a_watchdog_leaves_the_resource():
     machine = running()
     machine.agents.set_behavior(N1, "route", Behavior.STOP_FAILING)
 
-    machine.world.run(20.0)
+    machine.loop.run(20.0)
 
     assert machine.failed_stops == ["route"]
     assert machine.truth.on(N1) == ["route"]
@@ -149,6 +149,6 @@ def test_suspended_resources_outlast_the_lease():
     machine = running()
     machine.lease(1.0, dict.fromkeys(RULES, "suspended"), STOPS)
 
-    machine.world.run(20.0)
+    machine.loop.run(20.0)
 
     assert machine.truth.on(N1) == sorted(RULES)

@@ -69,8 +69,8 @@ class KernelAddresses:
             self._arm(ip)
 
 
-class SimulatedGrip:
-    """Implements `guard.switch.AddressGrip` for agents that ask the guard."""
+class SimulatedAddressHolder:
+    """Implements `AddressHolder` for agents that ask the guard."""
 
     def __init__(self, host: Host, kernel: KernelAddresses) -> None:
         self._host = host
@@ -104,11 +104,11 @@ class SimulatedGrip:
         if until - self._host.now() < MIN_REMAINING_LEASE:
             raise AddressRefusedError(f"no valid lease for {wanted.resource}")
 
-    def expect(self, coming: Expect, until: float) -> None:
+    def expect(self, request: Expect, until: float) -> None:
         """Raise Refused: third-party address agents are not simulated."""
-        raise AddressRefusedError(f"cannot expect {coming.ip} until {until}")
+        raise AddressRefusedError(f"cannot expect {request.ip} until {until}")
 
-    def expect_nothing(self) -> None:
+    def release_expected(self) -> None:
         """Do nothing, as nothing is ever expected."""
 
     def hold(self, wanted: Hold, until: float) -> None:
@@ -136,20 +136,20 @@ class SimulatedGrip:
                 self._kernel.set_expiry(ip, until)
         return ()
 
-    def trim_at(self, until: float) -> float | None:
-        """Return when to renew once more, as the real grip does without a filter."""
+    def final_renewal_time(self, until: float) -> float | None:
+        """Return when to renew once more, as the real guard does without a filter."""
         last = until - 1.0
         is_needed = self._held and not self._host.has_filter
         return last if is_needed and self._host.now() < last else None
 
-    def let_go(self) -> tuple[Hold, ...]:
+    def release_all(self) -> tuple[Hold, ...]:
         """Remove all held addresses; the simulated kernel never refuses."""
         held, self._held = self._held, {}
         for ip in held:
             self._kernel.delete(ip)
         return ()
 
-    def notice(self) -> list[Hold]:
+    def pop_removed(self) -> list[Hold]:
         """Forget and return the held addresses that are no longer up."""
         gone = [ip for ip in self._held if not self._kernel.has(ip)]
         return [self._held.pop(ip) for ip in gone]

@@ -20,7 +20,7 @@ from clusterd.host.guard_protocol import (
     Release,
 )
 from clusterd.netlink.addresses import Address
-from clusterd.sim.addresses import KernelAddresses, SimulatedGrip
+from clusterd.sim.addresses import KernelAddresses, SimulatedAddressHolder
 from clusterd.sim.freezer import Freezer
 from clusterd.sim.host import Host
 from clusterd.sim.teardown import SimulatedHost, TeardownLock
@@ -38,9 +38,9 @@ _HEARD: JsonObject = {"event": "heard"}
 class GuardBuild:
     """The classes that a guard is made of; a mutant replaces one of them."""
 
-    switch: type[LeaseEnforcer] = LeaseEnforcer
+    enforcer: type[LeaseEnforcer] = LeaseEnforcer
     host: type[SimulatedHost] = SimulatedHost
-    grip: type[SimulatedGrip] = SimulatedGrip
+    holder: type[SimulatedAddressHolder] = SimulatedAddressHolder
 
 
 REAL_GUARD = GuardBuild()
@@ -59,37 +59,37 @@ class GuardKilledError(Exception):
 
 
 class StateFile:
-    """Implements `guard.switch.Diary`; keeps what `guard.memory.MemoryFile` keeps."""
+    """Implements `guard.enforcer.Diary`; keeps what `guard.state.MemoryFile` keeps."""
 
     def __init__(self) -> None:
-        self._memory = GuardState()
+        self._state = GuardState()
         self.until: float | None = None
         self.kills_writer = False
-        """The guard is killed just before its next write of the memory."""
+        """The guard is killed just before its next write of the state."""
 
-    def note(self, memory: GuardState) -> None:
+    def save(self, state: GuardState) -> None:
         """Store what is held. Raises GuardKilledError."""
         if self.kills_writer:
             raise GuardKilledError
-        self._memory = memory
+        self._state = state
 
-    def note_deadline(self, until: float) -> None:
+    def save_deadline(self, until: float) -> None:
         """Store the end of the lease."""
         self.until = until
 
-    def recall(self) -> GuardState:
+    def load(self) -> GuardState:
         """Return what a new guard reads."""
         if self.until is None:
             return GuardState()
-        lease = replace(self._memory.lease, until=self.until, sent=None, asked=0.0)
-        return replace(self._memory, lease=lease)
+        lease = replace(self._state.lease, until=self.until, sent=None, asked=0.0)
+        return replace(self._state, lease=lease)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Process:
-    switch: LeaseEnforcer
-    feeding: WatchdogFeeder
-    grip: SimulatedGrip
+    enforcer: LeaseEnforcer
+    feeder: WatchdogFeeder
+    holder: SimulatedAddressHolder
 
 
 class Guard:
@@ -131,20 +131,20 @@ class Guard:
         """Start a process that continues from the state file, as `guard.main` does."""
         host, build = self._host, self._build
         self.started_at = host.loop.now
-        memory = self.state_file.recall()
-        grip = build.grip(host, self.addresses)
-        feeding = WatchdogFeeder(self.watchdog.open, host.now, memory.watchdog)
+        state = self.state_file.load()
+        holder = build.holder(host, self.addresses)
+        feeder = WatchdogFeeder(self.watchdog.open, host.now, state.watchdog)
         has_filter = host.has_filter
-        switch = build.switch(
-            addresses=grip,
+        enforcer = build.enforcer(
+            addresses=holder,
             store=self.state_file,
             enforcement=Enforcement.NFT if has_filter else Enforcement.KERNEL_LIFETIME,
             host=build.host(host, self._teardowns),
             clock=host.now,
-            watchdog=feeding.timeout,
+            watchdog=feeder.timeout,
         )
-        switch.resume(memory)
-        self._running = _Process(switch=switch, feeding=feeding, grip=grip)
+        enforcer.resume(state)
+        self._running = _Process(enforcer=enforcer, feeder=feeder, holder=holder)
         self._run()
 
     def kill(self) -> None:
@@ -189,13 +189,13 @@ class Guard:
         running = self._running
         if running is None or self.process.is_frozen:
             return False
-        return any(each.resource == name for each in running.grip.held)
+        return any(each.resource == name for each in running.holder.held)
 
     def _request(self, request: Hold | Release) -> bool:
         if not self.is_responsive:
             return False
-        answer = self._step(request)
-        return answer is not None and answer["ok"] is True
+        response = self._step(request)
+        return response is not None and response["ok"] is True
 
     def _run(self) -> None:
         self._step(None)
@@ -207,7 +207,7 @@ class Guard:
             return None
         self._is_busy = True
         try:
-            answer = self._iterate(running, request)
+            response = self._iterate(running, request)
             while self._inbox:
                 self._iterate(running, None)
         except GuardKilledError:
@@ -216,47 +216,47 @@ class Guard:
         finally:
             self._is_busy = False
         self._arm(running)
-        return answer
+        return response
 
     def _iterate(
         self, running: _Process, request: Hold | Release | None
     ) -> JsonObject | None:
-        switch, feeding = running.switch, running.feeding
-        if lost := running.grip.notice():
-            switch.report_lost(lost)
-        self._read_inbox(switch)
-        answer = None if request is None else switch.handle(request)
-        switch.tick()
-        feeding.tick(is_overdue=switch.is_overdue)
-        switch.watchdog = feeding.timeout
-        if switch.events or self._undelivered:
-            self._forward_events(switch)
-        return answer
+        enforcer, feeder = running.enforcer, running.feeder
+        if lost := running.holder.pop_removed():
+            enforcer.report_lost(lost)
+        self._read_inbox(enforcer)
+        response = None if request is None else enforcer.handle(request)
+        enforcer.tick()
+        feeder.tick(is_overdue=enforcer.is_overdue)
+        enforcer.watchdog = feeder.timeout
+        if enforcer.events or self._undelivered:
+            self._forward_events(enforcer)
+        return response
 
-    def _read_inbox(self, switch: LeaseEnforcer) -> None:
+    def _read_inbox(self, enforcer: LeaseEnforcer) -> None:
         """Serve what has arrived; only the last of a peer's leases is a renewal."""
         inbox, self._inbox = self._inbox, []
         for index, (peer, request) in enumerate(inbox, 1):
             if isinstance(request, Attach):
                 self._daemon = peer
-                peer.receive(switch.attached_event())
+                peer.receive(enforcer.attached_event())
             elif index < len(inbox) and inbox[index][0] is peer:
-                switch.track_lease(request)
+                enforcer.track_lease(request)
             else:
-                switch.handle(request)
+                enforcer.handle(request)
                 peer.receive(_HEARD)
 
-    def _forward_events(self, switch: LeaseEnforcer) -> None:
-        unheard, daemon = [*self._undelivered, *switch.events], self._daemon
-        switch.events.clear()
-        while unheard and daemon is not None and daemon.receive(unheard[0]):
-            del unheard[0]
-        self._undelivered = unheard[-_MAX_UNDELIVERED:]
+    def _forward_events(self, enforcer: LeaseEnforcer) -> None:
+        undelivered, daemon = [*self._undelivered, *enforcer.events], self._daemon
+        enforcer.events.clear()
+        while undelivered and daemon is not None and daemon.receive(undelivered[0]):
+            del undelivered[0]
+        self._undelivered = undelivered[-_MAX_UNDELIVERED:]
 
     def _arm(self, running: _Process) -> None:
         host = self._host
-        lease, meal = running.switch.deadline(), running.feeding.deadline()
-        due = min(_NEVER if lease is None else lease, _NEVER if meal is None else meal)
+        lease, feed = running.enforcer.deadline(), running.feeder.deadline()
+        due = min(_NEVER if lease is None else lease, _NEVER if feed is None else feed)
         real = host.clock.real(due)
         if real + LATE_MAX < self._wake_at:
             late = host.rng.between(0.0001, LATE_MAX)

@@ -41,7 +41,7 @@ def _in_guard(
     return Product(guard=build, theme=Theme.LEASES, focus=focus, needs=needs)
 
 
-def _with_watchdog(switch: type[LeaseEnforcer], kind: Kind) -> Product:
+def _with_watchdog(enforcer: type[LeaseEnforcer], kind: Kind) -> Product:
     """Return a bug that shows where the wait for this kind rests on a watchdog."""
 
     def needs(scenario: Scenario) -> bool:
@@ -53,7 +53,7 @@ def _with_watchdog(switch: type[LeaseEnforcer], kind: Kind) -> Product:
         )
 
     return Product(
-        guard=GuardBuild(switch=switch),
+        guard=GuardBuild(enforcer=enforcer),
         theme=Theme.LEASES,
         focus=Focus.BAD_TEARDOWN,
         needs=needs,
@@ -84,8 +84,8 @@ MUTANTS: Final = {
     "guard-never-kills": _in_guard(
         GuardBuild(host=guard.NeverKills), Kind.PROCESS, Focus.BAD_TEARDOWN
     ),
-    "guard-leaves-addresses": _in_guard(GuardBuild(grip=guard.LeavesAddresses)),
-    "guard-oversleeps": _in_guard(GuardBuild(switch=guard.Oversleeps), Kind.PROCESS),
+    "guard-leaves-addresses": _in_guard(GuardBuild(holder=guard.LeavesAddresses)),
+    "guard-oversleeps": _in_guard(GuardBuild(enforcer=guard.Oversleeps), Kind.PROCESS),
     "guard-feeds-on": _with_watchdog(guard.FeedsOn, Kind.MOUNT),
     "guard-speaks-too-soon": _with_watchdog(guard.SpeaksTooSoon, Kind.ROUTE),
     # Evidence, class `stop` and maintenance.
@@ -98,7 +98,9 @@ MUTANTS: Final = {
     "guard-reports-mid-teardown": _with_watchdog(
         guard.ReportsBeforeTeardownEnds, Kind.ROUTE
     ),
-    "guard-ignores-maintenance": _in_guard(GuardBuild(switch=guard.IgnoresMaintenance)),
+    "guard-ignores-maintenance": _in_guard(
+        GuardBuild(enforcer=guard.IgnoresMaintenance)
+    ),
     # The log.
     "votes-blindly": _in_log(raft.VotesBlindly),
     "forgets-its-vote": _in_log(raft.ForgetsItsVote),

@@ -8,7 +8,7 @@ from clusterd.guard.release import Unreleased
 from clusterd.guard.state_file import GuardState
 from clusterd.host.guard_protocol import Hold, Lease
 from clusterd.model.protection import GuardRule
-from clusterd.sim.addresses import PERMANENT, SimulatedGrip
+from clusterd.sim.addresses import PERMANENT, SimulatedAddressHolder
 from clusterd.sim.teardown import SimulatedHost
 
 _OVERSLEEP = 2.0
@@ -32,7 +32,7 @@ class NeverStops(SimulatedHost):
         return {}
 
 
-class LeavesAddresses(SimulatedGrip):
+class LeavesAddresses(SimulatedAddressHolder):
     """Addresses get no lifetime and are not removed."""
 
     def hold(self, wanted: Hold, until: float) -> None:

@@ -7,7 +7,7 @@ from clusterd.sim.event_loop import EventLoop
 
 
 class Watchdog:
-    """Implements `guard.feeding.Dog`. It keeps counting while the machine is paused."""
+    """Implements `WatchdogDevice`. It keeps counting while the machine is paused."""
 
     def __init__(
         self, loop: EventLoop, clock: Clock, timeout: int, reset: Callable[[], None]

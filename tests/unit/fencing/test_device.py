@@ -15,7 +15,11 @@ from tests.unit.fencing.site import node, switch
         (switch("a", actions=("off", "on")), FenceAction.OFF),
         (switch("a", action_overrides={FenceAction.REBOOT: "off"}), FenceAction.OFF),
         (
-            switch("a", actions=("off", "cycle"), action_overrides={FenceAction.REBOOT: "cycle"}),
+            switch(
+                "a",
+                actions=("off", "cycle"),
+                action_overrides={FenceAction.REBOOT: "cycle"},
+            ),
             FenceAction.REBOOT,
         ),
     ],

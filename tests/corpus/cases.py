@@ -1,4 +1,4 @@
-"""The corpus: real states of clusters, unpacked, and the time each is looked at."""
+"""Unpack the corpus of recorded Pacemaker cases and choose each case's time."""
 
 import tarfile
 from pathlib import Path
@@ -6,11 +6,11 @@ from pathlib import Path
 from clusterd.policy.unpack.iso8601 import parse_date
 
 LONG_AFTER = 2_000_000_000.0
-"""For cases without a date: no failure of theirs is recent."""
+"""The time for cases without a date, late enough for their failures to expire."""
 
 
 def unpacked(directory: Path, into: Path) -> Path:
-    """Unpack the cases; return the folder that has xml, scores, dot, expected."""
+    """Unpack the cases; return the directory with xml, scores, dot and expected."""
     with tarfile.open(directory / "cases.tar.xz") as packed:
         packed.extractall(into, filter="data")
     return into

@@ -1,4 +1,4 @@
-"""The scheduler against decisions of Pacemaker's, for hundreds of real clusters.
+"""Compare the scheduler with Pacemaker's recorded results for hundreds of clusters.
 
     pytest tests/corpus --corpus DIR
 
@@ -26,7 +26,7 @@ Verdict = Mapping[str, object]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Outcome:
-    """What came of one case, beside what was expected."""
+    """The expected and actual results of one case."""
 
     scores: tuple[list[str], list[str]]
     dot: tuple[list[str], list[str]]
@@ -37,7 +37,7 @@ class Outcome:
 def outcomes(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> dict[str, Outcome]:
-    """Decide about every case once."""
+    """Run the scheduler once on every case."""
     directory = request.config.getoption("--corpus")
     if directory is None:
         pytest.skip("no --corpus given")
@@ -87,14 +87,14 @@ def _deviating(
 
 
 def test_every_score_is_the_same(outcomes: dict[str, Outcome]) -> None:
-    """All allocation and promotion scores, attempts included (OUT-50, OUT-51)."""
+    """OUT-50, OUT-51."""
     deviating = _deviating(outcomes, lambda each: each.scores[0] == each.scores[1])
 
     assert deviating == []
 
 
 def test_every_action_and_edge_is_the_same(outcomes: dict[str, Outcome]) -> None:
-    """What is done, what is not, and what would wait for what (OUT-56)."""
+    """OUT-56."""
     deviating = _deviating(outcomes, lambda each: each.dot[0] == each.dot[1])
 
     assert deviating == []
@@ -102,7 +102,7 @@ def test_every_action_and_edge_is_the_same(outcomes: dict[str, Outcome]) -> None
 
 @pytest.mark.parametrize("level", ["L1", "L2", "reasons", "L3w", "L3"])
 def test_every_case_passes(outcomes: dict[str, Outcome], level: str) -> None:
-    """Placement, changes, their reasons, actions, precedences."""
+    """Compares placement, summary, reasons, actions and their order."""
     deviating = _deviating(outcomes, lambda each: bool(each.verdict[level]))
 
     assert deviating == []

@@ -1,4 +1,4 @@
-"""What is imported plans like what it was imported from.
+"""An imported configuration gives the same plan as the CIB that it came from.
 
     pytest tests/corpus --corpus DIR
 
@@ -29,7 +29,7 @@ Said = tuple[object, list[str], list[str]]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Outcome:
-    """What came of one case."""
+    """One case's configuration and results, before and after the import."""
 
     imported: Configuration
     read_again: Configuration | None
@@ -92,15 +92,14 @@ def _said(decision: Decision) -> Said:
     )
 
 
-def test_every_import_is_read_again_as_it_was(outcomes: dict[str, Outcome]) -> None:
-    """The YAML says all of it, and our reader accepts it."""
+def test_imported_yaml_round_trips(outcomes: dict[str, Outcome]) -> None:
     deviating = [n for n, each in outcomes.items() if each.read_again != each.imported]
 
     assert deviating == []
 
 
-def test_every_import_plans_as_its_origin(outcomes: dict[str, Outcome]) -> None:
-    """Equal summaries, scores, actions and edges."""
+def test_import_gives_same_plan_as_original_cib(outcomes: dict[str, Outcome]) -> None:
+    """Compares summaries, scores, actions and edges."""
     deviating = [name for name, each in outcomes.items() if each.before != each.after]
 
     assert deviating == []

@@ -1,4 +1,4 @@
-"""What one case left in the memory makes no difference to the next.
+"""The cache from one corpus case does not affect the decision for the next.
 
 pytest tests/corpus/test_incremental.py --corpus DIR
 """
@@ -15,10 +15,10 @@ from tests.corpus.cases import case_time, unpacked
 from tests.laws.outcomes import outcome
 
 
-def test_memory_of_another_case_does_not_leak(
+def test_cache_of_another_case_does_not_leak(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    """Each case is decided after the one before it, and after itself."""
+    """Each case runs after the previous one, and then after itself."""
     directory = request.config.getoption("--corpus")
     if directory is None:
         pytest.skip("no --corpus given")

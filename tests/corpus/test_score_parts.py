@@ -1,4 +1,4 @@
-"""Every score of hundreds of real clusters is the sum of its told parts."""
+"""In every corpus case, each score equals the sum of its explained components."""
 
 import tarfile
 from pathlib import Path
@@ -13,10 +13,9 @@ from clusterd.policy.explain.score_parts import parts_of
 LONG_AFTER = 2_000_000_000.0
 
 
-def test_parts_add_up_and_have_rules(
+def test_score_parts_add_up_and_have_rules(
     request: pytest.FixtureRequest, tmp_path: Path
 ) -> None:
-    """Without a remainder, for every primitive on every node."""
     directory = request.config.getoption("--corpus")
     if directory is None:
         pytest.skip("no --corpus given")

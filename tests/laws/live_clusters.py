@@ -1,4 +1,4 @@
-"""Hypothesis strategies for live clusters: fresh, running and with failures."""
+"""Hypothesis strategies for live clusters, healthy and with failures."""
 
 from dataclasses import replace
 
@@ -28,8 +28,8 @@ from tests.unit.policy.cluster import (
     together,
 )
 
-# A case is a whole little cluster brought up and troubled: slow to draw on a busy
-# machine, so time is no criterion here.
+# Each example simulates a cluster, which is slow on a busy machine, so there is no
+# deadline.
 LAW = settings(
     max_examples=60, deadline=None, suppress_health_check=[HealthCheck.too_slow]
 )
@@ -120,7 +120,7 @@ def constraints(draw: st.DrawFn, listed: list[Resource]) -> list[Constraint]:
 
 @st.composite
 def clusters(draw: st.DrawFn) -> Cluster:
-    """Draw an unprobed cluster with default stickiness."""
+    """Draw a cluster without history, with a default stickiness of 100."""
     listed = draw(resources())
     properties = Properties(
         symmetric=True,
@@ -137,7 +137,7 @@ def clusters(draw: st.DrawFn) -> Cluster:
 
 @st.composite
 def troubled(draw: st.DrawFn) -> Cluster:
-    """Draw a cluster with lost nodes, pending operations and failures."""
+    """Draw a converged cluster, then add lost nodes, pending operations or failures."""
     drawn = draw(clusters())
     drawn.settle()
     for _ in range(draw(st.integers(0, 3))):
@@ -180,7 +180,7 @@ def _fail_a_monitor(draw: st.DrawFn, drawn: Cluster) -> None:
 
 
 def _begin_some(draw: st.DrawFn, drawn: Cluster) -> None:
-    """Dispatch the ready actions, and complete only some of them."""
+    """Start the ready operations, and finish only some of them."""
     for action in drawn.plan().actions:
         operation = action.operation
         if action.after or operation is None or action.kind is ActionKind.CANCEL:
@@ -192,7 +192,7 @@ def _begin_some(draw: st.DrawFn, drawn: Cluster) -> None:
 
 @st.composite
 def courses(draw: st.DrawFn) -> list[ClusterState]:
-    """Draw a sequence of states as plans are executed and failures occur."""
+    """Draw successive states of a cluster in which plans run and things fail."""
     drawn = draw(clusters())
     found = [drawn.state()]
     for _ in range(8):

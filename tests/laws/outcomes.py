@@ -1,4 +1,4 @@
-"""What of a decision would be done and said, without numbers of its own."""
+"""Reduce a decision to a comparable form without action numbers."""
 
 from clusterd.policy.decide import Decision
 from clusterd.policy.output.summary_line import texts
@@ -6,7 +6,7 @@ from clusterd.policy.world.action import Action
 
 
 def outcome(decision: Decision) -> tuple[object, ...]:
-    """Return what is done, in which order, what is said, and when to look again."""
+    """Return the real actions, their edges, the summary and the recheck time."""
     graph = decision.graph
     real = {
         each.action: _name(each.action) for each in graph.synapses if _real(each.action)

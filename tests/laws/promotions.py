@@ -1,6 +1,6 @@
-"""A promotable clone whose copies are told of each other, in random time.
+"""Simulate a promotable clone with notifications under random agent timing.
 
-Coordinator, planner and log are the product's own; nodes answer when they like.
+The coordinator, planner and state machine are the real ones.
 """
 
 import heapq
@@ -36,7 +36,7 @@ SEEN = {"unpromoted": ExitCode.SUCCESS, "promoted": ExitCode.PROMOTED}
 
 @dataclass(frozen=True, slots=True)
 class Call:
-    """One call of an agent, as it came to pass."""
+    """One agent call, with its start and end times."""
 
     operation: Operation
     begun: float
@@ -44,11 +44,11 @@ class Call:
 
     @property
     def node(self) -> NodeName:
-        """Where."""
+        """The node that the agent ran on."""
         return self.operation.node
 
     def notifies(self, when: str, what: str, node: NodeName) -> bool:
-        """Tell whether this is the news that `node` is about to, or did, do `what`."""
+        """Return whether this is the `when` notification of `what` on `node`."""
         meta = self.operation.meta
         return (
             meta.get("notify_type") == when
@@ -58,10 +58,10 @@ class Call:
 
 
 class Promotions:
-    """Three nodes with a copy each. `calls`: what the agents were asked to do."""
+    """Three nodes with one instance each; `calls` records the agent calls."""
 
     def __init__(self, seed: int) -> None:
-        self._rng = Random(seed)  # noqa: S311  # Chance, not secrets.
+        self._rng = Random(seed)  # noqa: S311  # Simulation only.
         log = joined(*NODES)
         dbs = replace(
             clone("dbs", primitive(DB, *MONITORS)), promotable=True, notify=True
@@ -92,7 +92,7 @@ class Promotions:
         self._scene.now = until
 
     def kill_the_promoted(self) -> None:
-        """End the promoted copy; its monitor notices at once."""
+        """Kill the promoted instance; its monitor fails at once."""
         (node,) = (each for each, role in self.roles.items() if role == "promoted")
         self.roles[node] = ""
         recurring = self._scene.log.history(node, DB).recurring.values()
@@ -100,7 +100,7 @@ class Promotions:
         self._commit(Record(results=(a_result(monitor, ExitCode.NOT_RUNNING),)))
 
     def missed_notifications(self) -> Iterator[str]:
-        """Yield each copy that was there at a promotion and was not told of it."""
+        """Yield each promote notification that an instance did not get in time."""
         for promotion in self.calls:
             if promotion.operation.operation != "promote":
                 continue
@@ -148,7 +148,7 @@ class Promotions:
         self._follow(self._coordinator.applied(command, self._scene.at))
 
     def _take(self, operation: Operation) -> None:
-        """Carry out one operation of a copy at a time."""
+        """Run one operation at a time per node."""
         if operation.node in self._waiting:
             self._waiting[operation.node].append(operation)
             return

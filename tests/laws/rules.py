@@ -1,4 +1,4 @@
-"""Conditions and rules for the laws about configurations."""
+"""Hypothesis strategies for rule conditions."""
 
 from hypothesis import strategies as st
 
@@ -68,7 +68,7 @@ _SOME: tuple[Condition | None, ...] = (
 
 
 def rule_lists(*parts: str) -> st.SearchStrategy[tuple[Ruled, ...]]:
-    """Draw rules that set some of `parts`; `conditions` has more of their kind."""
+    """Draw lists of rules that set some of `parts`."""
     pool = [
         Ruled(when=when, **{part: {"key": "no"}}) for when in _SOME for part in parts
     ]

@@ -1,4 +1,4 @@
-"""Properties of `decide` on random CIBs with every kind of resource and constraint."""
+"""Property tests of `decide` on random CIBs with all resource and constraint kinds."""
 
 import re
 from random import Random
@@ -28,7 +28,7 @@ _UNREST = {"resource-stickiness", "placement-strategy", "collocated"}
 @given(seed=SEEDS)
 @settings(max_examples=40, deadline=None)
 def test_equal_input_gives_equal_output(seed: int) -> None:
-    """Rule OVR-1."""
+    """OVR-1."""
     cib = _fresh(seed)
 
     first, second = (decide(cib, NOW, scores=True) for _ in range(2))
@@ -40,7 +40,7 @@ def test_equal_input_gives_equal_output(seed: int) -> None:
 
 @given(seed=SEEDS)
 @settings(max_examples=40, deadline=None)
-def test_resource_never_starts_on_a_banned_node(seed: int) -> None:
+def test_banned_node_never_gets_a_start(seed: int) -> None:
     document = _document(seed)
     banned = Random(seed).choice(  # noqa: S311  # Reproducible on purpose.
         [each.get("id", "") for each in document.iter("primitive")]
@@ -67,7 +67,8 @@ def test_resource_never_starts_on_a_banned_node(seed: int) -> None:
 
 @given(seed=SEEDS)
 @settings(max_examples=40, deadline=None)
-def test_renaming_nodes_in_order_only_renames_the_plan(seed: int) -> None:
+def test_renamed_nodes_give_a_renamed_plan(seed: int) -> None:
+    """Node names matter only through their sort order."""
     document = ET.tostring(_document(seed))
     renamed = re.sub(rb"node(\d+)", rb"nodf\1", document)
 
@@ -79,7 +80,7 @@ def test_renaming_nodes_in_order_only_renames_the_plan(seed: int) -> None:
 
 @given(seed=SEEDS)
 @settings(max_examples=25, deadline=None)
-def test_executing_plans_converges_to_an_empty_plan(seed: int) -> None:
+def test_repeated_plans_converge(seed: int) -> None:
     cib = _calm(seed)
 
     for _ in range(ROUNDS):
@@ -95,7 +96,7 @@ def _said(decision: Decision) -> list[str]:
 
 
 def _document(seed: int) -> Element:
-    """Return an unprobed cluster with all nodes online."""
+    """Return a random cluster with all nodes online and no history."""
     shape = configuration(Random(seed))  # noqa: S311  # Reproducible on purpose.
     status = shape.section("status")
     for number, name in enumerate(shape.nodes, start=1):
@@ -111,11 +112,11 @@ def _fresh(seed: int) -> Cib:
 
 
 def _calm(seed: int) -> Cib:
-    """Return the cluster without the settings that legitimately never converge.
+    """Return the cluster without the settings that make Pacemaker's rules oscillate.
 
-    These are: stickiness that is zero or lower than a preference; nodes too small for
-    all resources (running resources are placed first); clones anti-colocated with
-    clones that run everywhere; and cloned groups that are not colocated.
+    These are: no stickiness, or less than a preference; placement strategies, where
+    current locations affect the assignment order; anti-colocation between clones; and
+    cloned groups that are not colocated.
     """
     document = _document(seed)
     for parent in document.iterfind(".//*[nvpair]"):

@@ -1,4 +1,4 @@
-"""The law of `decide_again`: what it leaves out makes no difference."""
+"""Property test: an incremental decision equals a full one."""
 
 from contextlib import suppress
 from dataclasses import replace
@@ -46,8 +46,7 @@ STEPS = 10
 
 @given(seed=SEEDS)
 @settings(max_examples=60, deadline=None)
-def test_deciding_again_is_deciding(seed: int) -> None:
-    """Actions, their order, words and recheck, after each of many small changes."""
+def test_incremental_decision_equals_full_decision_after_each_change(seed: int) -> None:
     rng = Random(seed)  # noqa: S311  # Reproducible on purpose.
     cib, now = _settled(rng), NOW
     cache = decide_incrementally(cib, now, None, trail=False).cache
@@ -65,7 +64,7 @@ def test_deciding_again_is_deciding(seed: int) -> None:
 
 
 def _settled(rng: Random) -> Cib:
-    """Return a random cluster in which most is as it shall be."""
+    """Return a random cluster that has mostly converged."""
     document = _document(rng)
     cib = read_cib(ET.tostring(document))
     for _ in range(rng.choice((0, 3, 4, 5))):
@@ -94,7 +93,7 @@ def _document(rng: Random) -> Element:
 
 
 def _simplify(parts: Element) -> None:
-    """Drop what couples everything, so that there is something to leave out."""
+    """Remove what connects all resources, so that some can be skipped."""
     for name in ("crm_config", "constraints"):
         section = parts.find(name)
         assert section is not None
@@ -118,7 +117,7 @@ def carried_out(cib: Cib, decision: Decision, now: float) -> Cib:
     """Return the CIB after all operations of a plan succeeded."""
     fired = (each.action for each in execute(decision.graph).fired)
     for done in result_events(fired):
-        # Several copies of a removed clone: the first to stop takes all its history.
+        # With a removed clone, the first instance to stop deletes the shared history.
         with suppress(UnknownObjectError):
             cib = inject(cib, (done,), now) if isinstance(done, OperationEvent) else cib
     return cib
@@ -238,7 +237,7 @@ def _constraint(cib: Cib, rng: Random, step: int, _: float) -> Cib:
 
 
 def _date(cib: Cib, rng: Random, step: int, _: float) -> Cib:
-    """Forbid a node to a resource from a moment on that is soon to come."""
+    """Ban a resource from a node, starting shortly after NOW."""
     soon = DateExpression(operation="gt", start="2027-01-15T09:00:00Z")
     new = CibConstraint(
         kind="rsc_location",
@@ -314,7 +313,7 @@ def _removed(cib: Cib, rng: Random, _: int, __: float) -> Cib:
 
 
 def _cleaned(cib: Cib, rng: Random, _: int, __: float) -> Cib:
-    """Let one node, or all, forget one resource and its failures."""
+    """Clear one resource's history and failures on one node or on all."""
     names = sorted({e.id for state in cib.node_states for e in state.resources})
     if not names:
         return cib

@@ -1,4 +1,4 @@
-"""Incremental planning gives the same transition as a full plan."""
+"""Property test: the live planner's cache does not change its plans."""
 
 from hypothesis import given
 
@@ -10,7 +10,7 @@ from tests.laws.live_clusters import LAW, courses, text_of
 
 @LAW
 @given(courses())
-def test_incremental_plan_equals_the_full_plan(course: list[ClusterState]) -> None:
+def test_incremental_plan_equals_full_plan(course: list[ClusterState]) -> None:
     planned = None
     for state in course:
         planned = plan_incrementally(state, planned)

@@ -1,4 +1,4 @@
-"""Laws of the policy: what holds for every configuration and every history."""
+"""Property tests of `plan` on random configurations and histories."""
 
 from dataclasses import replace
 
@@ -21,7 +21,6 @@ from tests.unit.policy.cluster import Cluster, monitor, primitive
 @LAW
 @given(troubled())
 def test_equal_input_gives_equal_output(drawn: Cluster) -> None:
-    """A plan is a function of the state: byte-equal, also in another process (D8)."""
     first = drawn.plan()
 
     second = drawn.plan()
@@ -31,8 +30,7 @@ def test_equal_input_gives_equal_output(drawn: Cluster) -> None:
 
 @LAW
 @given(troubled())
-def test_order_of_status_is_without_influence(drawn: Cluster) -> None:
-    """The log's order of histories is not the cluster's."""
+def test_order_of_histories_does_not_matter(drawn: Cluster) -> None:
     turned = dict(reversed(list(drawn.status.history.items())))
     other = replace(drawn, status=replace(drawn.status, history=turned))
 
@@ -41,8 +39,7 @@ def test_order_of_status_is_without_influence(drawn: Cluster) -> None:
 
 @LAW
 @given(clusters())
-def test_carrying_out_plans_ends_in_an_empty_plan(drawn: Cluster) -> None:
-    """The wanted state is reached, and then nothing more is done."""
+def test_repeated_plans_converge(drawn: Cluster) -> None:
     drawn.settle()
 
     assert drawn.plan().actions == ()
@@ -50,8 +47,7 @@ def test_carrying_out_plans_ends_in_an_empty_plan(drawn: Cluster) -> None:
 
 @LAW
 @given(troubled())
-def test_trouble_ends_in_an_empty_plan(drawn: Cluster) -> None:
-    """Whatever happened, a few plans later nothing is left to do."""
+def test_plans_converge_after_failures(drawn: Cluster) -> None:
     _answer_all(drawn)
 
     drawn.settle()
@@ -61,8 +57,7 @@ def test_trouble_ends_in_an_empty_plan(drawn: Cluster) -> None:
 
 @LAW
 @given(troubled(), st.sampled_from(NODES), st.integers(0, 4))
-def test_a_ban_is_never_broken(drawn: Cluster, node: str, which: int) -> None:
-    """A banned node never gets a start of the resource, whatever else is wanted."""
+def test_banned_node_never_gets_a_start(drawn: Cluster, node: str, which: int) -> None:
     listed = drawn.configuration.resources
     target = listed[which % len(listed)]
     ban = Hold(kind=HoldKind.BAN, node=NodeName(node), resource=target.name)
@@ -84,7 +79,6 @@ def test_a_ban_is_never_broken(drawn: Cluster, node: str, which: int) -> None:
 @LAW
 @given(troubled())
 def test_one_plan_never_starts_a_primitive_twice(drawn: Cluster) -> None:
-    """At most one: two starts of a primitive that is not cloned are never planned."""
     started = [
         action.instance
         for action in drawn.plan().actions
@@ -101,8 +95,7 @@ def test_one_plan_never_starts_a_primitive_twice(drawn: Cluster) -> None:
 
 @LAW
 @given(troubled())
-def test_a_start_comes_after_the_end_elsewhere(drawn: Cluster) -> None:
-    """What may be active elsewhere is stopped, fenced or asked for first."""
+def test_start_follows_stop_fence_or_probe_on_other_nodes(drawn: Cluster) -> None:
     actions = drawn.plan().actions
     keeping = _keeping(drawn)
 
@@ -118,8 +111,7 @@ def test_a_start_comes_after_the_end_elsewhere(drawn: Cluster) -> None:
 
 @LAW
 @given(troubled())
-def test_the_newcomer_moves_nobody(drawn: Cluster) -> None:
-    """Adding a resource nobody is tied to leaves everything where it is (D9)."""
+def test_adding_unrelated_resource_moves_nothing(drawn: Cluster) -> None:
     _answer_all(drawn)
     drawn.settle()
     before = {(p.instance, p.node) for p in drawn.plan().placements if p.current}
@@ -139,7 +131,7 @@ def test_the_newcomer_moves_nobody(drawn: Cluster) -> None:
 @LAW
 @given(troubled())
 def test_renamed_nodes_give_a_renamed_plan(drawn: Cluster) -> None:
-    """Names mean nothing, as long as their order stays."""
+    """Node names matter only through their sort order."""
     names = {"n1": "alpha", "n2": "beta", "n3": "gamma"}
     renamed = _renamed(drawn, names)
 
@@ -155,8 +147,7 @@ def test_renamed_nodes_give_a_renamed_plan(drawn: Cluster) -> None:
 
 @LAW
 @given(troubled())
-def test_actions_come_after_what_they_wait_for(drawn: Cluster) -> None:
-    """Numbers count from 1 and every action names only earlier ones."""
+def test_actions_are_numbered_after_their_predecessors(drawn: Cluster) -> None:
     actions = drawn.plan().actions
 
     assert [action.number for action in actions] == list(range(1, len(actions) + 1))
@@ -168,7 +159,6 @@ def test_actions_come_after_what_they_wait_for(drawn: Cluster) -> None:
 def test_without_quorum_nothing_is_fenced_and_nothing_new_starts(
     drawn: Cluster,
 ) -> None:
-    """A part without quorum may stop, freeze or go on, but never fence."""
     drawn.has_quorum = False
     policy = drawn.configuration.properties.no_quorum_policy
 
@@ -180,7 +170,7 @@ def test_without_quorum_nothing_is_fenced_and_nothing_new_starts(
 
 
 def _answer_all(drawn: Cluster) -> None:
-    """Let every node online answer what it was told."""
+    """Finish the pending operations on all online nodes."""
     pending: list[Operation] = [
         operation
         for history in drawn.status.history.values()
@@ -192,7 +182,7 @@ def _answer_all(drawn: Cluster) -> None:
 
 
 def _keeping(drawn: Cluster) -> set[ResourceName]:
-    """Return the primitives that would rather run twice than not at all."""
+    """Return the primitives that have no lease and so may run twice."""
     kept: set[ResourceName] = set()
     ignores = drawn.configuration.properties.no_quorum_policy is NoQuorumPolicy.IGNORE
     for resource in drawn.configuration.resources:
@@ -203,7 +193,7 @@ def _keeping(drawn: Cluster) -> set[ResourceName]:
 
 
 def _may_run(drawn: Cluster, name: ResourceName) -> set[NodeName]:
-    """Return where a primitive may be active, as pessimistic as can be."""
+    """Return every node on which the primitive might be active."""
     found: set[NodeName] = set()
     for node, state in drawn.members.items():
         if state not in (MemberState.ONLINE, MemberState.LOST):

@@ -1,4 +1,4 @@
-"""Copies that are told of each other miss no promotion, whatever takes long."""
+"""Every instance of a notifying clone is notified of every promotion."""
 
 import pytest
 
@@ -6,8 +6,8 @@ from tests.laws.promotions import Promotions
 
 
 @pytest.mark.parametrize("seed", range(12))
-def test_each_copy_hears_of_each_promotion(seed: int) -> None:
-    """Before and after, also of the one that follows a failure."""
+def test_instances_get_pre_and_post_notifications_of_each_promotion(seed: int) -> None:
+    """This includes the promotion that follows a failure."""
     played = Promotions(seed)
     played.play(until=30.0)
     played.kill_the_promoted()

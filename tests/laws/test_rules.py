@@ -1,4 +1,4 @@
-"""Laws of conditions."""
+"""Property test of the YAML form of rule conditions."""
 
 from hypothesis import given, settings
 
@@ -12,8 +12,7 @@ from tests.laws.rules import conditions
 
 @given(condition=conditions)
 @settings(max_examples=50, deadline=None)
-def test_a_condition_is_read_as_it_was_written(condition: Condition) -> None:
-    """Whatever its kind, however deep."""
+def test_condition_round_trips_through_yaml(condition: Condition) -> None:
     text = emit(Block((("when", condition_tree(condition)),)))
     report = Report("when.yaml", split_lines(text))
 

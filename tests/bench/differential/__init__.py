@@ -1,1 +1,1 @@
-"""Random clusters, decided by us and by an installed `crm_simulate`, side by side."""
+"""Differential test of the scheduler against an installed `crm_simulate`."""

@@ -1,4 +1,4 @@
-"""`python -m tests.bench.differential --seeds 0:2000`: how often we agree."""
+"""Run the differential test: `python -m tests.bench.differential --seeds 0:2000`."""
 
 import argparse
 import shutil
@@ -18,7 +18,10 @@ ENOUGH = 0.97
 
 
 def main(arguments: list[str] | None = None) -> int:
-    """Compare, print the agreement, keep what disagrees. 0: enough, 1: not, 2: none."""
+    """Print the agreement.
+
+    Exit code 0: high enough, 1: too low, 2: nothing compared.
+    """
     options = _parser().parse_args(arguments)
     if shutil.which("crm_simulate") is None:
         _note("crm_simulate is not installed: nothing to compare with")
@@ -43,18 +46,20 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--seeds", type=_seeds, default=range(200), metavar="[FIRST:]LAST"
     )
-    parser.add_argument("--jobs", type=int, default=1, help="processes")
-    parser.add_argument("--keep", type=Path, help="folder for unexplained inputs")
+    parser.add_argument("--jobs", type=int, default=1, help="number of processes")
+    parser.add_argument("--keep", type=Path, help="directory for unexplained inputs")
     parser.add_argument(
-        "--rare", action="store_true", help="templates, tags, bundles, ... as well"
+        "--rare", action="store_true", help="also use templates, tags, bundles, ..."
     )
     parser.add_argument(
         "--cibs",
         type=Path,
         metavar="DIR",
-        help="variants of its *.xml, not random ones",
+        help="mutate the *.xml files in DIR instead of generating CIBs",
     )
-    parser.add_argument("--shrink", action="store_true", help="minimise them as well")
+    parser.add_argument(
+        "--shrink", action="store_true", help="minimize the unexplained inputs"
+    )
     return parser
 
 

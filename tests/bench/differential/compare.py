@@ -1,4 +1,4 @@
-"""One seed: make the input, ask both, and say what the difference is."""
+"""Run both schedulers on one seed's CIB and classify the differences."""
 
 import tempfile
 from dataclasses import dataclass, replace
@@ -13,12 +13,12 @@ from tests.bench.differential.random_history import OracleError, random_cib
 from tests.bench.differential.variants import variant
 from tests.bench.differential.verdict import Verdict, differing_lines, differing_parts
 
-BASE_FILE_DIFFERS = "the file differs before anything happens to it"
+BASE_FILE_DIFFERS = "the unedited file already differs"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Outcome:
-    """What came of one seed."""
+    """The result for one seed."""
 
     seed: int
     cib: bytes = b""
@@ -28,13 +28,13 @@ class Outcome:
     known: tuple[str, ...] = ()
     """The known differences that explain all of it."""
     error: str = ""
-    """Why the oracle said nothing."""
+    """Why `crm_simulate` gave no result."""
     edits: tuple[str, ...] = ()
-    """Of a variant: the file it is one of, and the edits."""
+    """For a variant: the name of its base file, then the edits."""
 
     @property
     def unexplained(self) -> bool:
-        """Whether this is a finding."""
+        """Whether there is a difference that no known cause explains."""
         return bool(self.differing) and not self.known
 
 
@@ -58,7 +58,7 @@ def compare(seed: int, *, rare: bool = False, files: tuple[Path, ...] = ()) -> O
 
 @cache
 def _differs_itself(file: Path) -> bool:
-    """Tell whether a file is decided otherwise before anything happens to it."""
+    """Return whether the schedulers already disagree on the unedited file."""
     with tempfile.TemporaryDirectory() as name:
         outcome = compare_cib(
             0, to_legacy_cib(file.read_bytes()), oracle_in(Path(name))
@@ -67,7 +67,7 @@ def _differs_itself(file: Path) -> bool:
 
 
 def oracle_in(directory: Path) -> Ask:
-    """Return the oracle, working in a folder."""
+    """Return a function that runs `crm_simulate` in `directory`."""
     source = directory / "input.xml"
 
     def asked(cib: bytes) -> Verdict:
@@ -78,7 +78,7 @@ def oracle_in(directory: Path) -> Ask:
 
 
 def compare_cib(seed: int, cib: bytes, oracle: Ask) -> Outcome:
-    """Let both decide `cib` and name the differences."""
+    """Run both schedulers on `cib` and classify the differences."""
     try:
         theirs = oracle(cib)
         ours = decided(cib)

@@ -1,6 +1,6 @@
-"""Small things that people change: edits of the configuration section of a CIB.
+"""Random edits of a CIB's configuration section.
 
-Each returns what it did in words, or nothing if there was nothing to edit.
+Each returns a description of the edit, or "" if there was nothing to edit.
 """
 
 from random import Random
@@ -124,7 +124,7 @@ def constraint(root: Element, rng: Random) -> str:
 
 
 def new_constraint(root: Element, rng: Random) -> str:
-    """Tie two resources together, always the later one to the earlier: no circles."""
+    """Constrain a later resource to an earlier one, so that no cycle forms."""
     section = root.find("configuration/constraints")
     bundled = set(root.findall("configuration/resources/bundle/primitive"))
     resources = [each for each in _resources(root) if each not in bundled]
@@ -162,7 +162,7 @@ def operation(root: Element, rng: Random) -> str:
 
 
 def parameter(root: Element, rng: Random) -> str:
-    """Change a parameter of a resource: what runs has another digest."""
+    """Change a resource parameter, and so its digest."""
     pairs = root.findall("configuration/resources//instance_attributes/nvpair")
     if not pairs:
         return ""

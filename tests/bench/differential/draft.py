@@ -1,4 +1,4 @@
-"""A random configuration in the making."""
+"""A random CIB under construction, with its random source and generated ids."""
 
 import random
 from dataclasses import dataclass, field
@@ -7,7 +7,7 @@ from xml.etree.ElementTree import Element, SubElement
 
 @dataclass(slots=True)
 class Draft:
-    """A configuration in the making. `ids` counts the names that were given."""
+    """A CIB under construction; `ids` counts the generated ids."""
 
     rng: random.Random
     cib: Element
@@ -23,12 +23,12 @@ class Draft:
     ids: int = 0
 
     def unique(self, stem: str) -> str:
-        """Return an XML id nobody has."""
+        """Return a new unique XML id."""
         self.ids += 1
         return f"{stem}-{self.ids}"
 
     def chance(self, probability: float) -> bool:
-        """Throw the dice: true with this probability."""
+        """Return true with this probability."""
         return self.rng.random() < probability
 
     def section(self, path: str) -> Element:

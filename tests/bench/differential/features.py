@@ -7,7 +7,7 @@ from tests.bench.differential.draft import Draft, pairs
 
 
 def add_features(draft: Draft) -> None:
-    """Throw the dice for each of them."""
+    """Add each rare feature with its probability."""
     for likely, add in _FEATURES:
         if draft.chance(likely):
             add(draft)

@@ -1,4 +1,4 @@
-"""Telling what a disagreement is: a known difference of the versions, or a finding."""
+"""Explain a disagreement by known differences between Pacemaker versions."""
 
 from collections.abc import Callable
 from xml.etree import ElementTree as ET
@@ -9,16 +9,15 @@ from tests.bench.differential.ours import decided
 from tests.bench.differential.verdict import Verdict, differing_lines
 
 Ask = Callable[[bytes], Verdict]
-"""Lets the oracle decide."""
+"""Runs `crm_simulate` on a CIB."""
 
 
 def explanation(cib: bytes, theirs: Verdict, ask: Ask) -> tuple[str, ...]:
-    """Return the names of what explains all of a disagreement; () if nothing does.
+    """Return the names of the known differences that explain all of a disagreement.
 
-    First the fewest old rules that make us agree to the last line. If there are none:
-    a constellation that 2.1.5 is known to treat differently, without which we agree
-    (by old rules where needed). Nothing is tolerated: a disagreement that is only
-    smaller then is still one.
+    First look for the fewest old rules under which both results are identical. Failing
+    that, remove a known pattern from the input and try again. The result is () unless
+    the disagreement disappears completely.
     """
     rules = _old_rules(cib, theirs)
     if rules is not None:
@@ -35,9 +34,9 @@ def explanation(cib: bytes, theirs: Verdict, ask: Ask) -> tuple[str, ...]:
 
 
 def _old_rules(cib: bytes, theirs: Verdict) -> tuple[str, ...] | None:
-    """Return the fewest old rules with which we agree, none if we do without.
+    """Return the fewest old rules that give agreement, or None if none do.
 
-    Those that bring us nearer are put back one by one; if that ends too early, all.
+    Rules are added greedily; if that does not reach agreement, all are tried together.
     """
     ours = decided(cib)
     if ours == theirs:
@@ -49,7 +48,7 @@ def _old_rules(cib: bytes, theirs: Verdict) -> tuple[str, ...] | None:
 
 
 def _descent(cib: bytes, ours: Verdict, theirs: Verdict) -> tuple[OldRule, ...]:
-    """Return old rules each of which brought us as near as any could."""
+    """Greedily choose the old rules that reduce the difference most."""
     chosen: tuple[OldRule, ...] = ()
     left, apart = OLD_RULES, len(differing_lines(ours, theirs))
     while apart and left:

@@ -1,7 +1,7 @@
-"""What 2.1.5 is known to treat differently in more than one place at once.
+"""Input patterns that Pacemaker 2.1.5 handles differently in several ways at once.
 
-No single old rule explains these. They are recognised by taking the constellation out
-of the input: what remains must be decided alike.
+No single old rule explains them. Such a difference is confirmed by removing the pattern
+from the input: both schedulers must then agree on the rest.
 """
 
 from collections.abc import Callable
@@ -11,7 +11,7 @@ from xml.etree.ElementTree import Element
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Pattern:
-    """A known difference, and how to take it out of a CIB."""
+    """A known difference, and a function that removes it from a CIB."""
 
     name: str
     rules: str
@@ -24,7 +24,7 @@ def _remove_promoted_dependents(root: Element) -> bool:
 
 
 def _remove_cycles(root: Element) -> bool:
-    """Remove colocations that together lead back to where they began."""
+    """Remove the colocations that form a cycle."""
     goes: dict[str | None, set[str | None]] = {}
     for each in root.iter("rsc_colocation"):
         goes.setdefault(each.get("rsc"), set()).add(each.get("with-rsc"))

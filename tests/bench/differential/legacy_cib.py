@@ -1,4 +1,4 @@
-"""A CIB of today in the words of 2.1.5, so that both mean the same by it."""
+"""Rewrite a CIB with the names and defaults that Pacemaker 2.1.5 understands."""
 
 import re
 from xml.etree import ElementTree as ET
@@ -12,7 +12,7 @@ OLD_NAMES = {
     "cancel-removed-actions": "stop-orphan-actions",
 }
 LONG_AFTER = "2000000000"
-"""When it is in a CIB that does not say: no failure in it is recent."""
+"""The time for a CIB without a date, late enough for its failures to expire."""
 _LATEST_SCHEMA = "pacemaker-3.9"
 _COUNTS_BY_OPERATION = (3, 0, 13)
 """The first feature set whose fail counts name the operation."""

@@ -1,4 +1,4 @@
-"""How 2.1.5 did what the scheduler does otherwise today; see `old_rules`."""
+"""Replacement functions that behave like Pacemaker 2.1.5; see `old_rules`."""
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -190,7 +190,7 @@ def in_list_order(w: World, resource: Resource) -> None:
 
 
 def _visible_now(name: str) -> Callable[[Resource], list[Colocation]]:
-    """Return what a primitive sees, by another old rule if one is in force."""
+    """Return the current colocation lookup, which another old rule may have patched."""
     found: Callable[[Resource], list[Colocation]] = getattr(primitive, name)
     return found
 

@@ -1,7 +1,7 @@
-"""Rules as 2.1.5 still had them, put back one by one to explain a disagreement.
+"""Pacemaker 2.1.5's variants of scheduler rules, patched in to explain a difference.
 
-The scheduler knows the present rules only. A difference between the versions is proved
-here: with the old rule in its place the two must agree to the last line.
+The scheduler implements only the current rules. A version difference is confirmed if
+the results become identical with the old rule patched in.
 """
 
 from collections.abc import Callable, Iterator
@@ -39,7 +39,7 @@ class OldRule:
 
 @contextmanager
 def in_force(rules: tuple[OldRule, ...]) -> Iterator[None]:
-    """Decide by old rules for a while."""
+    """Patch the old rules in for the duration of the block."""
     present = [getattr(each.module, each.function) for each in rules]
     for each in rules:
         setattr(each.module, each.function, each.before)
@@ -73,7 +73,7 @@ OLD_RULES: tuple[OldRule, ...] = (
         before=old_behavior.one_attempt,
     ),
     OldRule(
-        name="an instance tries once to stay, and its table remembers it",
+        name="an instance tries once to stay, and keeps the resulting scores",
         rules="PLC-94",
         module=distribution,
         function="_try_current_node",
@@ -94,7 +94,7 @@ OLD_RULES: tuple[OldRule, ...] = (
         before=old_behavior.plain_factor,
     ),
     OldRule(
-        name="negative wishes never count for a negative colocation",
+        name="negative preferences never count for a negative colocation",
         rules="PLC-59",
         module=colocation_scores,
         function="_has_one_allowed_node",
@@ -143,14 +143,14 @@ OLD_RULES: tuple[OldRule, ...] = (
         before=old_behavior.of_its_provider,
     ),
     OldRule(
-        name="wishes pass through a group only while that is being assigned",
+        name="preferences pass through a group only while it is being assigned",
         rules="PLC-57, PLC-66",
         module=colocation_scores,
         function="with_this",
         before=old_behavior.while_assigned,
     ),
     OldRule(
-        name="instances of a clone that fills the cluster need no room for dependents",
+        name="instances of a clone on every node need no capacity for dependents",
         rules="PLC-65, PLC-143",
         module=utilization,
         function="with_this",
@@ -178,7 +178,7 @@ OLD_RULES: tuple[OldRule, ...] = (
         before=old_behavior.no,
     ),
     OldRule(
-        name="negative colocations ask for no role",
+        name="negative colocations ignore roles",
         rules="PLC-47",
         module=colocation_effect,
         function="_has_roles",
@@ -192,7 +192,7 @@ OLD_RULES: tuple[OldRule, ...] = (
         before=old_behavior.failed_unless_monitor,
     ),
     OldRule(
-        name="a member speaks without the locations of its group",
+        name="a member's preferences omit the locations of its group",
         rules="PLC-58",
         module=colocation_scores,
         function="_scores_with_group",
@@ -206,7 +206,7 @@ OLD_RULES: tuple[OldRule, ...] = (
         before=old_behavior.yes,
     ),
     OldRule(
-        name="the ends of a group do not hear what binds its other members",
+        name="a group's first and last members ignore the others' colocations",
         rules="PLC-66",
         module=colocation_lists,
         function="_other_members",

@@ -1,4 +1,4 @@
-"""What `crm_simulate` makes of a CIB."""
+"""Run `crm_simulate` on a CIB and parse its scores, summary and graph."""
 
 import re
 import subprocess

@@ -1,4 +1,4 @@
-"""What clusterd makes of the same CIB."""
+"""Run clusterd's scheduler on a CIB, with output comparable to `crm_simulate`'s."""
 
 from clusterd.config.cib.reader import read_cib
 from clusterd.policy.decide import decide
@@ -9,10 +9,7 @@ from tests.bench.differential.verdict import Verdict
 
 
 def decided(cib: bytes) -> Verdict:
-    """Decide and return what can be compared.
-
-    `crm_simulate` always takes its input for one without secrets: so do we.
-    """
+    """Return the comparable result; like `crm_simulate`, treat the CIB as sanitized."""
     decision = decide(read_cib(cib), trail=False, scores=True, sanitized=True)
     world = decision.world
     actions, edges = dot_lines(list(our_dot(world)))

@@ -1,4 +1,4 @@
-"""Random configurations: every feature that Pacemaker 2.1.5 shares with the rules."""
+"""Generate random configurations with the features that Pacemaker 2.1.5 supports."""
 
 import random
 from collections.abc import Callable

@@ -1,4 +1,4 @@
-"""A cluster's life so far: who is online, what ran, and what happened then."""
+"""Generate a random CIB with node states, operation histories and failures."""
 
 import subprocess
 from collections.abc import Callable
@@ -17,7 +17,7 @@ _IMPLIED = "internal_rsc"
 
 
 class OracleError(Exception):
-    """`crm_simulate` did not survive the input: it says nothing about us."""
+    """`crm_simulate` failed on the input, so there is nothing to compare."""
 
 
 def random_cib(seed: int, directory: Path, *, rare: bool = False) -> bytes:
@@ -237,7 +237,7 @@ def _events(draft: Draft) -> list[str]:
 
 
 def _failure(draft: Draft) -> list[str]:
-    """Return the injection of a failed operation that a node really remembers."""
+    """Return the arguments that inject a failure of a recorded operation."""
     known = [
         (state.get("uname", ""), entry.get("id", ""), each.get("operation", ""), each)
         for state in draft.cib.findall("status/node_state")

@@ -1,4 +1,4 @@
-"""Counting and printing what came out."""
+"""Count and print the results of a differential run."""
 
 from collections import Counter
 from dataclasses import dataclass, field
@@ -40,7 +40,7 @@ class Report:
         return (self.same + self.explained) / self.inputs if self.inputs else 1.0
 
     def lines(self) -> list[str]:
-        """Return all of it for people."""
+        """Return the report as lines of text."""
         rest = self.inputs - self.same - self.explained
         return [
             f"{self.inputs} inputs, {self.skipped} skipped",

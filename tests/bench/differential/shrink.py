@@ -1,4 +1,4 @@
-"""The smallest CIB that still disagrees: greedy removal of elements."""
+"""Minimize a disagreeing CIB by greedily removing elements."""
 
 import tempfile
 from collections.abc import Callable

@@ -1,6 +1,6 @@
-"""Small things that happen to a cluster: edits of the status section of a CIB.
+"""Random edits of a CIB's status section.
 
-Each returns what it did in words, or nothing if there was nothing to edit.
+Each returns a description of the edit, or "" if there was nothing to edit.
 """
 
 from copy import deepcopy
@@ -27,7 +27,7 @@ _CODES = ("0", "1", "2", "3", "4", "5", "6", "7", "8", "9", "190", "191")
 
 
 def node_changes(root: Element, rng: Random) -> str:
-    """Let a cluster node come, go, or be unclear."""
+    """Change a cluster node's membership."""
     states = [s for s in _states(root) if s.get("remote_node") is None]
     if not states:
         return ""
@@ -44,14 +44,14 @@ def node_attribute(root: Element, rng: Random) -> str:
 
 
 def promotion_score(root: Element, rng: Random) -> str:
-    """Let an agent say how good its copy is."""
+    """Set a promotion score."""
     name = _primitive(root, rng)
     score = rng.choice(("5", "10", "100", "-1", "0", "INFINITY", "-INFINITY"))
     return _set_transient(root, rng, f"master-{name}", score) if name else ""
 
 
 def failures(root: Element, rng: Random) -> str:
-    """Let a resource have failed on a node."""
+    """Set a fail count."""
     name = _primitive(root, rng)
     operation = rng.choice(("start_0", "monitor_10000", "stop_0"))
     count = rng.choice(("1", "3", "INFINITY"))
@@ -61,7 +61,7 @@ def failures(root: Element, rng: Random) -> str:
 
 
 def result(root: Element, rng: Random) -> str:
-    """Let an operation have ended otherwise, or not yet."""
+    """Change an operation's result, or make it pending."""
     operations = list(root.iter("lrm_rsc_op"))
     if not operations:
         return ""
@@ -84,7 +84,7 @@ def result(root: Element, rng: Random) -> str:
 
 
 def forgotten(root: Element, rng: Random) -> str:
-    """Let a node have forgotten an operation, or all of a resource."""
+    """Delete an operation or a resource from a node's history."""
     tag = rng.choice(("lrm_resource", "lrm_resources"))
     parents = [each for each in root.iter(tag) if len(each)]
     if not parents:
@@ -96,7 +96,7 @@ def forgotten(root: Element, rng: Random) -> str:
 
 
 def seen_twice(root: Element, rng: Random) -> str:
-    """Let another node remember the same of a resource."""
+    """Copy a resource's history to another node."""
     homes = [each for each in root.iter("lrm_resources") if len(each)]
     others = list(root.iter("lrm_resources"))
     if not homes or len(others) < 2:

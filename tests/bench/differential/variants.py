@@ -1,4 +1,4 @@
-"""Variants of given CIBs: real clusters to which something else happened."""
+"""Generate variants of existing CIBs by applying random edits."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -21,7 +21,7 @@ EDITS: tuple[Edit, ...] = (
     *(configuration_edits.operation, configuration_edits.quorum),
     *(configuration_edits.parameter, configuration_edits.removal, status_edits.ticket),
 )
-"""The likelier ones several times."""
+"""Edits that should be more likely are listed several times."""
 
 
 def variant(files: tuple[Path, ...], seed: int) -> tuple[bytes, tuple[str, ...]]:

@@ -1,10 +1,10 @@
-"""The comparable part of a decision, and where two of them differ."""
+"""The comparable parts of a decision, and the differences between two of them."""
 
 from dataclasses import dataclass
 
 PARTS = ("scores", "summary", "actions", "edges")
 DECISIONS = frozenset(PARTS[1:])
-"""What happens. Scores are how one comes to it."""
+"""The parts that affect the cluster; scores are only intermediate results."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,7 +28,7 @@ def differing_parts(ours: Verdict, theirs: Verdict) -> frozenset[str]:
 
 
 def differing_lines(ours: Verdict, theirs: Verdict) -> list[str]:
-    """Return what only one of the two says."""
+    """Return the lines that only one of the two results has."""
     apart = []
     for name in PARTS:
         mine, other = ours.part(name), theirs.part(name)

@@ -1,6 +1,6 @@
-"""Take what the policy says now as expected: `python -m tests.golden.policy.accept`.
+"""Regenerate the golden cases: `python -m tests.golden.policy.accept`.
 
-The difference is the heart of a review: read it before you commit it.
+Review the diff before committing it.
 """
 
 from tests.golden.policy.report import expected_of

@@ -1,4 +1,4 @@
-"""What the policy says of a case, section by section, as the cases have it."""
+"""Render the expected sections of a golden case from the scheduler's output."""
 
 from clusterd.model.names import ResourceName
 from clusterd.model.transition import Transition
@@ -11,7 +11,7 @@ RULE = "----"
 
 
 def expected_of(text: str) -> str:
-    """Return the case as it is when the policy is asked again."""
+    """Return the case with its sections regenerated."""
     head, sections = split(text)
     live = read_cluster(head)
     transition = live.plan()
@@ -42,4 +42,4 @@ def _section(title: str, live: Cluster, transition: Transition) -> str:
             found = explain(transition, live.configuration, ResourceName(name))
             return "".join(render_placement(each) for each in found.placements)
         case _:
-            raise ValueError(f"what is section `{title}`?")
+            raise ValueError(f"unknown section `{title}`")

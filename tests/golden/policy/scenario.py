@@ -1,6 +1,6 @@
-"""Read a golden case: a cluster in words, then what the policy must say of it.
+"""Parse the cluster description at the top of a golden case.
 
-The words, one subject per line (`#` begins a comment):
+The syntax has one subject per line (`#` begins a comment):
 
     nodes      n1, n2 standby, n3 lost     also: offline, pending, maintenance
     cluster    no quorum; policy freeze; maintenance; stop all; asymmetric
@@ -13,11 +13,9 @@ The words, one subject per line (`#` begins a comment):
     hold ban vip n1                        also: pin, standby n1, maintenance vip
     move vip to n2                         also: move vip off n1
 
-What a primitive did, where: `on`, `starting on`, `stopping on`, `probing on`,
+A primitive's history: `on`, `starting on`, `stopping on`, `probing on`,
 `unknown on`, `found on`, `changed on` (started with other parameters),
-`failed start|stop|monitor|probe [3 times] on n1 [code 5]`, `recovered start on`
-`unknown on`, `found on`, `changed on` (started with other parameters), `failed
-start|stop|monitor|probe [3 times] on n1 [code 5]`, `recovered start on n1`
+`failed start|stop|monitor|probe [3 times] on n1 [code 5]`, `recovered start on n1`
 (it failed, and was then stopped); or `never probed` at all. On every other node
 that is online it is known to be stopped.
 Sections follow: `plan`, `summary`, `why NAME`, `recheck`, each above `----`.
@@ -88,7 +86,7 @@ _STATES = {
 
 @dataclass(slots=True)
 class Scenario:
-    """What has been read so far."""
+    """The parts of a scenario that have been parsed so far."""
 
     members: dict[str, MemberState] = field(default_factory=dict)
     settings: list[NodeSettings] = field(default_factory=list)
@@ -145,7 +143,7 @@ def _build(scenario: Scenario) -> Cluster:
 def _with_lease(
     history: NodeHistory, wanted: Mapping[ResourceName, LeaseLossPolicy | None]
 ) -> NodeHistory:
-    """Return the history of what began as it is configured now."""
+    """Mark a recorded start as leased if the configuration requires a lease."""
     if history.started is None:
         return history
     farewell = wanted.get(history_name(history.instance), ORPHAN_POLICY)
@@ -170,7 +168,7 @@ def _set(built: Cluster, word: str) -> None:
         case ["asymmetric"]:
             properties = replace(properties, symmetric=False)
         case _:
-            raise ValueError(f"what is `{word}`?")
+            raise ValueError(f"unknown cluster setting `{word}`")
     built.configuration = replace(built.configuration, properties=properties)
 
 
@@ -326,7 +324,7 @@ def _read_move(words: list[str]) -> Move:
 
 
 def _record_events(scenario: Scenario, name: str, events: list[str]) -> None:
-    """File what a primitive did, node by node."""
+    """Record a primitive's history, node by node."""
     made = _find_primitive(scenario, name)
     if "never probed" in events:
         return
@@ -393,7 +391,7 @@ def _record_event(
                 replace(history, last=stop, failure=None, monitors={}, recurring={}),
             )
         case _:
-            raise ValueError(f"what is `{event}`?")
+            raise ValueError(f"unknown history clause `{event}`")
 
 
 def _fail(

@@ -1,4 +1,4 @@
-"""Stories in, plans out: every case in `cases/` must come out as it stands there."""
+"""Golden tests: each scenario in `cases/` gives the recorded plan and reasons."""
 
 from pathlib import Path
 
@@ -10,13 +10,11 @@ CASES = sorted((Path(__file__).parent / "cases").glob("*.txt"))
 
 
 @pytest.mark.parametrize("path", CASES, ids=[path.stem for path in CASES])
-def test_the_story_ends_as_it_is_told(path: Path) -> None:
-    """Plan, summary and reasons are byte-equal to the case."""
+def test_scenario_output_matches_case(path: Path) -> None:
     text = path.read_text()
 
     assert expected_of(text) == text
 
 
-def test_there_are_cases() -> None:
-    """An empty folder would prove nothing."""
+def test_case_directory_is_not_empty() -> None:
     assert len(CASES) > 20

@@ -1,7 +1,7 @@
-"""A tiny cluster in values: carries out plans and files the results as the log does.
+"""A simulated live cluster that runs plans and records results as the log does.
 
-`running` is the truth on the machines; the status is only what was reported. So a
-test can see what a plan does, not only what it says.
+`running` holds what really runs on the nodes, and the status only what was reported.
+Tests can therefore check the effect of a plan as well as its content.
 """
 
 from collections.abc import Callable, Iterable, Mapping
@@ -135,7 +135,7 @@ def no_fault(_operation: Operation) -> ExitCode | None:
 
 @dataclass(slots=True, kw_only=True, repr=False)
 class Cluster:
-    """Nodes, a configuration and what is known of them."""
+    """The nodes, configuration and reported status of a simulated cluster."""
 
     configuration: Configuration = field(default_factory=Configuration)
     members: dict[str, MemberState] = field(default_factory=dict)
@@ -146,11 +146,11 @@ class Cluster:
     now_wall: float = 1000.0
     fault: Fault = no_fault
     shared: set[str] = field(default_factory=set)
-    """Primitives that may run more than once: copies of clones."""
+    """Primitives in clones, which may run on several nodes."""
     executed: list[str] = field(default_factory=list)
 
     def __repr__(self) -> str:
-        """Return what a failing law needs to be understood."""
+        """Describe the cluster for the report of a failed property test."""
         nodes = {name: state.value for name, state in self.members.items()}
         known = [
             f"{key}: last {_brief(h.last)} failure {_brief(h.failure)} "
@@ -163,7 +163,7 @@ class Cluster:
         return "\n".join([*parts, f"told {self.executed}"])
 
     def state(self) -> ClusterState:
-        """Return what the policy sees."""
+        """Return the scheduler's input."""
         members = tuple(
             Member(
                 name=NodeName(name), raft_id=number, address="", session=1, state=state
@@ -223,7 +223,7 @@ class Cluster:
                 return self.finish(action.operation)
 
     def begin(self, operation: Operation) -> None:
-        """File that a node was told to do this."""
+        """Record the operation as pending on its node."""
         old = self._history(operation)
         if operation.interval:
             key = monitor_key(operation.operation, operation.interval)
@@ -240,7 +240,7 @@ class Cluster:
         self._file(replace(new, instance=operation.instance))
 
     def finish(self, operation: Operation) -> bool:
-        """Let the node answer; tell whether it is what was expected."""
+        """Run the operation and record its result; return whether it succeeded."""
         code = self.fault(operation)
         result = _result(
             operation,
@@ -251,7 +251,7 @@ class Cluster:
         return not result.is_failure
 
     def record(self, result: OperationResult) -> None:
-        """File a result as the replicated state does."""
+        """Record a result as the replicated state does."""
         old = self._history(result)
         key = monitor_key(result.operation, result.interval)
         found = _is_discovery(result)
@@ -260,7 +260,7 @@ class Cluster:
             new = replace(old, monitors={**old.monitors, key: result})
             failure = old.failure
             if failure is not None and failure.interval == result.interval:
-                new = replace(new, failure=None)  # It got better by itself.
+                new = replace(new, failure=None)  # The monitor recovered.
         else:
             pending = tuple(p for p in old.pending if p.operation != result.operation)
             if result.operation == "notify":
@@ -278,7 +278,7 @@ class Cluster:
         self._file(new)
 
     def release(self, node: NodeName) -> None:
-        """File that a lost node holds nothing any more."""
+        """Record that a lost node has been fenced."""
         self.members[node] = MemberState.OFFLINE
         self.running = {each for each in self.running if each[0] != node}
         self.promoted = {each for each in self.promoted if each[0] != node}
@@ -318,7 +318,7 @@ class Cluster:
         return ExitCode.SUCCESS
 
     def _kept(self) -> set[str]:
-        """Return the primitives that would rather run twice than not at all."""
+        """Return the primitives that have no lease and so may run twice."""
         return {
             each.name
             for each in self.configuration.primitives()

@@ -1,4 +1,4 @@
-"""Histories to units: copies keep their nodes and, where they can, their numbers."""
+"""Clone instances keep their nodes and, where possible, their numbers."""
 
 from dataclasses import replace
 
@@ -8,12 +8,12 @@ from tests.unit.policy.cluster import Cluster, clone, cluster, group, lines, pri
 
 
 def copies(live: Cluster) -> dict[str, str]:
-    """Return where each copy is."""
+    """Return the current node of each instance."""
     return {p.instance: p.current[0] for p in live.plan().placements if p.current}
 
 
-def test_numbers_stay_when_a_node_leaves() -> None:
-    """A name that stays is easier to read, though copies are alike (HIS-20)."""
+def test_instance_numbers_stay_when_node_leaves() -> None:
+    """HIS-20."""
     live = cluster(["n1", "n2", "n3"], [clone("all", primitive("each"))]).settle()
     before = copies(live)
 
@@ -23,8 +23,8 @@ def test_numbers_stay_when_a_node_leaves() -> None:
     assert after == {name: node for name, node in before.items() if node != "n1"}
 
 
-def test_copies_found_running_are_mapped_to_numbers() -> None:
-    """HIS-20: histories need not know numbers."""
+def test_running_instances_are_mapped_to_numbers() -> None:
+    """HIS-20."""
     live = cluster(["n1", "n2"], [clone("all", primitive("each"))])
     live.running = {(member.name, "each") for member in live.state().members}
 
@@ -34,8 +34,7 @@ def test_copies_found_running_are_mapped_to_numbers() -> None:
     assert all("start" not in line for line in live.executed)
 
 
-def test_a_copy_of_a_group_is_one_copy_on_one_node() -> None:
-    """Members of a copied group share its number."""
+def test_cloned_group_members_share_number_and_node() -> None:
     live = cluster(
         ["n1", "n2"], [clone("all", group("web", primitive("ip"), primitive("app")))]
     ).settle()
@@ -46,8 +45,7 @@ def test_a_copy_of_a_group_is_one_copy_on_one_node() -> None:
     assert found["ip:1"] == found["app:1"]
 
 
-def test_copies_too_many_are_stopped() -> None:
-    """A clone that shrinks keeps its first copies where they are."""
+def test_shrinking_clone_stops_only_surplus_instances() -> None:
     live = cluster(["n1", "n2", "n3"], [clone("all", primitive("each"))]).settle()
 
     smaller = replace(
@@ -61,8 +59,7 @@ def test_copies_too_many_are_stopped() -> None:
     assert lines(smaller.settle().plan()) == []
 
 
-def test_what_an_offline_node_once_ran_is_gone() -> None:
-    """OFFLINE holds nothing: its history is not even read."""
+def test_history_of_offline_node_is_ignored() -> None:
     live = cluster(
         ["n1", "n2"], [primitive("vip")], defaults=Meta(stickiness=1)
     ).settle()
@@ -72,7 +69,6 @@ def test_what_an_offline_node_once_ran_is_gone() -> None:
 
 
 def test_an_unknown_node_in_the_history_is_ignored() -> None:
-    """A member that left leaves no trace in plans."""
     live = cluster(["n1", "n2"], [primitive("vip")]).settle()
     del live.members["n1"]
 

@@ -1,4 +1,4 @@
-"""Preferences of dependents reach what they depend on."""
+"""A dependent's node preferences reach its primary in a live plan."""
 
 from clusterd.model.score import INFINITY
 from clusterd.model.transition import Transition
@@ -11,8 +11,8 @@ def total(transition: Transition, instance: str, node: str) -> int:
     return next(score.total for score in placement.scores if score.node == node)
 
 
-def test_a_must_passes_preferences_on_in_full() -> None:
-    """PLC-58: the factor of a must is 1."""
+def test_mandatory_colocation_passes_full_preference() -> None:
+    """PLC-58."""
     live = cluster(
         ["n1", "n2"],
         [primitive("a"), primitive("b")],
@@ -22,8 +22,7 @@ def test_a_must_passes_preferences_on_in_full() -> None:
     assert total(live.plan(), "a", "n2") == 100
 
 
-def test_a_wish_passes_preferences_on_in_proportion() -> None:
-    """A colocation of half of infinity passes half of each preference on."""
+def test_optional_colocation_passes_weighted_preference() -> None:
     live = cluster(
         ["n1", "n2"],
         [primitive("a"), primitive("b")],
@@ -33,8 +32,8 @@ def test_a_wish_passes_preferences_on_in_proportion() -> None:
     assert total(live.plan(), "a", "n2") == 50
 
 
-def test_where_the_dependent_cannot_run_its_primary_is_worth_less() -> None:
-    """PLC-62: a wish of 500 takes 500 from nodes banned for the dependent."""
+def test_node_banned_for_dependent_costs_primary_the_colocation_score() -> None:
+    """PLC-62."""
     live = cluster(
         ["n1", "n2"],
         [primitive("a"), primitive("b")],
@@ -48,8 +47,8 @@ def test_where_the_dependent_cannot_run_its_primary_is_worth_less() -> None:
     assert total(live.plan(), "a", "n1") == 1
 
 
-def test_wishes_that_leave_no_node_are_taken_back_whole() -> None:
-    """PLC-57: a dependent that may run nowhere does not drag its primary down."""
+def test_dependent_without_node_does_not_stop_primary() -> None:
+    """PLC-57."""
     live = cluster(
         ["n1"],
         [primitive("a"), primitive("b")],
@@ -61,8 +60,8 @@ def test_wishes_that_leave_no_node_are_taken_back_whole() -> None:
     assert placements == {"a": "n1", "b": None}
 
 
-def test_a_group_goes_where_all_its_members_want_to_be() -> None:
-    """PLC-73: the first member carries the weight of all."""
+def test_group_placement_sums_member_preferences() -> None:
+    """PLC-73."""
     live = cluster(
         ["n1", "n2"],
         [group("web", primitive("ip"), primitive("app"))],

@@ -32,8 +32,8 @@ def a_pair(meta: Meta, properties: Properties | None = None) -> Cluster:
     return live
 
 
-def test_a_failed_start_goes_elsewhere() -> None:
-    """PLC-25: start failures are fatal for the node."""
+def test_failed_start_moves_resource_to_another_node() -> None:
+    """PLC-25."""
     live = a_pair(Meta())
 
     live.settle()
@@ -42,8 +42,7 @@ def test_a_failed_start_goes_elsewhere() -> None:
     assert live.executed.count("start vip n1") == 1
 
 
-def test_starts_may_be_tried_again() -> None:
-    """`start_failure_is_fatal: false`: as often as the threshold allows."""
+def test_non_fatal_start_is_retried_up_to_threshold() -> None:
     live = a_pair(Meta(migration_threshold=3), Properties(start_failure_is_fatal=False))
 
     live.settle()
@@ -61,8 +60,8 @@ def test_a_threshold_of_zero_never_bans() -> None:
     assert live.executed.count("start vip n1") >= 2
 
 
-def test_an_expired_failure_is_forgotten() -> None:
-    """HIS-45: the fail count is cleared, once, and the plan says when to look again."""
+def test_expired_failure_is_cleared_once_at_recheck_time() -> None:
+    """HIS-45."""
     live = a_pair(Meta(failure_timeout=60.0, stickiness=1)).settle()
     assert live.plan().recheck_wall == 1061.0
 
@@ -74,7 +73,7 @@ def test_an_expired_failure_is_forgotten() -> None:
 
 
 def test_failures_that_block_never_expire() -> None:
-    """HIS-87: what waits for a person is not forgotten by a clock."""
+    """HIS-87."""
     blocking = OperationSpec(name="monitor", interval=10.0, on_fail=OnFail.BLOCK)
     made = with_meta(primitive("vip", blocking), Meta(failure_timeout=60.0))
     live = cluster(["n1"], [made]).settle()
@@ -88,8 +87,8 @@ def test_failures_that_block_never_expire() -> None:
     assert live.plan().recheck_wall is None
 
 
-def test_new_parameters_forgive_old_failures() -> None:
-    """HIS-45: what failed with other parameters may be tried again."""
+def test_changed_parameters_clear_failures() -> None:
+    """HIS-45."""
     live = a_pair(Meta(stickiness=0))
     live.fault = lambda each: (
         ExitCode.NOT_CONFIGURED if each.operation == "start" else None
@@ -105,8 +104,8 @@ def test_new_parameters_forgive_old_failures() -> None:
     assert len(live.places("vip")) == 1
 
 
-def test_the_threshold_of_a_copy_bans_the_clone_from_the_node() -> None:
-    """PLC-24: copies are interchangeable, so another copy would fail there as well."""
+def test_instance_threshold_bans_clone_from_node() -> None:
+    """PLC-24."""
     made = with_meta(primitive("each", monitor()), Meta(migration_threshold=1))
     live = cluster(["n1", "n2"], [clone("all", made)]).settle()
     watch = next(

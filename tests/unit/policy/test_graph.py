@@ -1,4 +1,4 @@
-"""Loops are named, waiting is transitive, the nearest predecessors only."""
+"""Ordering loops, transitive waits and direct predecessors in a live plan."""
 
 from clusterd.model.constraint import Order
 from clusterd.model.names import ConstraintName, ResourceName
@@ -12,8 +12,8 @@ def _answer_probes(live: Cluster) -> None:
             live.do(action)
 
 
-def test_a_loop_is_named_not_cut() -> None:
-    """ORD-81: what is ordered in a circle is left out, the rest goes on."""
+def test_ordering_loop_is_reported_and_other_actions_proceed() -> None:
+    """ORD-81."""
     loop = [order("a", "b"), order("b", "c"), order("c", "a")]
     live = cluster(["n1"], [primitive(name) for name in "abcd"], loop)
 
@@ -26,8 +26,7 @@ def test_a_loop_is_named_not_cut() -> None:
     assert texts["a"].startswith("order loop: start of ")
 
 
-def test_what_is_implied_is_not_said_twice() -> None:
-    """An action names its nearest predecessors only."""
+def test_action_lists_only_direct_predecessors() -> None:
     both = Order(
         name=ConstraintName("x"), first=ResourceName("a"), then=ResourceName("c")
     )
@@ -45,8 +44,7 @@ def test_what_is_implied_is_not_said_twice() -> None:
     assert starts["a"].number not in starts["c"].after
 
 
-def test_waiting_reaches_through_a_group() -> None:
-    """D10: while the first member starts, the third is not even planned."""
+def test_pending_start_holds_back_later_group_members() -> None:
     live = cluster(["n1"], [group("web", *(primitive(name) for name in "abc"))])
     _answer_probes(live)
     first = next(a for a in live.plan().actions if a.kind is ActionKind.START)
@@ -60,8 +58,7 @@ def test_waiting_reaches_through_a_group() -> None:
     assert waits == dict.fromkeys("bc", "waiting for the pending start of a on n1")
 
 
-def test_the_group_goes_on_when_the_answer_is_there() -> None:
-    """D10: the next plan continues where the last one waited."""
+def test_group_continues_after_pending_start_finishes() -> None:
     live = cluster(["n1"], [group("web", *(primitive(name) for name in "ab"))])
     _answer_probes(live)
     first = next(a for a in live.plan().actions if a.kind is ActionKind.START)

@@ -1,4 +1,4 @@
-"""Holds and moves: what lasts, what ends by itself."""
+"""Holds (ban, pin, standby, maintenance) and moves in a live plan."""
 
 from dataclasses import replace
 
@@ -30,8 +30,7 @@ def held(live: Cluster, *holds: Hold) -> Cluster:
     return replace(live, status=replace(live.status, holds=holds))
 
 
-def test_the_first_hold_to_end_says_when_to_look_again() -> None:
-    """`recheck_wall` is the earliest of all ends still to come."""
+def test_recheck_is_earliest_future_hold_expiry() -> None:
     live = held(
         a_pair(),
         Hold(kind=HoldKind.BAN, node=N2, resource=VIP, until_wall=1500.0),
@@ -42,8 +41,8 @@ def test_the_first_hold_to_end_says_when_to_look_again() -> None:
     assert live.plan().recheck_wall == 1200.0
 
 
-def test_a_ban_of_both_nodes_stops_it() -> None:
-    """-INFINITY beats everything (PLC-2)."""
+def test_ban_on_all_nodes_stops_resource_despite_pin() -> None:
+    """PLC-2."""
     bans = [Hold(kind=HoldKind.BAN, node=node, resource=VIP) for node in (N1, N2)]
 
     live = held(a_pair(), *bans, Hold(kind=HoldKind.PIN, node=N1, resource=VIP))
@@ -51,8 +50,8 @@ def test_a_ban_of_both_nodes_stops_it() -> None:
     assert lines(live.plan()) == ["stop vip n1"]
 
 
-def test_maintenance_of_the_whole_cluster_rests_everything() -> None:
-    """Neither node nor resource: all of it (INP-45)."""
+def test_cluster_maintenance_prevents_all_actions() -> None:
+    """INP-45."""
     live = held(a_pair(), Hold(kind=HoldKind.MAINTENANCE))
     live.configuration = replace(
         live.configuration, nodes=(NodeSettings(name=N1, standby=True),)
@@ -62,7 +61,6 @@ def test_maintenance_of_the_whole_cluster_rests_everything() -> None:
 
 
 def test_maintenance_of_a_group_covers_its_members() -> None:
-    """A hold names what the administrator named."""
     web = group("web", primitive("ip"), primitive("app"))
     live = cluster(["n1", "n2"], [web]).settle()
 
@@ -75,8 +73,7 @@ def test_maintenance_of_a_group_covers_its_members() -> None:
     assert lines(resting.plan()) == []
 
 
-def test_a_move_ends_where_it_was_asked_to() -> None:
-    """D11: and it stays there after the move is over, by its stickiness."""
+def test_moved_resource_stays_by_stickiness_after_move_ends() -> None:
     live = a_pair()
     moving = replace(
         live,
@@ -91,7 +88,6 @@ def test_a_move_ends_where_it_was_asked_to() -> None:
 
 
 def test_a_move_of_a_member_moves_its_group() -> None:
-    """Members stay together."""
     web = group("web", primitive("ip"), primitive("app"))
     live = cluster(["n1", "n2"], [web], defaults=Meta(stickiness=100)).settle()
     move = Move(resource=ResourceName("app"), node=N2, source=N1)
@@ -106,8 +102,7 @@ def test_a_move_of_a_member_moves_its_group() -> None:
     ]
 
 
-def test_a_move_to_a_node_that_is_gone_changes_nothing() -> None:
-    """A wish is no command: what cannot be, is not."""
+def test_move_to_standby_node_changes_nothing() -> None:
     live = held(a_pair(), Hold(kind=HoldKind.STANDBY, node=N2))
     live.status = replace(live.status, moves=(Move(resource=VIP, node=N2, source=N1),))
 

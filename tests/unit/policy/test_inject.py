@@ -1,4 +1,4 @@
-"""What if: events on a CIB."""
+"""Injecting simulated events into a CIB."""
 
 import pytest
 
@@ -51,8 +51,8 @@ def _op(task: str, interval: int, code: int) -> OperationEvent:
     )
 
 
-def test_a_node_that_fails_leaves_without_a_word() -> None:
-    """Its controller is still expected: that is what makes it unclean."""
+def test_failed_node_leaves_membership_but_stays_expected() -> None:
+    """That is what makes it unclean."""
     cib = inject(CIB, [NodeEvent(change=NodeChange.FAIL, node="N1")], NOW)
 
     state = _state(cib, "n1")
@@ -61,16 +61,14 @@ def test_a_node_that_fails_leaves_without_a_word() -> None:
     assert state.resources == (HISTORY,)
 
 
-def test_a_node_that_is_down_runs_nothing() -> None:
-    """It is known to be off; nobody has to be fenced."""
+def test_down_node_loses_its_history() -> None:
     cib = inject(CIB, [NodeEvent(change=NodeChange.DOWN, node="n1")], NOW)
 
     assert _state(cib, "n1").get("expected") == "down"
     assert _state(cib, "n1").resources == ()
 
 
-def test_a_node_that_is_emptied_stays_and_remembers() -> None:
-    """As after `standby`."""
+def test_drained_node_is_in_standby_and_keeps_history() -> None:
     cib = inject(CIB, [NodeEvent(change=NodeChange.DRAIN, node="n1")], NOW)
 
     state = _state(cib, "n1")
@@ -78,8 +76,7 @@ def test_a_node_that_is_emptied_stays_and_remembers() -> None:
     assert ("standby", "true") in state.transient[0].pairs
 
 
-def test_a_node_forgets_what_it_is_told_to() -> None:
-    """First how often it failed, then that it ever ran."""
+def test_clear_history_removes_failures_or_everything() -> None:
     failed = [_op("monitor", 10_000, 7)]
     failures, everything = (
         ClearHistoryEvent(scope=scope, resource="db", node="n1")
@@ -94,15 +91,13 @@ def test_a_node_forgets_what_it_is_told_to() -> None:
 
 
 def test_a_node_never_seen_can_come_up() -> None:
-    """Its state is made."""
     cib = inject(CIB, [NodeEvent(change=NodeChange.UP, node="n2")], NOW)
 
     assert _state(cib, "n2").get("id") == "2"
     assert _state(cib, "n2").get("join") == "member"
 
 
-def test_the_last_event_about_a_thing_counts() -> None:
-    """They happen in their order."""
+def test_events_apply_in_order() -> None:
     up, down = (
         NodeEvent(change=c, node="n1") for c in (NodeChange.UP, NodeChange.DOWN)
     )
@@ -111,8 +106,8 @@ def test_the_last_event_about_a_thing_counts() -> None:
     assert _state(inject(CIB, [down, up], NOW), "n1").get("join") == "member"
 
 
-def test_a_failure_is_remembered_and_counted() -> None:
-    """HIS-85: one entry for the operation, one for the last failure, one attribute."""
+def test_failure_is_recorded_and_counted() -> None:
+    """HIS-85."""
     state = _state(inject(CIB, [_op("monitor", 10_000, 7)], NOW), "n1")
 
     ids = [each.get("id") for each in state.resources[0].operations]
@@ -124,8 +119,7 @@ def test_a_failure_is_remembered_and_counted() -> None:
     }
 
 
-def test_failures_add_up_and_that_of_a_start_is_final() -> None:
-    """A start that failed once is not tried again."""
+def test_failures_add_up_and_start_failure_is_infinite() -> None:
     twice = [_op("monitor", 10_000, 7), _op("monitor", 10_000, 1)]
     start = [_op("start", 0, 1)]
 
@@ -136,16 +130,14 @@ def test_failures_add_up_and_that_of_a_start_is_final() -> None:
 
 
 @pytest.mark.parametrize("event", [_op("monitor", 0, 7), _op("start", 0, 0)])
-def test_success_and_what_a_probe_finds_are_no_failures(event: OperationEvent) -> None:
-    """The older entry of the same kind is replaced."""
+def test_success_and_probe_result_are_no_failures(event: OperationEvent) -> None:
     state = _state(inject(CIB, [event], NOW), "n1")
 
     assert state.transient == ()
     assert [each.get("call-id") for each in state.resources[0].operations] == ["8"]
 
 
-def test_the_first_operation_of_a_resource_makes_its_history() -> None:
-    """An instance's history carries the agent of the primitive."""
+def test_first_operation_creates_history_with_agent() -> None:
     event = OperationEvent(resource="db:1", task="start", interval=0, node="n2", code=0)
 
     [history] = _state(inject(CIB, [event], NOW), "n2").resources
@@ -154,8 +146,8 @@ def test_the_first_operation_of_a_resource_makes_its_history() -> None:
     assert history.get("provider") == "pacemaker"
 
 
-def test_quorum_and_tickets() -> None:
-    """A ticket that no state mentions is known from constraints."""
+def test_quorum_and_ticket_events_update_cib() -> None:
+    """A ticket without a state is known from its constraints."""
     grant = TicketEvent(change=TicketChange.GRANT, ticket="T")
     standby = TicketEvent(change=TicketChange.STANDBY, ticket="T")
 
@@ -180,8 +172,9 @@ def test_quorum_and_tickets() -> None:
         ),
     ],
 )
-def test_events_about_nothing_are_refused(event: Event, known: tuple[str, ...]) -> None:
-    """With the names that would have been understood."""
+def test_unknown_object_raises_with_valid_names(
+    event: Event, known: tuple[str, ...]
+) -> None:
     with pytest.raises(UnknownObjectError) as caught:
         inject(CIB, [event], NOW)
 

@@ -1,4 +1,4 @@
-"""What a node is told: complete, as an OCF agent expects it."""
+"""The operations in a live plan, with everything that an OCF agent needs."""
 
 from dataclasses import replace
 
@@ -11,12 +11,11 @@ from tests.unit.policy.cluster import Cluster, clone, cluster, monitor, primitiv
 
 
 def operations(live: Cluster, kind: ActionKind) -> list[Operation]:
-    """Return what nodes are told to do of that kind."""
+    """Return the planned operations of that kind."""
     return [a.operation for a in live.plan().actions if a.kind is kind and a.operation]
 
 
-def test_a_start_carries_everything_but_the_coordinators_part() -> None:
-    """Identity and session are for the coordinator to fill in."""
+def test_start_is_complete_except_for_coordinator_fields() -> None:
     made = primitive("vip", OperationSpec(name="start", timeout=7.0), ip="10.0.0.1")
     live = cluster(["n1"], [made])
 
@@ -34,8 +33,7 @@ def test_a_start_carries_everything_but_the_coordinators_part() -> None:
     assert (start.exclusive, start.release, start.watch) == (True, "process", True)
 
 
-def test_a_monitor_has_its_interval_and_its_own_parameters() -> None:
-    """OCF.md section 2: the interval in milliseconds, for recurring operations only."""
+def test_monitor_has_interval_in_ms_and_own_parameters() -> None:
     deep = OperationSpec(
         name="monitor",
         interval=10.0,
@@ -52,8 +50,7 @@ def test_a_monitor_has_its_interval_and_its_own_parameters() -> None:
     assert dict(watch.params) == {"ip": "1", "OCF_CHECK_LEVEL": "10"}
 
 
-def test_a_probe_expects_nothing() -> None:
-    """Without a name and interval agents know it is a probe."""
+def test_probe_expects_not_running_and_has_no_interval() -> None:
     live = cluster(["n1"], [primitive("vip", monitor(timeout=3.0))])
 
     (probe,) = operations(live, ActionKind.PROBE)
@@ -66,15 +63,15 @@ def test_a_probe_expects_nothing() -> None:
     )
 
 
-def test_without_a_word_an_operation_may_take_twenty_seconds() -> None:
+def test_default_timeout_is_twenty_seconds() -> None:
     """INP-14."""
     live = cluster(["n1"], [primitive("vip")])
 
     assert {each.timeout for each in operations(live, ActionKind.PROBE)} == {20.0}
 
 
-def test_a_copy_knows_that_it_is_one() -> None:
-    """`ocf_is_clone` decides by clone_max; a copy needs no lease."""
+def test_clone_instance_gets_clone_meta_and_no_lease() -> None:
+    """`ocf_is_clone` decides by clone_max."""
     live = cluster(["n1", "n2"], [clone("all", primitive("each"))])
 
     starts = operations(live, ActionKind.START)
@@ -88,8 +85,8 @@ def test_a_copy_knows_that_it_is_one() -> None:
     assert starts[1].exclusive is False
 
 
-def test_two_copies_on_one_node_are_one() -> None:
-    """Of what looks alike one per node, whatever is asked (INP-52)."""
+def test_anonymous_clone_has_one_instance_per_node() -> None:
+    """INP-52."""
     greedy = Clone(
         name=ResourceName("all"), child=primitive("each"), maximum=4, maximum_per_node=2
     )
@@ -98,8 +95,7 @@ def test_two_copies_on_one_node_are_one() -> None:
     assert len(operations(live, ActionKind.START)) == 2
 
 
-def test_release_and_doubt_come_from_the_settings() -> None:
-    """D5: who takes it away; `keep` needs no lease at all."""
+def test_release_and_on_doubt_settings_decide_the_lease() -> None:
     kernel = replace(
         primitive("vip"),
         agent=AgentName("ocf", "clusterd", "VIP"),

@@ -1,4 +1,4 @@
-"""Monitors: begun after a start, ended when unwanted, begun anew when changed."""
+"""Starting, cancelling and rescheduling monitors in a live plan."""
 
 from dataclasses import replace
 
@@ -25,8 +25,7 @@ def test_a_monitor_begins_after_the_start() -> None:
     ]
 
 
-def test_another_interval_is_another_monitor() -> None:
-    """The old one is cancelled, the new one begun; nothing restarts."""
+def test_changed_interval_cancels_old_monitor_and_starts_new() -> None:
     live = cluster(["n1"], [primitive("vip", monitor(10))]).settle()
 
     changed = reconfigured(live, primitive("vip", monitor(5)))
@@ -38,7 +37,7 @@ def test_another_interval_is_another_monitor() -> None:
     }
 
 
-def test_another_time_limit_begins_it_anew() -> None:
+def test_changed_timeout_reschedules_monitor() -> None:
     """HIS-103."""
     live = cluster(["n1"], [primitive("vip", monitor(timeout=10))]).settle()
 
@@ -48,7 +47,7 @@ def test_another_time_limit_begins_it_anew() -> None:
     assert lines(changed.settle().plan()) == []
 
 
-def test_a_monitor_nobody_configures_is_cancelled() -> None:
+def test_removed_monitor_is_cancelled() -> None:
     """HIS-102."""
     live = cluster(["n1"], [primitive("vip", monitor())]).settle()
 
@@ -58,22 +57,22 @@ def test_a_monitor_nobody_configures_is_cancelled() -> None:
     assert lines(changed.settle().plan()) == []
 
 
-def test_two_alike_are_none() -> None:
-    """ACT-51: of two operations with one name and interval neither is used."""
+def test_duplicate_monitors_are_both_ignored() -> None:
+    """ACT-51."""
     live = cluster(["n1"], [primitive("vip", monitor(10), monitor(10, timeout=5))])
 
     assert lines(live.plan()) == ["probe vip n1", "start vip n1 after 1"]
 
 
 @pytest.mark.parametrize("name", ["start", "stop"])
-def test_only_some_operations_recur(name: str) -> None:
-    """A start every ten seconds is a mistake (ACT-51)."""
+def test_start_and_stop_do_not_recur(name: str) -> None:
+    """ACT-51."""
     live = cluster(["n1"], [primitive("vip", OperationSpec(name=name, interval=10.0))])
 
     assert lines(live.plan()) == ["probe vip n1", "start vip n1 after 1"]
 
 
-def test_a_stop_needs_no_cancel() -> None:
+def test_stop_needs_no_cancel() -> None:
     """The executor ends monitors before a stop."""
     live = cluster(["n1"], [primitive("vip", monitor())]).settle()
     stopped = replace(
@@ -83,8 +82,8 @@ def test_a_stop_needs_no_cancel() -> None:
     assert lines(reconfigured(live, stopped).plan()) == ["stop vip n1"]
 
 
-def test_absence_is_watched_where_it_shall_not_run() -> None:
-    """ACT-56: a monitor of role Stopped runs on the other nodes, and expects 7."""
+def test_stopped_role_monitor_runs_on_other_nodes() -> None:
+    """ACT-56."""
     absent = OperationSpec(name="monitor", interval=60.0, role=Role.STOPPED)
     live = cluster(["n1", "n2"], [primitive("vip", absent)])
 

@@ -1,4 +1,4 @@
-"""Plans and reasons as text."""
+"""Text output of plans and summaries."""
 
 from clusterd.model.names import NodeName
 from clusterd.model.reason import Reason
@@ -6,13 +6,11 @@ from clusterd.model.transition import Summary, Transition, Verb
 from clusterd.policy.render import render_plan, summary_line
 
 
-def test_an_empty_plan_says_so() -> None:
-    """Silence would look like a fault."""
+def test_empty_plan_prints_nothing_to_do() -> None:
     assert render_plan(Transition(index=1)) == "nothing to do\n"
 
 
-def test_a_move_shows_both_ends() -> None:
-    """From where to where, and why."""
+def test_move_shows_source_target_and_reason() -> None:
     line = Summary(
         verb=Verb.MOVE,
         subject="vip",
@@ -25,7 +23,6 @@ def test_a_move_shows_both_ends() -> None:
 
 
 def test_a_restart_in_place_shows_one_node() -> None:
-    """An arrow from a node to itself says nothing."""
     node = NodeName("n1")
 
     line = Summary(verb=Verb.RESTART, subject="vip", source=node, target=node)

@@ -1,4 +1,4 @@
-"""Small hand-built worlds for the rules about actions."""
+"""Builders for small working sets, for the tests of `policy.act`."""
 
 from clusterd.model.cib import Cib, Op
 from clusterd.policy.world.action import Action
@@ -99,7 +99,7 @@ def actions(resource: Resource) -> list[str]:
 
 
 def described(action: Action) -> str:
-    """Return task, node and what is special about an action."""
+    """Format an action as its task, flags and node."""
     mark = ("" if action.optional else "!") + ("" if action.runnable else "?")
     where = action.node.name if action.node is not None else "-"
     kind = " pseudo" if action.pseudo else ""

@@ -1,4 +1,4 @@
-"""Finding, creating and judging actions."""
+"""Finding and creating actions, and deciding whether they are runnable."""
 
 import pytest
 
@@ -8,8 +8,8 @@ from clusterd.policy.world.enums import QuorumPolicy, Requires, Role
 from tests.unit.policy.act.builders import op, primitive, world
 
 
-def test_the_same_request_finds_the_same_action() -> None:
-    """ACT-2: one action per key and node, whatever the case of the key."""
+def test_same_key_and_node_give_same_action_ignoring_case() -> None:
+    """ACT-2."""
     w = world("n1", "n2")
     r = primitive(w, "r")
 
@@ -22,8 +22,8 @@ def test_the_same_request_finds_the_same_action() -> None:
     assert [action.number for action in r.actions] == [1, 2]
 
 
-def test_an_action_without_node_gets_the_node_asked_for() -> None:
-    """ACT-2: a node still unset is filled in."""
+def test_action_without_node_gets_the_requested_node() -> None:
+    """ACT-2."""
     w = world("n1")
     r = primitive(w, "r")
     open_action = start(w, r, None, optional=False)
@@ -37,7 +37,7 @@ def test_an_action_without_node_gets_the_node_asked_for() -> None:
     assert found.runnable
 
 
-def test_optional_never_takes_back_required() -> None:
+def test_required_action_stays_required() -> None:
     """ACT-3."""
     w = world("n1")
     r = primitive(w, "r")
@@ -47,8 +47,8 @@ def test_optional_never_takes_back_required() -> None:
     assert stop(w, r, w.nodes[0], optional=True).required
 
 
-def test_unmanaged_resources_are_left_alone() -> None:
-    """ACT-3: what is not managed gets no required action but recurring ones."""
+def test_unmanaged_resource_has_only_recurring_required_actions() -> None:
+    """ACT-3."""
     w = world("n1")
     r = primitive(w, "r", ops=(op("monitor", "10s"),))
     r.managed = False
@@ -63,7 +63,7 @@ def test_unmanaged_resources_are_left_alone() -> None:
     assert watching.interval == 10_000
 
 
-def test_starts_need_fencing_or_quorum_and_stops_nothing() -> None:
+def test_start_needs_fencing_or_quorum_and_stop_needs_nothing() -> None:
     """ACT-4."""
     w = world("n1")
     fenced, counted = (
@@ -76,8 +76,8 @@ def test_starts_need_fencing_or_quorum_and_stops_nothing() -> None:
     assert stop(w, fenced, w.nodes[0], optional=True).needs is Requires.NOTHING
 
 
-def test_a_stop_on_a_node_that_left_cleanly_demands_fencing() -> None:
-    """ACT-5.2: nobody can stop it there, so the node is made safe."""
+def test_stop_on_clean_offline_node_causes_fencing() -> None:
+    """ACT-5.2."""
     w = world("n1")
     r = primitive(w, "r", on=w.nodes[0])
     w.nodes[0].online = False
@@ -102,7 +102,7 @@ def test_a_stop_on_a_node_that_left_cleanly_demands_fencing() -> None:
         (QuorumPolicy.FENCE, False, True, ""),
     ],
 )
-def test_without_quorum_the_policy_decides(
+def test_no_quorum_policy_decides_whether_start_is_runnable(
     policy: QuorumPolicy,
     active: bool,  # noqa: FBT001  # a column of the table
     runnable: bool,  # noqa: FBT001  # a column of the table
@@ -119,8 +119,8 @@ def test_without_quorum_the_policy_decides(
     assert (action.runnable, action.reason) == (runnable, reason)
 
 
-def test_policy_demote_keeps_promoted_ones_as_unpromoted() -> None:
-    """ACT-5.5: without quorum nothing stays promoted, but it may go on running."""
+def test_no_quorum_policy_demote_limits_next_role_to_unpromoted() -> None:
+    """ACT-5.5."""
     w = world("n1", quorate=False)
     w.options.no_quorum_policy = QuorumPolicy.DEMOTE
     r = primitive(w, "r", on=w.nodes[0], role=Role.PROMOTED)
@@ -132,7 +132,7 @@ def test_policy_demote_keeps_promoted_ones_as_unpromoted() -> None:
     assert r.next_role is Role.UNPROMOTED
 
 
-def test_pseudo_actions_of_collectives_need_no_node() -> None:
+def test_pseudo_action_is_runnable_without_node() -> None:
     """ACT-7."""
     w = world("n1")
     r = primitive(w, "r")
@@ -145,15 +145,15 @@ def test_pseudo_actions_of_collectives_need_no_node() -> None:
     assert point.runnable
 
 
-def test_there_is_one_named_pseudo_action_per_name() -> None:
+def test_named_pseudo_action_is_created_once() -> None:
     """ACT-7."""
     w = world()
 
     assert named_pseudo(w, "load_stopped_n1") is named_pseudo(w, "load_stopped_n1")
 
 
-def test_the_newest_action_is_found_first() -> None:
-    """ACT-2: lists are newest first."""
+def test_lookup_returns_newest_action_first() -> None:
+    """ACT-2."""
     w = world("n1", "n2")
     r = primitive(w, "r")
     older = stop(w, r, w.nodes[0], optional=True)

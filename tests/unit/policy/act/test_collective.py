@@ -1,4 +1,4 @@
-"""The ordering points around groups, clones and bundles."""
+"""Pseudo-actions of groups, clones and bundles."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.act.collective import create_resource
@@ -7,8 +7,8 @@ from clusterd.policy.world.resource import Replica
 from tests.unit.policy.act.builders import actions, collective, primitive, world
 
 
-def test_a_group_has_four_ordering_points() -> None:
-    """ACT-32: made required by their parts, when orderings ask (ACT-36)."""
+def test_group_has_four_optional_pseudo_actions() -> None:
+    """ACT-32, ACT-36."""
     w = world("n1")
     group = collective(w, "g", Kind.GROUP)
     member = primitive(w, "a", to=w.nodes[0], parent=group)
@@ -24,7 +24,7 @@ def test_a_group_has_four_ordering_points() -> None:
     ]
 
 
-def test_a_clone_starts_if_an_instance_does() -> None:
+def test_clone_start_is_required_if_an_instance_starts() -> None:
     """ACT-33."""
     w = world("n1", "n2")
     clone = collective(w, "c", Kind.CLONE)
@@ -43,8 +43,8 @@ def test_a_clone_starts_if_an_instance_does() -> None:
     assert clone.actions[2].migratable
 
 
-def test_a_clone_without_any_instance_does_not_run() -> None:
-    """ACT-33: `running` can only be said if something runs or starts."""
+def test_clone_running_is_unrunnable_without_active_instance() -> None:
+    """ACT-33."""
     w = world("n1")
     clone = collective(w, "c", Kind.CLONE)
     primitive(w, "r:0", parent=clone)
@@ -54,7 +54,7 @@ def test_a_clone_without_any_instance_does_not_run() -> None:
     assert "running? - pseudo" in actions(clone)
 
 
-def test_a_clone_whose_instance_restarts_cannot_migrate() -> None:
+def test_clone_stop_is_not_migratable_if_an_instance_restarts() -> None:
     """ACT-33."""
     w = world("n1", "n2")
     clone = collective(w, "c", Kind.CLONE)
@@ -66,8 +66,8 @@ def test_a_clone_whose_instance_restarts_cannot_migrate() -> None:
     assert not clone.actions[2].migratable
 
 
-def test_a_promotable_clone_promotes_if_an_instance_does() -> None:
-    """ACT-34, PLC-129: the promotion priorities are forgotten."""
+def test_promotable_clone_promotes_and_resets_instance_priorities() -> None:
+    """ACT-34, PLC-129."""
     w = world("n1")
     clone = collective(w, "c", Kind.CLONE)
     clone.promotable = True
@@ -85,7 +85,7 @@ def test_a_promotable_clone_promotes_if_an_instance_does() -> None:
     assert instance.priority == 0
 
 
-def test_a_bundle_follows_its_containers() -> None:
+def test_bundle_start_is_required_if_a_container_starts() -> None:
     """ACT-35."""
     w = world("n1")
     bundle = collective(w, "b", Kind.BUNDLE)

@@ -1,4 +1,4 @@
-"""Who is fenced, and when that is possible."""
+"""Marking nodes unclean, and when fencing and unfencing are possible."""
 
 from clusterd.policy.act.actions import start
 from clusterd.policy.act.fence import (
@@ -13,8 +13,8 @@ from clusterd.policy.world.order_flags import FIRST_FORCES_THEN
 from tests.unit.policy.act.builders import edges, primitive, remote, world
 
 
-def test_a_fenced_cluster_node_is_unclean_with_an_optional_op() -> None:
-    """ACT-80: whether it is carried out is decided after assignment."""
+def test_fence_marks_node_unclean_with_optional_action() -> None:
+    """ACT-80: whether it runs is decided after assignment."""
     w = world("n1")
 
     fence(w, w.nodes[0], "it hurts")
@@ -26,7 +26,7 @@ def test_a_fenced_cluster_node_is_unclean_with_an_optional_op() -> None:
     assert op.reason == "it hurts"
 
 
-def test_a_guest_is_fenced_by_recovering_its_launcher() -> None:
+def test_fencing_a_guest_fails_its_launcher() -> None:
     """ACT-80."""
     w = world("n1")
     connection, guest = remote(w, "g", on=w.nodes[0], to=w.nodes[0])
@@ -41,8 +41,8 @@ def test_a_guest_is_fenced_by_recovering_its_launcher() -> None:
     assert not w.global_actions
 
 
-def test_an_unmanaged_connection_is_not_reset() -> None:
-    """ACT-80: the remote node is unclean all the same."""
+def test_remote_node_with_unmanaged_connection_is_unclean_without_reset() -> None:
+    """ACT-80."""
     w = world("n1")
     connection, node = remote(w, "rem", on=w.nodes[0])
     connection.managed = False
@@ -66,8 +66,8 @@ def test_without_quorum_only_online_nodes_can_be_fenced() -> None:
     assert can_fence(w, w.nodes[1])
 
 
-def test_a_remote_node_is_not_fenced_by_half_a_cluster() -> None:
-    """ACT-82: without quorum all hosts of its connection must be there."""
+def test_remote_fencing_without_quorum_needs_all_hosts_online() -> None:
+    """ACT-82."""
     w = world("n1", "n2", quorate=False)
     _, node = remote(w, "rem", on=w.nodes[0])
     w.nodes[1].online = False
@@ -79,8 +79,8 @@ def test_a_remote_node_is_not_fenced_by_half_a_cluster() -> None:
     assert can_fence(w, node)
 
 
-def test_without_device_nobody_is_fenced() -> None:
-    """ACT-82, ACT-83: the op stays optional."""
+def test_fencing_stays_optional_without_a_device() -> None:
+    """ACT-82, ACT-83."""
     w = world("n1", devices=False)
 
     op = fence_op(w, w.nodes[0], None, optional=False, reason="node is unclean")
@@ -90,8 +90,8 @@ def test_without_device_nobody_is_fenced() -> None:
     assert op.reason == "node is unclean"
 
 
-def test_the_more_important_node_is_shot_later() -> None:
-    """ACT-88: the configured delay if the lost node carries the top priority."""
+def test_fencing_of_highest_priority_node_is_delayed() -> None:
+    """ACT-88."""
     w = world("n1", "n2")
     w.options.priority_fencing_delay = 15_000
     w.nodes[0].priority = 10
@@ -105,7 +105,7 @@ def test_the_more_important_node_is_shot_later() -> None:
     assert (first.priority_delay, second.priority_delay) == (15, 0)
 
 
-def test_a_device_unfences_every_staying_node_of_its_table() -> None:
+def test_device_unfences_allowed_nodes_that_are_not_shutting_down() -> None:
     """ACT-96."""
     w = world("n1", "n2")
     w.unfencing = True
@@ -119,7 +119,7 @@ def test_a_device_unfences_every_staying_node_of_its_table() -> None:
     assert w.global_actions["stonith-n1-on"][0].required
 
 
-def test_a_start_waits_for_unfencing_that_never_happened() -> None:
+def test_start_waits_for_first_unfencing() -> None:
     """ACT-97."""
     w = world("n1")
     w.unfencing = True

@@ -1,4 +1,4 @@
-"""Nodes that are fenced, and nodes that shut down."""
+"""Scheduling of node fencing and shutdown."""
 
 from clusterd.policy.act.fence_and_shutdown import fence_and_shut_down
 from clusterd.policy.act.primitive import create_primitive
@@ -25,7 +25,7 @@ def _lose(node: Node) -> None:
     node.online, node.unclean = False, True
 
 
-def test_fencing_implies_the_stops_and_allows_the_starts() -> None:
+def test_fencing_implies_stops_and_precedes_starts() -> None:
     """ACT-85, ACT-87."""
     w = world("n1", "n2")
     _lose(w.nodes[0])
@@ -44,7 +44,7 @@ def test_fencing_implies_the_stops_and_allows_the_starts() -> None:
     }
 
 
-def test_a_start_that_needs_quorum_waits_only_for_the_unknown() -> None:
+def test_quorum_only_start_waits_for_fencing_if_state_is_unknown() -> None:
     """ACT-87."""
     w = world("n1", "n2")
     known = primitive(w, "k", to=w.nodes[1], requires=Requires.QUORUM)
@@ -60,7 +60,7 @@ def test_a_start_that_needs_quorum_waits_only_for_the_unknown() -> None:
     assert edges(w) == {("stonith-n1-reboot", "u_start_0", flags)}
 
 
-def test_demotes_on_a_lost_node_are_implied_as_well() -> None:
+def test_fencing_implies_demotes() -> None:
     """ACT-87."""
     w = world("n1", "n2")
     _lose(w.nodes[0])
@@ -73,7 +73,7 @@ def test_demotes_on_a_lost_node_are_implied_as_well() -> None:
     assert ("stonith-n1-reboot", "r_demote_0", ORDERED | GUEST_OK) in edges(w)
 
 
-def test_nobody_is_fenced_for_nothing_managed() -> None:
+def test_no_fencing_without_managed_resources() -> None:
     """ACT-85."""
     w = world("n1")
     _lose(w.nodes[0])
@@ -85,7 +85,7 @@ def test_nobody_is_fenced_for_nothing_managed() -> None:
 
 
 def test_a_shutdown_waits_for_every_stop() -> None:
-    """ACT-92: stops become required."""
+    """ACT-92."""
     w = world("n1")
     w.nodes[0].shutdown = True
     r = primitive(w, "r", on=w.nodes[0], to=w.nodes[0])
@@ -106,8 +106,8 @@ def _everyone_leaves(w: World) -> None:
     fence_and_shut_down(w)
 
 
-def test_the_dc_leaves_last() -> None:
-    """ACT-86: with concurrent fencing the others' fencing is not ordered."""
+def test_dc_shuts_down_last() -> None:
+    """ACT-86: concurrent fencing actions are not ordered among themselves."""
     w = world("n1", "n2", "n3", "n4")
 
     _everyone_leaves(w)
@@ -119,7 +119,7 @@ def test_the_dc_leaves_last() -> None:
     }
 
 
-def test_fencing_one_by_one_is_a_chain() -> None:
+def test_fencing_is_chained_without_concurrent_fencing() -> None:
     """ACT-86."""
     w = world("n1", "n2", "n3", "n4")
     w.options.concurrent_fencing = False
@@ -133,8 +133,8 @@ def test_fencing_one_by_one_is_a_chain() -> None:
     }
 
 
-def test_a_guest_is_fenced_by_its_launchers_stop() -> None:
-    """ACT-90: reboot if the launcher starts again."""
+def test_guest_fencing_follows_launcher_stop() -> None:
+    """ACT-90: the mode is reboot if the launcher starts again."""
     w = world("n1")
     connection, guest = remote(w, "g", on=w.nodes[0], to=w.nodes[0])
     launcher = primitive(w, "vm", on=w.nodes[0], to=w.nodes[0])

@@ -1,12 +1,12 @@
-"""From role to role, from node to node."""
+"""Actions for a primitive's role changes, moves and migrations."""
 
 from clusterd.policy.act.primitive import create_primitive
 from clusterd.policy.world.enums import MultipleActive, Role
 from tests.unit.policy.act.builders import actions, orderings, primitive, world
 
 
-def test_what_stays_gets_an_optional_restart() -> None:
-    """ACT-23: orderings may make it required later."""
+def test_unchanged_resource_gets_optional_stop_and_start() -> None:
+    """ACT-23."""
     w = world("n1")
     r = primitive(w, "r", on=w.nodes[0], to=w.nodes[0])
 
@@ -15,7 +15,7 @@ def test_what_stays_gets_an_optional_restart() -> None:
     assert actions(r) == ["stop n1", "start n1"]
 
 
-def test_what_is_stopped_and_placed_starts() -> None:
+def test_stopped_resource_with_assigned_node_starts() -> None:
     """ACT-13, ACT-24."""
     w = world("n1")
     r = primitive(w, "r", to=w.nodes[0])
@@ -26,7 +26,7 @@ def test_what_is_stopped_and_placed_starts() -> None:
     assert r.next_role is Role.STARTED
 
 
-def test_what_has_no_node_stops_for_that_reason() -> None:
+def test_resource_without_node_stops_for_node_availability() -> None:
     """ACT-26."""
     w = world("n1")
     r = primitive(w, "r", on=w.nodes[0])
@@ -37,7 +37,7 @@ def test_what_has_no_node_stops_for_that_reason() -> None:
     assert r.actions[0].reason == "node availability"
 
 
-def test_moving_stops_here_and_starts_there() -> None:
+def test_move_stops_on_source_and_starts_on_target() -> None:
     """ACT-16."""
     w = world("n1", "n2")
     r = primitive(w, "r", on=w.nodes[0], to=w.nodes[1])
@@ -57,7 +57,7 @@ def test_an_unrunnable_start_stays_optional() -> None:
     assert actions(r) == ["start? n1"]
 
 
-def test_promotion_takes_a_start_and_a_promote() -> None:
+def test_promotion_from_stopped_starts_then_promotes() -> None:
     """ACT-12, ACT-24."""
     w = world("n1")
     r = primitive(w, "r", to=w.nodes[0])
@@ -68,7 +68,7 @@ def test_promotion_takes_a_start_and_a_promote() -> None:
     assert actions(r) == ["start! n1", "promote! n1"]
 
 
-def test_a_promoted_one_that_must_stop_is_demoted_first() -> None:
+def test_promoted_resource_is_demoted_before_stop() -> None:
     """ACT-12."""
     w = world("n1")
     r = primitive(w, "r", on=w.nodes[0], role=Role.PROMOTED)
@@ -78,8 +78,8 @@ def test_a_promoted_one_that_must_stop_is_demoted_first() -> None:
     assert actions(r) == ["demote! n1", "stop! n1"]
 
 
-def test_failed_with_on_fail_demote_is_promoted_again() -> None:
-    """ACT-22: failed without must-stop asks for the promotion alone."""
+def test_on_fail_demote_requires_only_the_promote() -> None:
+    """ACT-22."""
     w = world("n1")
     r = primitive(w, "r", on=w.nodes[0], to=w.nodes[0], role=Role.PROMOTED)
     r.next_role = Role.PROMOTED
@@ -91,7 +91,7 @@ def test_failed_with_on_fail_demote_is_promoted_again() -> None:
 
 
 def test_multiply_active_is_stopped_everywhere() -> None:
-    """ACT-18, ACT-20, ACT-26: one stop for each node it is on."""
+    """ACT-18, ACT-20, ACT-26."""
     w = world("n1", "n2")
     r = primitive(w, "r", on=w.nodes[0], to=w.nodes[0])
     r.active.append(w.nodes[1])
@@ -101,8 +101,8 @@ def test_multiply_active_is_stopped_everywhere() -> None:
     assert actions(r) == ["stop! n1", "stop! n2", "start! n1"]
 
 
-def test_stop_unexpected_leaves_the_expected_instance_alone() -> None:
-    """ACT-20, ACT-26, ACT-27: its start is only an ordering point."""
+def test_stop_unexpected_spares_the_expected_node() -> None:
+    """ACT-20, ACT-26, ACT-27."""
     w = world("n1", "n2")
     r = primitive(w, "r", on=w.nodes[0], to=w.nodes[0])
     r.active.append(w.nodes[1])
@@ -114,7 +114,7 @@ def test_stop_unexpected_leaves_the_expected_instance_alone() -> None:
     assert r.actions[0].reason == "being multiply active"
 
 
-def test_policy_stop_only_asks_for_nothing_more() -> None:
+def test_stop_only_adds_no_required_actions() -> None:
     """ACT-20."""
     w = world("n1", "n2")
     r = primitive(w, "r", on=w.nodes[0], to=w.nodes[0])
@@ -127,7 +127,7 @@ def test_policy_stop_only_asks_for_nothing_more() -> None:
 
 
 def test_a_migratable_resource_migrates() -> None:
-    """ACT-61 to ACT-63: around a stop and a start that is implied."""
+    """ACT-61 to ACT-63."""
     w = world("n1", "n2")
     r = primitive(w, "r", on=w.nodes[0], to=w.nodes[1])
     r.migratable = True
@@ -153,7 +153,7 @@ def test_a_migratable_resource_migrates() -> None:
 
 
 def test_a_partial_migration_is_continued() -> None:
-    """ACT-17, ACT-62: only the second half is left to do."""
+    """ACT-17, ACT-62."""
     w = world("n1", "n2")
     r = primitive(w, "r", on=w.nodes[0], to=w.nodes[1])
     r.active.append(w.nodes[1])
@@ -165,7 +165,7 @@ def test_a_partial_migration_is_continued() -> None:
     assert actions(r) == ["stop! n1", "start! n2 pseudo", "migrate_from n2"]
 
 
-def test_a_partial_migration_to_elsewhere_is_given_up() -> None:
+def test_partial_migration_is_abandoned_if_target_changes() -> None:
     """ACT-17."""
     w = world("n1", "n2", "n3")
     r = primitive(w, "r", on=w.nodes[0], to=w.nodes[2])
@@ -191,7 +191,7 @@ def test_a_dangling_source_is_stopped() -> None:
     assert r.actions[0].migration_abort
 
 
-def test_a_blocked_resource_does_not_come_back() -> None:
+def test_blocked_resource_gets_no_start() -> None:
     """ACT-22, ACT-23."""
     w = world("n1")
     r = primitive(w, "r", on=w.nodes[0], to=w.nodes[0])
@@ -202,8 +202,8 @@ def test_a_blocked_resource_does_not_come_back() -> None:
     assert actions(r) == ["stop? n1"]
 
 
-def test_an_unmanaged_one_that_failed_still_wants_its_start() -> None:
-    """ACT-27: hidden itself, it forces the group around it; its stop stays optional."""
+def test_failed_unmanaged_resource_has_required_start() -> None:
+    """ACT-27: the start still affects an enclosing group."""
     w = world("n1")
     r = primitive(w, "r", on=w.nodes[0], to=w.nodes[0])
     r.failed = r.must_stop = True

@@ -1,4 +1,4 @@
-"""Who is asked about what."""
+"""Which resources are probed on which nodes."""
 
 from clusterd.policy.act.probes import create_probes
 from clusterd.policy.world.enums import Kind, ProbeMode, Role
@@ -14,8 +14,8 @@ from tests.unit.policy.act.builders import (
 )
 
 
-def test_every_clean_online_node_is_probed_once() -> None:
-    """ACT-40, ACT-42: what is known already is not asked again."""
+def test_only_clean_online_nodes_with_unknown_state_are_probed() -> None:
+    """ACT-40, ACT-42."""
     w = world("n1", "n2", "n3", "n4")
     w.nodes[2].online = False
     w.nodes[3].unclean = True
@@ -32,8 +32,8 @@ def test_every_clean_online_node_is_probed_once() -> None:
     }
 
 
-def test_a_probe_expects_what_is_known() -> None:
-    """ACT-42: 8 where it is promoted, nothing where it is merely active."""
+def test_probe_expects_the_known_role() -> None:
+    """ACT-42."""
     w = world("n1", "n2")
     master = primitive(w, "m", on=w.nodes[0], role=Role.PROMOTED)
     plain = primitive(w, "p", on=w.nodes[0])
@@ -45,7 +45,7 @@ def test_a_probe_expects_what_is_known() -> None:
     assert "op_target_rc" not in plain.actions[0].meta
 
 
-def test_a_probe_that_cannot_run_blocks_the_start() -> None:
+def test_unrunnable_probe_blocks_start() -> None:
     """ACT-43."""
     w = world("n1")
     r = primitive(w, "r")
@@ -57,8 +57,8 @@ def test_a_probe_that_cannot_run_blocks_the_start() -> None:
     assert ("r_monitor_0", "r_start_0", ORDERED | FIRST_BLOCKS_THEN) in orderings(w)
 
 
-def test_nodes_where_discovery_is_forbidden_are_left_alone() -> None:
-    """ACT-41: never, and exclusive elsewhere."""
+def test_resource_discovery_limits_probed_nodes() -> None:
+    """ACT-41."""
     w = world("n1", "n2")
     never, exclusive = primitive(w, "a"), primitive(w, "b")
     never.probed, exclusive.probed = set(), set()
@@ -73,7 +73,7 @@ def test_nodes_where_discovery_is_forbidden_are_left_alone() -> None:
 
 
 def test_one_instance_of_an_anonymous_clone_is_probed() -> None:
-    """ACT-44: the one assigned there, before the clone starts anywhere."""
+    """ACT-44."""
     w = world("n1", "n2")
     clone = collective(w, "c", Kind.CLONE)
     instances = [
@@ -104,8 +104,8 @@ def test_every_instance_of_a_unique_clone_is_probed() -> None:
     assert [actions(each) for each in instances] == [["monitor! n1"]] * 2
 
 
-def test_nothing_is_asked_of_a_guest_that_does_not_run() -> None:
-    """ACT-41: what is to start there waits for the launcher's probe instead."""
+def test_stopped_guest_is_not_probed() -> None:
+    """ACT-41: starts there wait for the launcher's probe instead."""
     w = world("n1")
     connection, guest = remote(w, "g", to=w.nodes[0])
     launcher = primitive(w, "vm", to=w.nodes[0])
@@ -122,7 +122,7 @@ def test_nothing_is_asked_of_a_guest_that_does_not_run() -> None:
     assert ("vm_monitor_0", "r_start_0", ORDERED) in orderings(w)
 
 
-def test_a_remote_node_is_not_asked_for_devices_and_connections() -> None:
+def test_remote_node_is_not_probed_for_devices_or_connections() -> None:
     """ACT-41."""
     w = world("n1")
     connection, node = remote(w, "rem", on=w.nodes[0], to=w.nodes[0])
@@ -140,7 +140,7 @@ def test_a_remote_node_is_not_asked_for_devices_and_connections() -> None:
     assert node.online
 
 
-def test_containers_of_which_one_fits_a_host_wait_for_each_other() -> None:
+def test_container_starts_wait_for_probes_of_other_replicas() -> None:
     """ACT-45."""
     w = world("n1")
     bundle = collective(w, "b", Kind.BUNDLE)

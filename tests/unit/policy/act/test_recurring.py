@@ -1,4 +1,4 @@
-"""Recurring operations: begun, kept, cancelled."""
+"""Scheduling, keeping and cancelling recurring operations."""
 
 import pytest
 
@@ -34,7 +34,7 @@ def test_a_monitor_begins_after_the_start() -> None:
 
 
 def test_a_running_monitor_is_kept() -> None:
-    """ACT-53: history made an optional action of it (HIS-81)."""
+    """ACT-53, HIS-81."""
     w = world("n1")
     r = _running(w, op("monitor", "10s"))
     ensure_action(w, r, "r_monitor_10000", "monitor", w.nodes[0], optional=True)
@@ -44,7 +44,7 @@ def test_a_running_monitor_is_kept() -> None:
     assert actions(r) == ["monitor n1", "start n1"]
 
 
-def test_a_monitor_to_reschedule_is_required() -> None:
+def test_rescheduled_monitor_is_required() -> None:
     """ACT-53."""
     w = world("n1")
     r = _running(w, op("monitor", "10s"))
@@ -70,7 +70,7 @@ def test_a_monitor_of_another_role_is_cancelled_before_the_promotion() -> None:
     assert ("r_monitor_10000", "r_promote_0", FIRST_BLOCKS_THEN) in orderings(w)
 
 
-def test_a_promoted_one_is_expected_to_answer_so() -> None:
+def test_promoted_monitor_expects_exit_code_8() -> None:
     """ACT-52, ACT-55, ACT-59."""
     w = world("n1")
     r = _running(
@@ -96,14 +96,14 @@ def test_a_promoted_one_is_expected_to_answer_so() -> None:
         Op(id="", attributes={"name": "monitor", "interval": "10s"}),
     ],
 )
-def test_what_does_not_recur_is_ignored(written: Op) -> None:
+def test_invalid_or_disabled_operation_does_not_recur(written: Op) -> None:
     """ACT-51."""
     w = world("n1")
 
     assert not recurring_ops(_running(w, written))
 
 
-def test_of_two_alike_neither_is_used() -> None:
+def test_duplicate_operations_are_both_ignored() -> None:
     """ACT-51."""
     w = world("n1")
     r = _running(w, op("monitor", "10s"), op("monitor", "10000ms"), op("check", "5s"))
@@ -111,8 +111,8 @@ def test_of_two_alike_neither_is_used() -> None:
     assert [each.name for each in recurring_ops(r)] == ["check"]
 
 
-def test_a_monitor_of_the_stopped_role_watches_the_other_nodes() -> None:
-    """ACT-56: where it shall run, the watch ends before the start."""
+def test_stopped_role_monitor_runs_on_other_nodes() -> None:
+    """ACT-56."""
     w = world("n1", "n2")
     watch = op("monitor", "30s", role="Stopped")
     r = primitive(w, "r", to=w.nodes[0], ops=(watch,))
@@ -126,7 +126,7 @@ def test_a_monitor_of_the_stopped_role_watches_the_other_nodes() -> None:
     assert ("r_monitor_30000", "r_start_0", FIRST_BLOCKS_THEN) in orderings(w)
 
 
-def test_blocked_resources_are_not_watched() -> None:
+def test_blocked_resource_gets_no_monitors() -> None:
     """ACT-50."""
     w = world("n1")
     r = _running(w, op("monitor", "10s"))

@@ -1,4 +1,4 @@
-"""What happens on remote nodes goes through their connections."""
+"""Ordering of actions on remote and guest nodes around their connection."""
 
 from clusterd.policy.act.actions import clear_failcount, ensure_action, start, stop
 from clusterd.policy.act.remote import (
@@ -19,7 +19,7 @@ from tests.unit.policy.act.builders import orderings, primitive, remote, world
 _AFTER = GUEST_OK | FIRST_BLOCKS_THEN
 
 
-def test_a_connection_is_alive_where_it_runs_and_shall_run() -> None:
+def test_running_connection_is_alive_resting_or_unknown() -> None:
     """ACT-72."""
     w = world("n1")
     connection, node = remote(w, "rem", on=w.nodes[0], to=w.nodes[0])
@@ -35,7 +35,7 @@ def test_a_connection_is_alive_where_it_runs_and_shall_run() -> None:
     assert remote_state(node) is RemoteState.UNKNOWN
 
 
-def test_a_connection_without_future_is_stopped_or_failed() -> None:
+def test_stopping_connection_is_stopped_failed_or_unknown() -> None:
     """ACT-72: unknown while a fenced node waits for its reconnect interval."""
     w = world("n1")
     connection, node = remote(w, "rem", on=w.nodes[0])
@@ -57,7 +57,7 @@ def test_a_connection_without_future_is_stopped_or_failed() -> None:
 
 
 def test_starts_follow_and_stops_precede_the_connection() -> None:
-    """ACT-73, of a live connection."""
+    """ACT-73."""
     w = world("n1")
     _, node = remote(w, "rem", on=w.nodes[0], to=w.nodes[0])
     r = primitive(w, "r", on=node, to=node)
@@ -74,7 +74,7 @@ def test_starts_follow_and_stops_precede_the_connection() -> None:
     }
 
 
-def test_what_runs_behind_a_failed_connection_costs_the_node() -> None:
+def test_stop_behind_failed_connection_fences_the_node() -> None:
     """ACT-73."""
     w = world("n1")
     connection, node = remote(w, "rem", on=w.nodes[0])
@@ -90,7 +90,7 @@ def test_what_runs_behind_a_failed_connection_costs_the_node() -> None:
     assert not w.orderings
 
 
-def test_a_resource_stays_until_the_connection_it_moves_to_is_up() -> None:
+def test_moving_resource_stops_after_target_connection_starts() -> None:
     """ACT-70."""
     w = world("n1")
     remote(w, "rem", to=w.nodes[0])
@@ -114,8 +114,8 @@ def test_failures_of_a_connection_are_cleared_before_it_starts() -> None:
     assert orderings(w) == {("rem_clear_failcount_0", "rem_start_0", ORDERED)}
 
 
-def test_on_a_guest_everything_waits_for_launcher_and_connection() -> None:
-    """ACT-74: a cancelled recurring operation is not ordered at all."""
+def test_guest_actions_wait_for_launcher_and_connection() -> None:
+    """ACT-74: a cancel is not ordered at all."""
     w = world("n1")
     connection, guest = remote(w, "g", on=w.nodes[0], to=w.nodes[0])
     connection.launcher = primitive(w, "vm", on=w.nodes[0], to=w.nodes[0])

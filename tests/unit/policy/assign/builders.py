@@ -1,4 +1,4 @@
-"""Small worlds for tests of placement."""
+"""Builders for small working sets, for the tests of `policy.assign`."""
 
 from collections.abc import Mapping, Sequence
 

@@ -1,4 +1,4 @@
-"""Bundles: containers first, then what belongs to them."""
+"""Assignment of a bundle's containers, connections and instances."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign.assignment import assign
@@ -52,8 +52,8 @@ def _bundle_node(w: World, name: str, replica: Replica, bundle: Resource) -> Nod
     return node
 
 
-def test_every_container_gets_a_host_and_every_instance_its_own_node() -> None:
-    """PLC-130, PLC-131: guests may be chosen although they are not online yet."""
+def test_containers_get_hosts_and_instances_their_bundle_nodes() -> None:
+    """PLC-130, PLC-131: a guest need not be online yet."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     bundle = _bundle(w, 2)
 
@@ -66,7 +66,7 @@ def test_every_container_gets_a_host_and_every_instance_its_own_node() -> None:
         assert replica.child.assigned_node is replica.node
 
 
-def test_a_connection_with_a_node_brings_its_guest_online() -> None:
+def test_assigned_connection_brings_guest_online() -> None:
     """PLC-31.12."""
     w = a_world(a_node("n1"))
     bundle = _bundle(w, 1)
@@ -77,7 +77,7 @@ def test_a_connection_with_a_node_brings_its_guest_online() -> None:
     assert bundle.replicas[0].node.online
 
 
-def test_only_the_nodes_of_its_replicas_are_open_to_the_bundled_clone() -> None:
+def test_bundled_clone_is_allowed_only_on_its_bundle_nodes() -> None:
     """PLC-132."""
     w = a_world(n1 := a_node("n1"))
     bundle = _bundle(w, 1)
@@ -89,7 +89,7 @@ def test_only_the_nodes_of_its_replicas_are_open_to_the_bundled_clone() -> None:
     assert scores == {n1: -INFINITY, bundle.replicas[0].node: 0}
 
 
-def test_a_mandatory_dependent_goes_where_a_container_is() -> None:
+def test_mandatory_dependent_follows_a_container() -> None:
     """PLC-135."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     bundle = _bundle(w, 1)

@@ -1,4 +1,4 @@
-"""Colocation: where the dependent goes."""
+"""The effect of a colocation on its dependent's placement."""
 
 import pytest
 
@@ -15,8 +15,8 @@ from tests.unit.policy.assign.builders import (
 )
 
 
-def test_a_mandatory_dependent_follows_its_primary() -> None:
-    """PLC-48: every other node is banned; the primary's node gains nothing."""
+def test_mandatory_dependent_follows_primary() -> None:
+    """PLC-48: other nodes are banned; the primary's node gains nothing."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     database = a_primitive(w, "db", scores={n1: 0, n2: 10})
     vip = a_primitive(w, "vip", scores={n1: 5, n2: 0})
@@ -27,7 +27,7 @@ def test_a_mandatory_dependent_follows_its_primary() -> None:
     assert database.assigned_node is n2
 
 
-def test_without_the_primary_a_mandatory_dependent_runs_nowhere() -> None:
+def test_mandatory_dependent_of_stopped_primary_gets_no_node() -> None:
     """PLC-48."""
     w = a_world(n1 := a_node("n1"))
     database = a_primitive(w, "db", scores={n1: -INFINITY})
@@ -37,8 +37,8 @@ def test_without_the_primary_a_mandatory_dependent_runs_nowhere() -> None:
     assert assign(w, vip, None, final=True) is None
 
 
-def test_a_wish_is_dropped_if_it_leaves_no_node() -> None:
-    """PLC-49: a stopped primary costs an optional dependent nothing then."""
+def test_optional_colocation_is_dropped_if_it_leaves_no_node() -> None:
+    """PLC-49."""
     w = a_world(n1 := a_node("n1"))
     database = a_primitive(w, "db", scores={n1: -INFINITY})
     vip = a_primitive(w, "vip")
@@ -49,7 +49,7 @@ def test_a_wish_is_dropped_if_it_leaves_no_node() -> None:
 
 
 @pytest.mark.parametrize(("score", "place"), [(-INFINITY, None), (-100, "n1")])
-def test_only_a_finite_repulsion_can_be_overridden(
+def test_only_finite_negative_colocation_can_be_overridden(
     score: int, place: str | None
 ) -> None:
     """PLC-136, PLC-137."""
@@ -62,8 +62,8 @@ def test_only_a_finite_repulsion_can_be_overridden(
     assert (node.name if node else None) == place
 
 
-def test_any_attribute_can_be_shared() -> None:
-    """PLC-48: without regard to case."""
+def test_colocation_by_node_attribute_ignores_case() -> None:
+    """PLC-48."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"), n3 := a_node("n3"))
     for node, site in ((n1, "a"), (n2, "b"), (n3, "B")):
         node.attributes["site"] = site
@@ -74,8 +74,8 @@ def test_any_attribute_can_be_shared() -> None:
     assert assign(w, vip, None, final=True) is n3
 
 
-def test_a_loop_of_colocations_ends() -> None:
-    """PLC-31.3: who is being assigned already gives no answer."""
+def test_colocation_loop_terminates() -> None:
+    """PLC-31.3."""
     w = a_world(n1 := a_node("n1"))
     a, b = a_primitive(w, "a"), a_primitive(w, "b")
     colocate(w, a, b, INFINITY)
@@ -85,8 +85,8 @@ def test_a_loop_of_colocations_ends() -> None:
     assert b.assigned_node is n1
 
 
-def test_a_mandatory_dependent_joins_the_last_member_of_a_group() -> None:
-    """PLC-76: it needs the whole group."""
+def test_mandatory_colocation_with_group_follows_last_member() -> None:
+    """PLC-76."""
     w = a_world(n1 := a_node("n1"))
     group = a_group(w, "web", 2)
     group.children[1].table.scores[n1] = -INFINITY
@@ -97,8 +97,8 @@ def test_a_mandatory_dependent_joins_the_last_member_of_a_group() -> None:
     assert assign(w, vip, None, final=True) is None
 
 
-def test_a_wish_for_a_group_looks_at_its_first_member() -> None:
-    """PLC-76: a group that runs in part still attracts."""
+def test_optional_colocation_with_group_follows_first_member() -> None:
+    """PLC-76: a partly running group still attracts."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     group = a_group(w, "web", 2)
     group.children[0].table.scores[n2] = 10
@@ -114,7 +114,7 @@ def test_a_wish_for_a_group_looks_at_its_first_member() -> None:
     assert vip.table.scores == {n1: 0, n2: 7}
 
 
-def test_a_mandatory_dependent_of_a_clone_needs_an_instance_there() -> None:
+def test_mandatory_dependent_of_clone_needs_local_instance() -> None:
     """PLC-101.3."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2", online=False))
     clone = a_clone(w, "dlm", 2)
@@ -126,7 +126,7 @@ def test_a_mandatory_dependent_of_a_clone_needs_an_instance_there() -> None:
 
 
 def test_interleaved_instances_pair_up() -> None:
-    """PLC-101.2: each instance looks at its own neighbour only."""
+    """PLC-101.2."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     below, above = a_clone(w, "dlm", 1), a_clone(w, "fs", 2)
     for instance in (below, *below.children):
@@ -139,7 +139,7 @@ def test_interleaved_instances_pair_up() -> None:
     assert [each.assigned_node for each in above.children] == [n2, None]
 
 
-def test_a_dependent_of_the_promoted_role_joins_the_promoted_instance() -> None:
+def test_dependent_of_promoted_role_follows_promoted_instance() -> None:
     """PLC-103."""
     w = a_world(a_node("n1"), n2 := a_node("n2"))
     clone = a_clone(w, "drbd", 2, promotable=True)

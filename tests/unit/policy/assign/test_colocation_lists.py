@@ -1,4 +1,4 @@
-"""Which colocations a resource sees."""
+"""Which own and inherited colocations apply to a resource."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign.colocation_lists import this_with, with_this
@@ -12,7 +12,7 @@ from tests.unit.policy.assign.builders import (
 )
 
 
-def test_an_instance_sees_the_colocations_of_its_clone() -> None:
+def test_instance_inherits_clone_colocations() -> None:
     """PLC-67."""
     w = a_world()
     clone, vip = a_clone(w, "dlm", 1), a_primitive(w, "vip")
@@ -21,7 +21,7 @@ def test_an_instance_sees_the_colocations_of_its_clone() -> None:
     assert with_this(clone.children[0]) == [constraint]
 
 
-def test_what_depends_on_a_group_is_seen_by_its_last_member() -> None:
+def test_last_member_carries_dependents_of_group() -> None:
     """PLC-66."""
     w = a_world()
     group, vip = a_group(w, "web", 2), a_primitive(w, "vip")
@@ -32,8 +32,8 @@ def test_what_depends_on_a_group_is_seen_by_its_last_member() -> None:
     assert with_this(last) == [constraint]
 
 
-def test_what_a_group_depends_on_is_seen_by_its_first_member() -> None:
-    """PLC-66: and by a later one only if it cannot rely on those before it."""
+def test_first_member_carries_primaries_of_group() -> None:
+    """PLC-66: later members do so only after an unmanaged one."""
     w = a_world()
     group, vip = a_group(w, "web", 2), a_primitive(w, "vip")
     constraint = colocate(w, group, vip, INFINITY)
@@ -46,8 +46,8 @@ def test_what_a_group_depends_on_is_seen_by_its_first_member() -> None:
     assert constraint in this_with(last)
 
 
-def test_the_last_member_sees_who_was_put_with_another_member() -> None:
-    """PLC-66: explicit constraints only, not the chain within the group."""
+def test_last_member_carries_explicit_dependents_of_other_members() -> None:
+    """PLC-66."""
     w = a_world()
     group, vip = a_group(w, "web", 3), a_primitive(w, "vip")
     constraint = colocate(w, vip, group.children[0], 10)
@@ -55,8 +55,8 @@ def test_the_last_member_sees_who_was_put_with_another_member() -> None:
     assert with_this(group.children[2]) == [constraint]
 
 
-def test_a_second_list_counts_as_copies_of_its_head() -> None:
-    """PLC-64, TRP-45: as the field does it, and scores depend on it."""
+def test_inherited_list_counts_as_repeats_of_first_entry() -> None:
+    """PLC-64, TRP-45: as in Pacemaker; scores depend on it."""
     w = a_world()
     clone = a_clone(w, "dlm", 1)
     a, b, c = (a_primitive(w, name) for name in "abc")
@@ -67,7 +67,7 @@ def test_a_second_list_counts_as_copies_of_its_head() -> None:
     assert with_this(clone.children[0]) == [own, head, head]
 
 
-def test_important_primaries_come_first_and_equal_ones_newest_first() -> None:
+def test_colocations_sort_by_priority_then_newest_first() -> None:
     """PLC-44a."""
     w = a_world()
     vip, a, b = (a_primitive(w, name) for name in ("vip", "a", "b"))

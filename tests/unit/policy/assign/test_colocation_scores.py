@@ -1,4 +1,4 @@
-"""Dependents' wishes flow to their primaries."""
+"""Merging the preferences of dependents into their primary's scores."""
 
 import pytest
 
@@ -23,7 +23,7 @@ from tests.unit.policy.assign.builders import (
 )
 
 
-def test_a_dependents_preference_is_weighted_by_the_constraint() -> None:
+def test_dependent_preference_is_weighted_by_colocation_score() -> None:
     """PLC-60."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     database = a_primitive(w, "db")
@@ -34,7 +34,7 @@ def test_a_dependents_preference_is_weighted_by_the_constraint() -> None:
     assert database.table.scores == {n1: 500, n2: 0}
 
 
-def test_a_node_the_dependent_cannot_use_costs_the_whole_constraint() -> None:
+def test_node_banned_for_dependent_costs_the_colocation_score() -> None:
     """PLC-62."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     database = a_primitive(w, "db")
@@ -45,8 +45,8 @@ def test_a_node_the_dependent_cannot_use_costs_the_whole_constraint() -> None:
     assert database.table.scores == {n1: 0, n2: -500}
 
 
-def test_a_merge_that_leaves_no_node_is_undone_as_a_whole() -> None:
-    """PLC-57: the primary matters more."""
+def test_merge_that_leaves_no_node_is_undone() -> None:
+    """PLC-57."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     database = a_primitive(w, "db", scores={n1: 3, n2: -INFINITY})
     vip = a_primitive(w, "vip", scores={n1: -INFINITY, n2: 0})
@@ -56,8 +56,8 @@ def test_a_merge_that_leaves_no_node_is_undone_as_a_whole() -> None:
     assert database.table.scores == {n1: 3, n2: -INFINITY}
 
 
-def test_wishes_of_dependents_of_dependents_follow() -> None:
-    """PLC-57: with the product of the factors."""
+def test_chained_dependents_merge_with_product_of_factors() -> None:
+    """PLC-57."""
     w = a_world(n1 := a_node("n1"))
     database, app, vip = (a_primitive(w, name) for name in ("db", "app", "vip"))
     vip.table.scores[n1] = 1000
@@ -68,7 +68,7 @@ def test_wishes_of_dependents_of_dependents_follow() -> None:
     assert database.table.scores == {n1: 250}
 
 
-def test_without_influence_a_dependent_of_something_running_is_not_heard() -> None:
+def test_dependent_without_influence_affects_only_inactive_primary() -> None:
     """PLC-44."""
     w = a_world(n1 := a_node("n1"))
     database = a_primitive(w, "db", active=[n1])
@@ -84,8 +84,8 @@ def test_without_influence_a_dependent_of_something_running_is_not_heard() -> No
     assert database.table.scores == {n1: 1000}
 
 
-def test_a_positive_score_of_a_clone_never_becomes_negative() -> None:
-    """PLC-61, TRP-28: it becomes 1; zero stays zero."""
+def test_positive_clone_score_never_becomes_negative() -> None:
+    """PLC-61, TRP-28: it becomes 1, and 0 stays 0."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"), n3 := a_node("n3"))
     clone = a_clone(w, "dlm", 3)
     clone.table.scores = {n1: 10, n2: 0, n3: 0}
@@ -96,8 +96,8 @@ def test_a_positive_score_of_a_clone_never_becomes_negative() -> None:
     assert clone.table.scores == {n1: 1, n2: 0, n3: 4}
 
 
-def test_a_repelled_dependents_dislikes_are_ignored() -> None:
-    """PLC-59: they would attract the primary to where the dependent cannot be."""
+def test_anti_colocation_ignores_negative_dependent_scores() -> None:
+    """PLC-59."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"), n3 := a_node("n3"))
     database = a_primitive(w, "db")
     vip = a_primitive(w, "vip", scores={n1: -50, n2: 10, n3: 0})
@@ -107,8 +107,8 @@ def test_a_repelled_dependents_dislikes_are_ignored() -> None:
     assert database.table.scores == {n1: 0, n2: -10, n3: 0}
 
 
-def test_a_repelled_dependent_with_one_place_left_is_made_room_for() -> None:
-    """PLC-59: unless the primary's stickiness is stronger."""
+def test_anti_colocation_yields_to_dependent_with_one_node() -> None:
+    """PLC-59: unless the primary's stickiness is higher."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     database = a_primitive(w, "db")
     vip = a_primitive(w, "vip", scores={n1: -50, n2: 10})
@@ -118,7 +118,7 @@ def test_a_repelled_dependent_with_one_place_left_is_made_room_for() -> None:
     assert database.table.scores == {n1: 50, n2: -10}
 
 
-def test_the_best_node_with_the_same_attribute_speaks_for_all_of_them() -> None:
+def test_merge_uses_best_score_per_attribute_value() -> None:
     """PLC-58."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"), n3 := a_node("n3"))
     for node, site in ((n1, "a"), (n2, "a"), (n3, "b")):
@@ -131,8 +131,8 @@ def test_the_best_node_with_the_same_attribute_speaks_for_all_of_them() -> None:
     assert database.table.scores == {n1: 30, n2: 30, n3: 1}
 
 
-def test_a_chain_that_comes_back_stops() -> None:
-    """PLC-57: nobody speaks twice."""
+def test_cyclic_chain_merges_each_resource_once() -> None:
+    """PLC-57."""
     w = a_world(n1 := a_node("n1"))
     a = a_primitive(w, "a", scores={n1: 1})
     b = a_primitive(w, "b", scores={n1: 10})
@@ -146,8 +146,8 @@ def test_a_chain_that_comes_back_stops() -> None:
     assert not b.merging
 
 
-def test_the_first_member_carries_the_whole_group() -> None:
-    """PLC-73: the wishes of all members add up."""
+def test_group_preferences_are_the_sum_over_members() -> None:
+    """PLC-73."""
     w = a_world(n1 := a_node("n1"))
     group = a_group(w, "web", 3)
     for member in group.children:
@@ -159,8 +159,8 @@ def test_the_first_member_carries_the_whole_group() -> None:
     assert database.table.scores == {n1: 300}
 
 
-def test_for_the_base_order_a_resource_listens_to_its_primaries() -> None:
-    """PLC-29: its own table stays as it is."""
+def test_scratch_scores_merge_primaries_into_a_copy() -> None:
+    """PLC-29."""
     w = a_world(n1 := a_node("n1"))
     database = a_primitive(w, "db", scores={n1: 70})
     vip = a_primitive(w, "vip", scores={n1: 5})
@@ -170,13 +170,13 @@ def test_for_the_base_order_a_resource_listens_to_its_primaries() -> None:
     assert vip.table.scores == {n1: 5}
 
 
-def test_a_factor_has_only_32_bits() -> None:
-    """PLC-4: the field computes in single precision, so scores depend on it."""
+def test_factor_is_a_32_bit_float() -> None:
+    """PLC-4."""
     assert factor_of(100) == f32(0.0001) != 0.0001
 
 
 def test_a_nested_factor_is_rounded_after_each_operation() -> None:
-    """PLC-4: f32(f32(factor * score) / INFINITY)."""
+    """PLC-4."""
     factor = factor_of(3)
 
     assert nested_factor(factor, 7) == f32(f32(factor * 7) / 1_000_000)
@@ -203,8 +203,8 @@ def test_a_score_is_rounded_half_away_from_zero(
     ("score", "factor", "worth"),
     [(1, 0.0001, 1), (-1, 0.0001, 1), (1, -0.0001, -1), (-1, -0.0001, -1), (0, 0.1, 0)],
 )
-def test_a_tiny_wish_becomes_one_with_the_sign_of_the_factor(
+def test_tiny_score_becomes_one_with_sign_of_factor(
     score: int, factor: float, worth: int
 ) -> None:
-    """PLC-60, TRP-41: the sign of the score does not matter."""
+    """PLC-60, TRP-41."""
     assert weighted(f32(factor), score) == worth

@@ -1,4 +1,4 @@
-"""How instances of a clone get their nodes."""
+"""Distribution of clone instances across nodes."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign.assignment import assign
@@ -16,8 +16,8 @@ def test_every_node_gets_one_instance() -> None:
     assert {each.assigned_node for each in clone.children} == {n1, n2}
 
 
-def test_no_more_than_clone_max_run() -> None:
-    """PLC-90 phase B: the surplus is banned, not settled."""
+def test_instances_beyond_clone_max_are_banned_and_unassigned() -> None:
+    """PLC-90."""
     w = a_world(a_node("n1"), a_node("n2"))
     clone = a_clone(w, "dlm", 2)
     clone.clone_max = 1
@@ -31,7 +31,7 @@ def test_no_more_than_clone_max_run() -> None:
 
 
 def test_an_instance_keeps_its_node() -> None:
-    """PLC-91: although the other one would come first by name."""
+    """PLC-91."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     clone = a_clone(w, "dlm", 1)
     instance = clone.children[0]
@@ -44,8 +44,8 @@ def test_an_instance_keeps_its_node() -> None:
     assert n1.assigned_count == 0
 
 
-def test_an_instance_moves_if_better_nodes_use_up_the_slots() -> None:
-    """PLC-94, TRP-27: reserve and retry."""
+def test_instance_moves_if_better_nodes_use_all_slots() -> None:
+    """PLC-94, TRP-27."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     clone = a_clone(w, "dlm", 1)
     instance = clone.children[0]
@@ -58,8 +58,8 @@ def test_an_instance_moves_if_better_nodes_use_up_the_slots() -> None:
     assert clone.table.counts == {n1: 1}
 
 
-def test_an_instance_stays_while_a_slot_is_left_for_it() -> None:
-    """PLC-94: the better node is served by the other instance."""
+def test_instance_stays_if_another_takes_the_better_node() -> None:
+    """PLC-94."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     clone = a_clone(w, "dlm", 2)
     runs, idle = clone.children
@@ -92,7 +92,7 @@ def test_active_instances_come_first() -> None:
     assert sort_instances(w, clone.children) == [runs, idle]
 
 
-def test_an_instance_on_a_node_it_may_not_use_comes_last() -> None:
+def test_instance_on_banned_node_comes_last() -> None:
     """PLC-85.2."""
     w = a_world(n1 := a_node("n1"))
     clone = a_clone(w, "dlm", 2)

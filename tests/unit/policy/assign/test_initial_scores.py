@@ -1,4 +1,4 @@
-"""Scores before anything is assigned."""
+"""Stickiness, failure bans, exclusive discovery and shutdown locks."""
 
 import pytest
 
@@ -11,7 +11,7 @@ from clusterd.policy.world.resource import Resource
 from tests.unit.policy.assign.builders import a_clone, a_node, a_primitive, a_world
 
 
-def test_stickiness_counts_where_a_resource_runs() -> None:
+def test_stickiness_is_added_on_current_node() -> None:
     """PLC-22."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     vip = a_primitive(w, "vip", active=[n2])
@@ -34,7 +34,7 @@ def test_only_positive_stickiness_has_an_effect(stickiness: int) -> None:
     assert vip.table.scores == {n1: 0}
 
 
-def test_too_many_failures_ban_a_resource_from_the_node() -> None:
+def test_migration_threshold_bans_the_node() -> None:
     """PLC-24."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     n1.attributes["fail-count-vip#monitor_10000"] = "3"
@@ -46,7 +46,7 @@ def test_too_many_failures_ban_a_resource_from_the_node() -> None:
     assert vip.table.scores == {n1: -INFINITY, n2: 0}
 
 
-def test_the_failures_of_an_instance_ban_its_whole_clone() -> None:
+def test_instance_failures_ban_the_whole_clone() -> None:
     """PLC-24, TRP-26."""
     w = a_world(n1 := a_node("n1"))
     n1.attributes["fail-count-dlm#monitor_10000"] = "INFINITY"
@@ -70,7 +70,7 @@ def test_a_threshold_of_zero_never_bans() -> None:
     assert vip.table.scores == {n1: 0}
 
 
-def test_exclusive_discovery_closes_the_other_nodes() -> None:
+def test_exclusive_discovery_bans_other_nodes() -> None:
     """PLC-27."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     vip = a_primitive(w, "vip")
@@ -82,8 +82,8 @@ def test_exclusive_discovery_closes_the_other_nodes() -> None:
     assert vip.table.scores == {n1: 0, n2: -INFINITY}
 
 
-def test_a_node_that_shuts_down_locks_what_it_runs() -> None:
-    """PLC-20, PLC-21: the recheck is one second after the lock ends."""
+def test_shutdown_locks_active_resources_to_the_node() -> None:
+    """PLC-20, PLC-21: the recheck is one second after the lock expires."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     w.options.shutdown_lock, w.options.shutdown_lock_limit = True, 60_000
     n1.shutdown, n1.attributes["shutdown"] = True, "990"
@@ -96,8 +96,8 @@ def test_a_node_that_shuts_down_locks_what_it_runs() -> None:
     assert w.recheck == 1051
 
 
-def test_a_lock_ends_when_the_resource_runs_again() -> None:
-    """PLC-20: and the history entry that recorded it is cleared."""
+def test_lock_is_deleted_when_resource_is_active_again() -> None:
+    """PLC-20."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     w.options.shutdown_lock = True
     vip = _locked(a_primitive(w, "vip", active=[n2]), n1)

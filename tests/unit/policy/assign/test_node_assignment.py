@@ -1,4 +1,4 @@
-"""Giving nodes and taking them back."""
+"""Setting and undoing a resource's assigned node."""
 
 from clusterd.policy.assign.node_assignment import set_assigned_node, unassign
 from clusterd.policy.world.action import Action
@@ -7,7 +7,7 @@ from clusterd.policy.world.resource import Resource
 from tests.unit.policy.assign.builders import a_group, a_node, a_primitive, a_world
 
 
-def test_settling_counts_the_resource_and_consumes_capacity() -> None:
+def test_assignment_counts_resource_and_consumes_capacity() -> None:
     """PLC-40."""
     w = a_world(n1 := a_node("n1"))
     n1.free = {"cpu": 4}
@@ -20,7 +20,7 @@ def test_settling_counts_the_resource_and_consumes_capacity() -> None:
     assert (n1.assigned_count, n1.free) == (1, {"cpu": 1})
 
 
-def test_undoing_gives_everything_back() -> None:
+def test_unassign_restores_count_and_capacity() -> None:
     """PLC-41."""
     w = a_world(n1 := a_node("n1"))
     n1.free = {"cpu": 4}
@@ -34,8 +34,8 @@ def test_undoing_gives_everything_back() -> None:
     assert (n1.assigned_count, n1.free) == (0, {"cpu": 4})
 
 
-def test_settling_again_on_the_same_node_changes_nothing() -> None:
-    """PLC-40: the old assignment is undone first."""
+def test_repeated_assignment_to_same_node_changes_nothing() -> None:
+    """PLC-40."""
     w = a_world(n1 := a_node("n1"))
     vip = a_primitive(w, "vip")
     set_assigned_node(w, vip, n1, forced=False)
@@ -44,7 +44,7 @@ def test_settling_again_on_the_same_node_changes_nothing() -> None:
     assert n1.assigned_count == 1
 
 
-def test_a_negative_score_needs_force() -> None:
+def test_node_with_negative_score_needs_forced_assignment() -> None:
     """PLC-39."""
     w = a_world(n1 := a_node("n1"))
     vip = a_primitive(w, "vip", scores={n1: -1})
@@ -56,8 +56,8 @@ def test_a_negative_score_needs_force() -> None:
     assert vip.assigned_node is n1
 
 
-def test_a_tentative_failure_does_not_stop_the_resource() -> None:
-    """PLC-39: only `final` sets the next role."""
+def test_tentative_assignment_without_node_keeps_next_role() -> None:
+    """PLC-39."""
     w = a_world(n1 := a_node("n1"))
     vip = a_primitive(w, "vip", scores={n1: -1})
 
@@ -67,7 +67,7 @@ def test_a_tentative_failure_does_not_stop_the_resource() -> None:
     assert vip.next_role is Role.UNKNOWN
 
 
-def test_a_collective_settles_every_child() -> None:
+def test_collective_assigns_every_child() -> None:
     """PLC-39."""
     w = a_world(n1 := a_node("n1"))
     group = a_group(w, "web", 2)
@@ -77,8 +77,8 @@ def test_a_collective_settles_every_child() -> None:
     assert [member.assigned_node for member in group.children] == [n1, n1]
 
 
-def test_without_a_node_existing_actions_adapt() -> None:
-    """PLC-40: stops are required, what needs the resource running cannot run."""
+def test_no_node_requires_stops_and_blocks_starts_and_monitors() -> None:
+    """PLC-40."""
     w = a_world(a_node("n1"))
     vip = a_primitive(w, "vip")
     stop, start = _action(vip, "stop"), _action(vip, "start")

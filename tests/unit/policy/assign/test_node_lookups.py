@@ -1,4 +1,4 @@
-"""Attributes on guests: their own, or the host's."""
+"""Lookups of guest hosts, node attributes, current nodes and matching instances."""
 
 import pytest
 
@@ -17,7 +17,7 @@ from tests.unit.policy.assign.builders import a_clone, a_node, a_primitive, a_wo
 
 
 def _guest(w: World) -> tuple[Node, Resource]:
-    """Return a guest that runs on the first node and shall move to the second."""
+    """Return a guest that runs on the first node and is assigned to the second."""
     machine, connection = a_primitive(w, "vm"), a_primitive(w, "guest")
     machine.active, machine.assigned_node = [w.nodes[0]], w.nodes[1]
     connection.launcher, connection.remote_connection = machine, True
@@ -33,7 +33,7 @@ def _cluster() -> World:
 
 
 @pytest.mark.parametrize(("current", "place"), [(True, 0), (False, 1)])
-def test_the_host_is_where_the_launcher_is_or_shall_be(
+def test_guest_host_is_current_or_assigned_node_of_launcher(
     *, current: bool, place: int
 ) -> None:
     """INP-26."""
@@ -45,10 +45,10 @@ def test_the_host_is_where_the_launcher_is_or_shall_be(
 
 
 @pytest.mark.parametrize(("target", "site"), [("host", "South"), (None, "inside")])
-def test_a_resource_may_ask_for_the_hosts_attributes(
+def test_container_attribute_target_selects_host_attributes(
     target: str | None, site: str
 ) -> None:
-    """INP-26: container-attribute-target."""
+    """INP-26."""
     w = _cluster()
     guest, _ = _guest(w)
     app = a_primitive(w, "app")
@@ -59,8 +59,8 @@ def test_a_resource_may_ask_for_the_hosts_attributes(
     assert colocation_value(app, guest, "site") == site.lower()
 
 
-def test_what_a_bundle_runs_is_where_its_container_is() -> None:
-    """PLC-51: for colocation, without being asked."""
+def test_bundled_instance_is_colocated_by_host_attributes() -> None:
+    """PLC-51."""
     w = _cluster()
     guest, connection = _guest(w)
     bundle = Resource(id="b", kind=Kind.BUNDLE, cib=None)
@@ -75,7 +75,7 @@ def test_what_a_bundle_runs_is_where_its_container_is() -> None:
     assert colocation_value(address, guest, "site") == "inside"
 
 
-def test_of_several_active_nodes_the_first_counts() -> None:
+def test_current_node_is_first_active_node() -> None:
     """PLC-38."""
     w = a_world(n1 := a_node("n1", online=False), n2 := a_node("n2"))
     vip = a_primitive(w, "vip", active=[n1, n2])
@@ -84,14 +84,14 @@ def test_of_several_active_nodes_the_first_counts() -> None:
     assert current_node(w, vip) is n1
 
 
-def test_without_fencing_the_first_good_node_counts() -> None:
+def test_current_node_is_first_healthy_one_if_no_fencing_is_required() -> None:
     """PLC-38."""
     w = a_world(n1 := a_node("n1", online=False), n2 := a_node("n2"))
 
     assert current_node(w, a_primitive(w, "vip", active=[n1, n2])) is n2
 
 
-def test_during_a_migration_the_source_counts() -> None:
+def test_current_node_is_migration_source() -> None:
     """PLC-38."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     vip = a_primitive(w, "vip", active=[n1, n2])
@@ -123,8 +123,8 @@ def test_a_blocked_instance_is_not_compatible() -> None:
     assert compatible_instance(w, vip, clone, Role.UNKNOWN, current=True) is None
 
 
-def test_without_a_place_the_best_nodes_instance_is_compatible() -> None:
-    """PLC-105: in the order of PLC-33."""
+def test_inactive_resource_matches_instance_on_its_best_node() -> None:
+    """PLC-105, PLC-33."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     clone = a_clone(w, "dlm", 2)
     for instance, node in zip(clone.children, (n1, n2), strict=True):

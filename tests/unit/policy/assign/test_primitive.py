@@ -1,4 +1,4 @@
-"""Which node a lone primitive gets."""
+"""Node choice for a single primitive."""
 
 from clusterd.policy.assign.assignment import assign
 from clusterd.policy.assign.ranking import ranked
@@ -17,7 +17,7 @@ def test_the_highest_score_wins() -> None:
 
 
 def test_an_unavailable_node_counts_as_banned() -> None:
-    """PLC-33.1: the entry keeps its score, availability decides."""
+    """PLC-33.1."""
     w = a_world(n1 := a_node(N1), n2 := a_node(N2, online=False))
     vip = a_primitive(w, "vip", scores={n1: -10, n2: 20})
 
@@ -25,8 +25,8 @@ def test_an_unavailable_node_counts_as_banned() -> None:
     assert vip.next_role is Role.STOPPED
 
 
-def test_at_equal_zero_scores_the_less_loaded_node_beats_the_current_one() -> None:
-    """PLC-34: zero does not keep a resource in place."""
+def test_zero_score_tie_prefers_less_loaded_node() -> None:
+    """PLC-34."""
     w = a_world(n1 := a_node(N1), n2 := a_node(N2))
     n1.assigned_count = 1
     vip = a_primitive(w, "vip", active=[n1])
@@ -34,8 +34,8 @@ def test_at_equal_zero_scores_the_less_loaded_node_beats_the_current_one() -> No
     assert assign(w, vip, None, final=True) is n2
 
 
-def test_a_positive_tie_keeps_a_resource_where_it_is() -> None:
-    """PLC-37: even on the more loaded node."""
+def test_positive_tie_keeps_current_node() -> None:
+    """PLC-37."""
     w = a_world(n1 := a_node(N1), n2 := a_node(N2))
     n1.assigned_count = 1
     vip = a_primitive(w, "vip", scores={n1: 5, n2: 5}, active=[n1])
@@ -43,8 +43,8 @@ def test_a_positive_tie_keeps_a_resource_where_it_is() -> None:
     assert assign(w, vip, None, final=True) is n1
 
 
-def test_names_are_compared_byte_by_byte() -> None:
-    """PLC-36: node10 before node2 here, whatever the order of the global list."""
+def test_node_names_break_ties_bytewise() -> None:
+    """PLC-36."""
     w = a_world(a_node("node2"), a_node("node10"))
 
     assert names(ranked(w, dict.fromkeys(w.nodes, 0))) == ["node10", "node2"]
@@ -60,7 +60,7 @@ def test_a_preferred_node_must_be_as_good_as_the_best() -> None:
     assert assign(w, worse, n2, final=True) is n1
 
 
-def test_balanced_looks_at_free_capacity_before_the_load() -> None:
+def test_balanced_compares_capacity_before_load() -> None:
     """PLC-33.2."""
     w = a_world(n1 := a_node(N1), n2 := a_node(N2))
     w.options.placement_strategy = "balanced"
@@ -70,8 +70,8 @@ def test_balanced_looks_at_free_capacity_before_the_load() -> None:
     assert names(ranked(w, {n1: 0, n2: 0})) == [N2, N1]
 
 
-def test_minimal_ignores_load_and_place() -> None:
-    """PLC-33.2: after the score only the name counts."""
+def test_minimal_ignores_load_and_current_node() -> None:
+    """PLC-33.2."""
     w = a_world(n1 := a_node(N1), n2 := a_node(N2))
     w.options.placement_strategy = "minimal"
     n1.assigned_count = 9
@@ -89,7 +89,7 @@ def test_an_unmanaged_resource_stays_even_on_a_banned_node() -> None:
     assert vip.next_role is Role.STARTED
 
 
-def test_what_shall_be_stopped_is_banned_everywhere() -> None:
+def test_resource_that_must_stop_is_banned_everywhere() -> None:
     """PLC-31.8."""
     w = a_world(n1 := a_node(N1))
     vip = a_primitive(w, "vip", active=[n1])
@@ -99,7 +99,7 @@ def test_what_shall_be_stopped_is_banned_everywhere() -> None:
     assert vip.table.scores == {n1: -1_000_000}
 
 
-def test_without_a_way_to_fence_nothing_is_managed() -> None:
+def test_resources_are_unmanaged_if_fencing_has_no_device() -> None:
     """PLC-31.10."""
     w = a_world(a_node(N1))
     w.options.fencing_enabled = True

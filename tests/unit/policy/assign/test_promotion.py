@@ -1,4 +1,4 @@
-"""Which instances are promoted."""
+"""The choice of promoted instances."""
 
 import pytest
 
@@ -36,7 +36,7 @@ def _promoted(clone: Resource) -> list[Node | None]:
 
 
 def test_the_higher_promotion_score_wins() -> None:
-    """PLC-122; the other is left unpromoted (PLC-125)."""
+    """PLC-122, PLC-125."""
     w, n1, n2, clone = _pair()
     n1.attributes["master-db"], n2.attributes["master-db"] = "5", "10"
 
@@ -46,8 +46,8 @@ def test_the_higher_promotion_score_wins() -> None:
     assert clone.children[1].next_role is Role.UNPROMOTED
 
 
-def test_nothing_is_promoted_that_nobody_recommends() -> None:
-    """PLC-118: without any score the priority is -1."""
+def test_nothing_is_promoted_without_a_promotion_score() -> None:
+    """PLC-118: the priority is then -1."""
     w, _, _, clone = _pair()
 
     assign(w, clone, None, final=True)
@@ -56,7 +56,7 @@ def test_nothing_is_promoted_that_nobody_recommends() -> None:
     assert [each.promotion_priority for each in clone.children] == [-1, -1]
 
 
-def test_a_location_of_the_promoted_role_suffices() -> None:
+def test_promoted_role_location_is_enough_to_promote() -> None:
     """PLC-119."""
     w, _, n2, clone = _pair()
     wish = Location("l", clone, Role.PROMOTED, ProbeMode.ALWAYS, [(n2, 1)])
@@ -67,8 +67,8 @@ def test_a_location_of_the_promoted_role_suffices() -> None:
     assert _promoted(clone) == [n2]
 
 
-def test_a_member_that_runs_alone_is_unpromoted() -> None:
-    """PLC-116: whatever runs in a promotable clone has one of its two roles."""
+def test_started_member_of_promotable_group_becomes_unpromoted() -> None:
+    """PLC-116."""
     w = a_world(n1 := a_node("n1"))
     clone = a_clone(w, "db", 0, promotable=True)
     clone.clone_max = 1
@@ -91,8 +91,8 @@ def _pair_of_groups() -> tuple[World, Resource]:
     return w, clone
 
 
-def test_of_equals_the_group_with_a_promoted_member_stays_promoted() -> None:
-    """PLC-122: whichever member it is."""
+def test_tie_keeps_group_with_promoted_member_promoted() -> None:
+    """PLC-122."""
     w, clone = _pair_of_groups()
     clone.children[1].children[1].role = Role.PROMOTED
 
@@ -103,8 +103,8 @@ def test_of_equals_the_group_with_a_promoted_member_stays_promoted() -> None:
     assert other.next_role is Role.UNPROMOTED
 
 
-def test_a_member_that_must_not_be_promoted_holds_back_its_group() -> None:
-    """PLC-117: the role it shall have is that of its highest member."""
+def test_unpromotable_member_prevents_group_promotion() -> None:
+    """PLC-117."""
     w, clone = _pair_of_groups()
     clone.children[0].children[1].next_role = Role.UNPROMOTED
 
@@ -115,7 +115,7 @@ def test_a_member_that_must_not_be_promoted_holds_back_its_group() -> None:
     assert by_name["grp1"] > 0
 
 
-def test_promoted_max_bounds_the_number() -> None:
+def test_promoted_max_limits_promoted_instances() -> None:
     """PLC-125."""
     w, n1, n2, clone = _pair()
     n1.attributes["master-db"], n2.attributes["master-db"] = "5", "10"
@@ -139,7 +139,7 @@ def test_a_lost_ticket_forbids_promotion() -> None:
     assert _promoted(clone) == []
 
 
-def test_without_quorum_freeze_promotes_nothing_new() -> None:
+def test_quorum_freeze_allows_no_new_promotion() -> None:
     """PLC-125."""
     w, n1, n2, clone = _pair()
     n1.attributes["master-db"], n2.attributes["master-db"] = "5", "10"
@@ -152,7 +152,7 @@ def test_without_quorum_freeze_promotes_nothing_new() -> None:
     assert _promoted(clone) == [n1]
 
 
-def test_dependents_of_the_promoted_role_influence_who_is_promoted() -> None:
+def test_dependents_of_promoted_role_influence_promotion() -> None:
     """PLC-120."""
     w, n1, n2, clone = _pair()
     n1.attributes["master-db"], n2.attributes["master-db"] = "5", "5"
@@ -164,8 +164,8 @@ def test_dependents_of_the_promoted_role_influence_who_is_promoted() -> None:
     assert _promoted(clone) == [n2]
 
 
-def test_a_score_counts_only_where_the_instance_is_known() -> None:
-    """PLC-111: another instance is the one active there."""
+def test_promotion_score_applies_only_where_instance_is_known() -> None:
+    """PLC-111."""
     w, n1, n2, clone = _pair()
     n2.attributes["master-db"] = "10"
     first = clone.children[0]
@@ -175,8 +175,8 @@ def test_a_score_counts_only_where_the_instance_is_known() -> None:
     assert promotion_score(w, clone.children[1], n2).value == 10
 
 
-def test_an_instance_known_nowhere_may_use_any_score() -> None:
-    """PLC-111: so that something is promoted at the first start."""
+def test_instance_known_nowhere_uses_any_promotion_score() -> None:
+    """PLC-111: this allows a promotion at the first start."""
     w, _, n2, clone = _pair()
     n2.attributes["master-db"] = "10"
     first = clone.children[0]
@@ -186,7 +186,7 @@ def test_an_instance_known_nowhere_may_use_any_score() -> None:
 
 
 @pytest.mark.parametrize("name", ["master-old", "master-db"])
-def test_the_name_in_history_comes_first(name: str) -> None:
+def test_promotion_score_is_found_by_history_name_or_base_id(name: str) -> None:
     """PLC-110."""
     w, n1, _, clone = _pair()
     clone.children[0].history_id = "old"
@@ -195,7 +195,7 @@ def test_the_name_in_history_comes_first(name: str) -> None:
     assert promotion_score(w, clone.children[0], n1).value == 7
 
 
-def test_a_guest_counts_as_available_if_its_launcher_has_a_node() -> None:
+def test_guest_is_available_if_launcher_is_assigned() -> None:
     """PLC-12."""
     w = a_world(n1 := a_node("n1"))
     guest = Node(id="g", name="g", kind=NodeKind.REMOTE, score=0, online=True)
@@ -207,7 +207,7 @@ def test_a_guest_counts_as_available_if_its_launcher_has_a_node() -> None:
     assert avail_guest(guest)
 
 
-def test_afterwards_priorities_are_the_clones_again() -> None:
+def test_reset_priorities_restores_clone_priority() -> None:
     """PLC-129."""
     w, n1, _, clone = _pair()
     n1.attributes["master-db"] = "5"

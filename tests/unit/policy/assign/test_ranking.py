@@ -1,19 +1,18 @@
-"""Sorting pair by pair."""
+"""The merge sort that ranks nodes by capacity."""
 
 from clusterd.policy.assign.ranking import merge_sorted
 from clusterd.policy.world.node import Node
 from tests.unit.policy.assign.builders import a_node, names
 
 
-def test_equal_ones_keep_their_order() -> None:
-    """The specification's "stable sort"."""
+def test_merge_sort_is_stable() -> None:
     nodes = [a_node(name) for name in ("b1", "a1", "b2", "a2", "b3")]
 
     assert names(merge_sorted(nodes, _by_letter)) == ["a1", "a2", "b1", "b2", "b3"]
 
 
-def test_the_first_half_is_the_smaller_one() -> None:
-    """Which pairs are compared follows from it."""
+def test_merge_sort_splits_off_smaller_half_first() -> None:
+    """This determines which pairs are compared."""
     compared: list[str] = []
 
     def watch(first: Node, second: Node) -> int:

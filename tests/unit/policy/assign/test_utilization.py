@@ -1,4 +1,4 @@
-"""Utilization: who fits where."""
+"""Placement by utilization and node capacity."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.assign.assignment import assign, sort_resources
@@ -24,7 +24,7 @@ def _world(**cpus: int) -> World:
     return w
 
 
-def test_nodes_without_room_are_banned() -> None:
+def test_nodes_without_capacity_are_banned() -> None:
     """PLC-145."""
     w = _world(n1=1, n2=4)
     vip = a_primitive(w, "vip", scores=dict(zip(w.nodes, (100, 0), strict=True)))
@@ -33,7 +33,7 @@ def test_nodes_without_room_are_banned() -> None:
     assert assign(w, vip, None, final=True) is w.nodes[1]
 
 
-def test_by_default_room_is_not_asked_for() -> None:
+def test_default_strategy_ignores_capacity() -> None:
     """PLC-140."""
     w = _world(n1=1)
     w.options.placement_strategy = "default"
@@ -43,8 +43,8 @@ def test_by_default_room_is_not_asked_for() -> None:
     assert assign(w, vip, None, final=True) is w.nodes[0]
 
 
-def test_companions_must_fit_as_well() -> None:
-    """PLC-143: whoever must be together moves together."""
+def test_colocated_resources_must_fit_together() -> None:
+    """PLC-143."""
     w = _world(n1=3, n2=4)
     database, vip = a_primitive(w, "db"), a_primitive(w, "vip")
     database.utilization = vip.utilization = {"cpu": 2}
@@ -53,8 +53,8 @@ def test_companions_must_fit_as_well() -> None:
     assert assign(w, database, None, final=True) is w.nodes[1]
 
 
-def test_if_nothing_holds_all_the_roomiest_is_preferred() -> None:
-    """PLC-145: banned is only what cannot hold the resource alone."""
+def test_largest_node_is_preferred_if_none_fits_the_set() -> None:
+    """PLC-145: only nodes too small for the resource itself are banned."""
     w = _world(n1=1, n2=3, n3=2)
     database, vip = a_primitive(w, "db"), a_primitive(w, "vip")
     database.utilization = vip.utilization = {"cpu": 2}
@@ -64,7 +64,7 @@ def test_if_nothing_holds_all_the_roomiest_is_preferred() -> None:
     assert list(database.table.scores.values()) == [-INFINITY, 0, 0]
 
 
-def test_a_group_counts_with_all_its_members() -> None:
+def test_group_needs_the_sum_of_its_members() -> None:
     """PLC-144."""
     w = _world(n1=9)
     group = a_group(w, "web", 3)
@@ -75,7 +75,7 @@ def test_a_group_counts_with_all_its_members() -> None:
     assert need_of(related(group.children[0])) == {"cpu": 3}
 
 
-def test_a_clone_stands_for_one_of_its_instances() -> None:
+def test_clone_needs_the_capacity_of_one_instance() -> None:
     """PLC-144."""
     w = _world(n1=9)
     clone = a_clone(w, "dlm", 3)
@@ -87,8 +87,8 @@ def test_a_clone_stands_for_one_of_its_instances() -> None:
     assert need_of(related(vip)) == {"cpu": 5}
 
 
-def test_more_attributes_with_more_room_win() -> None:
-    """PLC-142: missing ones count as 0."""
+def test_capacity_comparison_counts_attributes() -> None:
+    """PLC-142: missing attributes count as 0."""
     big, small = a_node("big"), a_node("small")
     big.free, small.free = {"cpu": 9, "ram": 1}, {"cpu": 1, "ram": 1, "gpu": 1}
 
@@ -97,23 +97,23 @@ def test_more_attributes_with_more_room_win() -> None:
     assert compare_capacity(big, small) == 2
 
 
-def test_nodes_are_gone_through_in_the_order_of_a_hash_table() -> None:
-    """OUT-62: 31 * h + byte, times 11, modulo the prime of the table's size."""
+def test_hash_order_matches_glib() -> None:
+    """OUT-62: 31 * h + byte, times 11, modulo the prime for the table size."""
     w = a_world(*(a_node(name) for name in ("a", "b", "c")))
 
     assert [ord(name) * 11 % 7 for name in "abc"] == [3, 0, 4]
     assert names(hash_order(w.nodes)) == ["b", "a", "c"]
 
 
-def test_a_hash_table_grows_and_keeps_every_node() -> None:
+def test_hash_order_keeps_all_nodes_when_table_grows() -> None:
     """OUT-62."""
     w = a_world(*(a_node(f"node{number}") for number in range(100)))
 
     assert sorted(names(hash_order(w.nodes))) == sorted(names(w.nodes))
 
 
-def test_a_circle_of_better_nodes_is_sorted_as_the_field_does_it() -> None:
-    """PLC-142: the tally is no order, so the way of sorting decides (PLC-33.2)."""
+def test_intransitive_capacities_sort_as_in_pacemaker() -> None:
+    """PLC-142, PLC-33.2."""
     w = _world(a=2, b=6, c=2)
     for node, ram in zip(w.nodes, (4, 2, 5), strict=True):
         node.free["ram"] = ram
@@ -125,8 +125,8 @@ def test_a_circle_of_better_nodes_is_sorted_as_the_field_does_it() -> None:
     assert ranked(w, dict.fromkeys(w.nodes, 0)) == [c, a, b]
 
 
-def test_who_wants_a_node_more_chooses_first() -> None:
-    """PLC-29: priority, then the score where it runs, then the best nodes."""
+def test_resources_sort_by_priority_then_current_then_best_score() -> None:
+    """PLC-29."""
     w = _world(n1=1, n2=1)
     n1, n2 = w.nodes
     later = a_primitive(w, "later", scores={n1: 1, n2: 0})

@@ -1,4 +1,4 @@
-"""Small histories: a cluster of two nodes that remember things."""
+"""Builders for CIBs with operation histories, for the tests of `policy.history`."""
 
 from collections.abc import Iterable, Mapping
 
@@ -91,7 +91,7 @@ def did(
 def history(
     name: str, *operations: HistoryOp, agent: str = "ocf:heartbeat:Dummy", **more: str
 ) -> HistoryResource:
-    """Return what a node remembers of one resource."""
+    """Return one resource's history on a node."""
     standard, provider, kind = agent.split(":")
     attributes = {"class": standard, "provider": provider, "type": kind}
     return HistoryResource(
@@ -106,7 +106,7 @@ def state(
     given: Mapping[str, str] | None = None,
     **more: str,
 ) -> NodeState:
-    """Return the state of a member that is well, but for what is given."""
+    """Return the state of a healthy member, with the given overrides."""
     attributes = {
         "id": name,
         "uname": name,
@@ -178,7 +178,7 @@ def node(w: World, name: str) -> Node:
 
 
 def after(*operations: HistoryOp, **meta: str) -> tuple[World, Resource, Node]:
-    """Return world, resource and node after node one did that with `rsc`."""
+    """Return world, resource and node after these operations of `rsc` on node one."""
     rsc = primitive("rsc", given=meta)
     w = read([rsc], [state("one", history("rsc", *operations)), state("two")])
     return w, w.by_id["rsc"], node(w, "one")

@@ -1,4 +1,4 @@
-"""Configuration changes against the history (HIS-100 to HIS-108)."""
+"""Responses to configuration changes (HIS-100 to HIS-108)."""
 
 from collections.abc import Mapping
 
@@ -30,7 +30,7 @@ def compared(
     transient: Mapping[str, str] | None = None,
     cancels: str = "true",
 ) -> tuple[World, Resource]:
-    """Return the world after what node one did was compared; `rsc` has a=1."""
+    """Check node one's operations against `rsc` with a=1; return world and resource."""
     rsc = primitive("rsc", params={"a": "1"}, ops=ops)
     here = state("one", history("rsc", *operations, agent=agent), transient=transient)
     w = read([rsc], [here, state("two")], stop_orphan_actions=cancels)
@@ -43,15 +43,15 @@ def required(rsc: Resource) -> list[str]:
     return [f"{each.task} {each.key}" for each in rsc.actions if each.required]
 
 
-def test_what_was_started_as_configured_is_left_alone() -> None:
-    """HIS-103: main digests are equal."""
+def test_unchanged_digest_needs_no_action() -> None:
+    """HIS-103."""
     _, rsc = compared(did("start", op_digest=CURRENT))
 
     assert required(rsc) == []
 
 
-def test_a_changed_parameter_restarts() -> None:
-    """HIS-103: the start is required on whatever node."""
+def test_changed_parameter_requires_start_on_any_node() -> None:
+    """HIS-103."""
     _, rsc = compared(did("start", op_digest=EMPTY))
 
     start = rsc.actions_by_key["rsc_start_0"][0]
@@ -60,15 +60,15 @@ def test_a_changed_parameter_restarts() -> None:
     assert (start.node, start.reason) == (None, "resource definition change")
 
 
-def test_a_probe_that_found_it_stands_for_the_start() -> None:
+def test_changed_probe_digest_restarts() -> None:
     """HIS-103."""
     _, rsc = compared(did("monitor", op_digest=EMPTY))
 
     assert required(rsc) == ["start rsc_start_0"]
 
 
-def test_an_agent_that_can_reload_reloads() -> None:
-    """HIS-106: the restart digest covers other parameters."""
+def test_changed_reloadable_parameter_reloads() -> None:
+    """HIS-106."""
     _, rsc = compared(
         did(
             "start",
@@ -82,8 +82,8 @@ def test_an_agent_that_can_reload_reloads() -> None:
     assert rsc.reload
 
 
-def test_a_changed_monitor_is_begun_anew() -> None:
-    """HIS-103: rescheduled, nothing is restarted."""
+def test_changed_monitor_is_rescheduled() -> None:
+    """HIS-103."""
     _, rsc = compared(did("monitor", interval=5000, op_digest=EMPTY))
 
     monitor = rsc.actions_by_key["rsc_monitor_5000"][0]
@@ -92,7 +92,7 @@ def test_a_changed_monitor_is_begun_anew() -> None:
     assert required(rsc) == []
 
 
-def test_a_monitor_that_is_not_configured_any_more_is_cancelled() -> None:
+def test_removed_monitor_is_cancelled() -> None:
     """HIS-103."""
     _, rsc = compared(did("monitor", interval=5000, call=7), ops=())
 
@@ -100,7 +100,7 @@ def test_a_monitor_that_is_not_configured_any_more_is_cancelled() -> None:
     assert rsc.actions[0].call_id == "7"
 
 
-def test_cancelling_can_be_forbidden() -> None:
+def test_removed_monitor_is_kept_if_cancelling_is_disabled() -> None:
     """HIS-103."""
     _, rsc = compared(did("monitor", interval=5000), ops=(), cancels="false")
 
@@ -114,15 +114,15 @@ def test_maintenance_cancels_monitors() -> None:
     assert "cancel rsc_monitor_5000" in {f"{e.task} {e.key}" for e in rsc.actions}
 
 
-def test_another_agent_means_a_new_beginning() -> None:
-    """HIS-101, HIS-108: stop, clean up, start."""
+def test_changed_agent_stops_and_deletes_history() -> None:
+    """HIS-101, HIS-108."""
     _, rsc = compared(did("start"), agent="ocf:heartbeat:Other")
 
     assert rsc.start_pending
     assert set(required(rsc)) >= {"stop rsc_stop_0", "delete rsc_delete_0"}
 
 
-def test_a_removed_resource_is_forgotten() -> None:
+def test_removed_resource_history_is_deleted() -> None:
     """HIS-101."""
     w = read([], [state("one", history("old", did("start"))), state("two")])
 
@@ -131,7 +131,7 @@ def test_a_removed_resource_is_forgotten() -> None:
     assert "delete old_delete_0" in required(w.by_id["old"])
 
 
-def test_failures_of_an_operation_that_was_redefined_are_forgiven() -> None:
+def test_changed_operation_clears_fail_count() -> None:
     """HIS-102."""
     _, rsc = compared(
         did("start", op_digest=EMPTY), transient={"fail-count-rsc#monitor_5000": "2"}
@@ -143,8 +143,8 @@ def test_failures_of_an_operation_that_was_redefined_are_forgiven() -> None:
 
 
 @pytest.mark.parametrize("sanitized", [True, False])
-def test_hidden_parameters_are_no_change_in_a_simulation(*, sanitized: bool) -> None:
-    """HIS-103, OVR-31: the secure digest decides where private values are missing."""
+def test_private_parameters_are_ignored_in_sanitized_cib(*, sanitized: bool) -> None:
+    """HIS-103, OVR-31."""
     entry = did(
         "start",
         op_digest=CURRENT,
@@ -161,7 +161,7 @@ def test_hidden_parameters_are_no_change_in_a_simulation(*, sanitized: bool) -> 
 
 
 def test_nothing_is_deferred_without_bundles() -> None:
-    """HIS-102: only addresses that depend on assignment have to wait."""
+    """HIS-102."""
     w, _ = compared(did("start", op_digest=EMPTY))
     known = len(w.actions)
 

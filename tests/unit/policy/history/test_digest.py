@@ -1,4 +1,4 @@
-"""Digests are those that Pacemaker records (HIS-104, HIS-105)."""
+"""Operation digests match those that Pacemaker records (HIS-104, HIS-105)."""
 
 from hashlib import md5
 
@@ -40,8 +40,8 @@ def hashed(text: str) -> str:
     return md5(text.encode(), usedforsecurity=False).hexdigest()
 
 
-def test_no_parameters_have_the_well_known_digest() -> None:
-    """HIS-105 names it."""
+def test_empty_parameters_give_known_digest() -> None:
+    """HIS-105."""
     w = world()
 
     found = digests(w, w.by_id["rsc"], node(w, "one"), "start", 0, None)
@@ -50,7 +50,7 @@ def test_no_parameters_have_the_well_known_digest() -> None:
 
 
 def test_names_are_sorted_and_values_escaped() -> None:
-    """HIS-105: the text is one XML element with a leading blank and a newline."""
+    """HIS-105: the text is one XML element with a leading space and a newline."""
     w = world(**PARAMS)
 
     found = digests(w, w.by_id["rsc"], node(w, "one"), "start", 0, None)
@@ -61,7 +61,7 @@ def test_names_are_sorted_and_values_escaped() -> None:
 
 
 def test_only_recurring_operations_add_their_timeout() -> None:
-    """HIS-105: in milliseconds."""
+    """HIS-105."""
     w = world(a="1")
 
     found = digests(w, w.by_id["rsc"], node(w, "one"), "monitor", 10_000, None)
@@ -91,10 +91,10 @@ def test_only_recurring_operations_add_their_timeout() -> None:
         ),
     ],
 )
-def test_a_changed_restart_parameter_outweighs_the_rest(
+def test_restart_digest_is_compared_before_main_digest(
     entry: HistoryOp, expected: DigestMatch
 ) -> None:
-    """HIS-104, in the order of its cases."""
+    """HIS-104."""
     w = world(a="1")
 
     found = compare_digests(w, w.by_id["rsc"], node(w, "one"), entry, "start", 0)
@@ -102,8 +102,8 @@ def test_a_changed_restart_parameter_outweighs_the_rest(
     assert found is expected
 
 
-def test_a_device_is_known_without_its_password() -> None:
-    """ACT-84: where no history names private parameters, the usual ones are."""
+def test_secure_device_digest_omits_password() -> None:
+    """ACT-84."""
     w = world(a="1", passwd="secret")  # noqa: S106  # It is no password of anything.
 
     everything, secure = device_digests(w, w.by_id["rsc"], node(w, "one"))

@@ -1,4 +1,4 @@
-"""Fail counts as node attributes (02 section 7)."""
+"""Fail counts in node attributes (HIS-85 to HIS-90)."""
 
 import pytest
 
@@ -39,7 +39,7 @@ def counted(attributes: dict[str, str], **meta: str) -> tuple[World, Resource, N
         ({"fail-count-rsc#start_0": "many"}, 0),
     ],
 )
-def test_the_counts_of_all_operations_add_up(
+def test_fail_count_is_sum_over_operations(
     attributes: dict[str, str], expected: int
 ) -> None:
     """HIS-85, HIS-86."""
@@ -48,7 +48,7 @@ def test_the_counts_of_all_operations_add_up(
     assert fail_count(w, rsc, one) == expected
 
 
-def test_an_anonymous_instance_fails_under_any_number() -> None:
+def test_anonymous_instance_counts_failures_of_any_number() -> None:
     """HIS-85."""
     w = configured([clone(primitive("rsc"))], [state("one")])
     one = node(w, "one")
@@ -58,7 +58,7 @@ def test_an_anonymous_instance_fails_under_any_number() -> None:
 
 
 @pytest.mark.parametrize(("age", "effective"), [(60, 4), (61, 0)])
-def test_an_effective_count_ends_with_the_failure_timeout(
+def test_effective_count_expires_after_failure_timeout(
     age: int, effective: int
 ) -> None:
     """HIS-89: the last failure of any operation counts."""
@@ -76,7 +76,7 @@ def test_an_effective_count_ends_with_the_failure_timeout(
     assert fail_count(w, rsc, one, effective=False) == 4
 
 
-def test_a_failure_that_blocks_does_not_expire() -> None:
+def test_blocking_failure_does_not_expire() -> None:
     """HIS-87, HIS-88."""
     stop = {"name": "stop", "interval": "0", "on-fail": "block"}
     rsc = primitive("rsc", ops=[stop], failure_timeout="60s")

@@ -1,4 +1,4 @@
-"""Which resource a history entry is about (HIS-10 to HIS-22)."""
+"""Matching history entries to resources (HIS-10 to HIS-22)."""
 
 from clusterd.model.score import INFINITY
 from tests.unit.policy.history.builders import (
@@ -15,7 +15,7 @@ RSC = history("rsc", did("start"))
 
 
 def test_instances_are_numbered_in_the_order_nodes_are_read() -> None:
-    """HIS-20: the first node gets number 0, and the history name is kept."""
+    """HIS-20."""
     w = read([clone(primitive("rsc"))], [state("two", RSC), state("one", RSC)])
 
     assert w.by_id["rsc:0"].active == [node(w, "two")]
@@ -23,8 +23,8 @@ def test_instances_are_numbered_in_the_order_nodes_are_read() -> None:
     assert w.by_id["rsc:1"].history_id == "rsc"
 
 
-def test_a_second_instance_on_one_node_is_a_surplus() -> None:
-    """HIS-20, HIS-22: a history from before the clone was made anonymous."""
+def test_second_instance_on_one_node_is_surplus() -> None:
+    """HIS-20, HIS-22: the history predates making the clone anonymous."""
     both = state("one", history("rsc:0", did("start")), history("rsc:1", did("start")))
 
     w = read([clone(primitive("rsc"))], [both, state("two")])
@@ -35,8 +35,8 @@ def test_a_second_instance_on_one_node_is_a_surplus() -> None:
     assert w.by_id["rsc:2"].removed
 
 
-def test_a_dead_node_does_not_spend_a_number() -> None:
-    """HIS-21: if there are fewer instances than nodes and nothing waits for fencing."""
+def test_lost_node_does_not_take_instance_number() -> None:
+    """HIS-21."""
     lost = state("one", RSC, in_ccm="false", crmd="offline")
     rsc = clone(primitive("rsc", requires="quorum"), clone_max="1")
 
@@ -45,8 +45,8 @@ def test_a_dead_node_does_not_spend_a_number() -> None:
     assert w.by_id["rsc:0"].active == [node(w, "two")]
 
 
-def test_what_is_not_configured_is_removed() -> None:
-    """HIS-14: it may run nowhere, and is stopped where it is."""
+def test_unconfigured_resource_is_removed_and_banned() -> None:
+    """HIS-14."""
     w = read([], [state("one", history("old", did("start"))), state("two")])
 
     old = w.by_id["old"]
@@ -56,7 +56,7 @@ def test_what_is_not_configured_is_removed() -> None:
     assert set(old.table.scores.values()) == {-INFINITY}
 
 
-def test_removed_resources_can_be_left_alone() -> None:
+def test_removed_resource_is_unmanaged_if_stopping_is_disabled() -> None:
     """HIS-14."""
     w = read(
         [],
@@ -67,7 +67,7 @@ def test_removed_resources_can_be_left_alone() -> None:
     assert not w.by_id["old"].managed
 
 
-def test_a_removed_connection_brings_its_node_which_shuts_down() -> None:
+def test_removed_connection_creates_node_that_shuts_down() -> None:
     """HIS-14."""
     connection = history("far", did("start"), agent="ocf:pacemaker:remote")
 
@@ -77,8 +77,8 @@ def test_a_removed_connection_brings_its_node_which_shuts_down() -> None:
     assert node(w, "far").shutdown
 
 
-def test_a_removed_resource_is_tied_to_what_launches_it() -> None:
-    """HIS-14: a failure of it is one of its launcher."""
+def test_removed_resource_is_linked_to_its_launcher() -> None:
+    """HIS-14."""
     inner = history("inner", did("start"), container="rsc")
 
     w = read([primitive("rsc")], [state("one", inner, RSC), state("two")])
@@ -87,7 +87,7 @@ def test_a_removed_resource_is_tied_to_what_launches_it() -> None:
     assert w.by_id["rsc"].launched == [w.by_id["inner"]]
 
 
-def test_an_entry_without_operations_says_nothing() -> None:
+def test_entry_without_operations_is_ignored() -> None:
     """HIS-10."""
     w = read([], [state("one", history("old")), state("two")])
 
@@ -106,8 +106,8 @@ def test_a_shutdown_lock_is_read_without_operations() -> None:
     assert w.by_id["rsc"].lock_time == 9990
 
 
-def test_a_shutdown_lock_ends_with_its_limit() -> None:
-    """HIS-95: the history entry is cleared."""
+def test_expired_shutdown_lock_is_deleted() -> None:
+    """HIS-95."""
     locked = history("rsc", shutdown_lock="9000")
 
     w = read(

@@ -1,4 +1,4 @@
-"""Live migrations in the history (HIS-115 to HIS-119); one migrates to two."""
+"""Live migrations from node one to node two in the history (HIS-115 to HIS-119)."""
 
 from clusterd.model.cib import HistoryOp
 from clusterd.policy.world.enums import Role
@@ -54,8 +54,8 @@ STARTED = did("start", call=2, on_node="one")
 PROBED = did("monitor", 7, call=1, on_node="two")
 
 
-def test_half_a_migration_can_be_continued() -> None:
-    """HIS-117: it left, and may be active on both."""
+def test_migrate_to_alone_is_partial_migration() -> None:
+    """HIS-117."""
     w, rsc, active = remembered([STARTED, departure()], [PROBED])
 
     assert sorted(active) == ["one", "two"]
@@ -63,16 +63,16 @@ def test_half_a_migration_can_be_continued() -> None:
     assert not rsc.failed
 
 
-def test_an_arrival_without_a_stop_leaves_a_dangling_source() -> None:
-    """HIS-117: it has to be stopped on the source."""
+def test_migration_without_stop_leaves_dangling_source() -> None:
+    """HIS-117."""
     w, rsc, active = remembered([STARTED, departure()], [PROBED, arrival()])
 
     assert active == ["two"]
     assert rsc.dangling == [node(w, "one")]
 
 
-def test_a_complete_migration_leaves_nothing_behind() -> None:
-    """HIS-117: the stop on the source is the newest word there."""
+def test_complete_migration_is_active_only_on_target() -> None:
+    """HIS-117."""
     stopped = did("stop", call=7, on_node="one")
 
     _, rsc, active = remembered([STARTED, departure(), stopped], [PROBED, arrival()])
@@ -82,8 +82,8 @@ def test_a_complete_migration_leaves_nothing_behind() -> None:
     assert not rsc.failed
 
 
-def test_a_cleaned_target_will_be_probed() -> None:
-    """HIS-117: nothing is assumed about it."""
+def test_cleaned_target_is_not_assumed_active() -> None:
+    """HIS-117."""
     _, rsc, active = remembered([STARTED, departure()], [])
 
     assert active == ["one"]
@@ -91,8 +91,8 @@ def test_a_cleaned_target_will_be_probed() -> None:
     assert not rsc.failed
 
 
-def test_what_was_stopped_on_the_target_since_is_recovered() -> None:
-    """HIS-117: it is where it was, in a state nobody knows."""
+def test_later_stop_on_target_forces_recovery() -> None:
+    """HIS-117."""
     stopped = did("stop", call=9, on_node="two")
 
     _, rsc, active = remembered([STARTED, departure()], [PROBED, stopped])
@@ -102,15 +102,15 @@ def test_what_was_stopped_on_the_target_since_is_recovered() -> None:
     assert not rsc.migratable
 
 
-def test_a_failed_departure_may_have_arrived() -> None:
-    """HIS-118: the target counts as active."""
+def test_failed_migrate_to_is_active_on_both_nodes() -> None:
+    """HIS-118."""
     _, rsc, active = remembered([STARTED, departure(1)], [PROBED])
 
     assert sorted(active) == ["one", "two"]
     assert rsc.failed
 
 
-def test_a_failed_departure_to_an_unknown_target_dangles() -> None:
+def test_failed_migrate_to_with_unknown_target_dangles() -> None:
     """HIS-118."""
     w, rsc, active = remembered([STARTED, departure(1)], [])
 
@@ -118,8 +118,8 @@ def test_a_failed_departure_to_an_unknown_target_dangles() -> None:
     assert rsc.dangling == [node(w, "one")]
 
 
-def test_a_failed_arrival_may_still_be_at_home() -> None:
-    """HIS-119: source and target count as active."""
+def test_failed_migrate_from_is_active_on_both_nodes() -> None:
+    """HIS-119."""
     _, rsc, active = remembered([STARTED, departure()], [PROBED, arrival(1)])
 
     assert sorted(active) == ["one", "two"]
@@ -127,7 +127,7 @@ def test_a_failed_arrival_may_still_be_at_home() -> None:
     assert rsc.failed
 
 
-def test_without_both_names_a_migration_says_nothing() -> None:
+def test_migration_without_endpoints_is_ignored() -> None:
     """HIS-115."""
     nameless = did("migrate_to", call=5, on_node="one")
 

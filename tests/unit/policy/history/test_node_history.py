@@ -1,4 +1,4 @@
-"""The quick way for probes that found nothing is only quick (HIS-51, HIS-58)."""
+"""The fast path for negative probes equals the full replay (HIS-51, HIS-58)."""
 
 import pytest
 
@@ -10,15 +10,14 @@ from tests.unit.policy.history.builders import after, did, history
 
 PROBE = did("monitor", 7)
 SPELLED = did("monitor", 7, rc_code="07")
-"""The same number in a spelling that goes the long way."""
+"""The same exit code, spelled so that it misses the fast path."""
 RSC = after(PROBE)[1]
 
 
 @pytest.mark.parametrize(
     "meta", [{}, {"target_role": "Stopped"}, {"failure_timeout": "60s"}]
 )
-def test_a_probe_means_the_same_on_both_ways(meta: dict[str, str]) -> None:
-    """What is left of the resource does not depend on how its texts are spelled."""
+def test_fast_and_full_path_give_same_state(meta: dict[str, str]) -> None:
     _, quick, _ = after(PROBE, **meta)
     _, long, _ = after(SPELLED, **meta)
 
@@ -38,13 +37,12 @@ def test_a_probe_means_the_same_on_both_ways(meta: dict[str, str]) -> None:
         did("monitor", 7, op_status="-1"),
     ],
 )
-def test_anything_else_goes_the_long_way(operation: HistoryOp) -> None:
-    """HIS-40 to HIS-59 have more to say about these."""
+def test_other_operations_miss_the_fast_path(operation: HistoryOp) -> None:
+    """HIS-40 to HIS-59."""
     assert not is_only_negative_probe(RSC, history("rsc", operation))
 
 
-def test_one_operation_is_all_that_an_absence_has() -> None:
-    """A probe says nothing after a start."""
+def test_fast_path_needs_exactly_one_operation() -> None:
     assert is_only_negative_probe(RSC, history("rsc", PROBE))
     assert not is_only_negative_probe(RSC, history("rsc", PROBE, did("start", call=2)))
 

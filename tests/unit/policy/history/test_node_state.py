@@ -1,4 +1,4 @@
-"""Is a node online, and what is wrong with it? (INP-30 to INP-37)."""
+"""Online, pending and unclean states of cluster nodes (INP-30 to INP-37)."""
 
 import pytest
 
@@ -25,26 +25,26 @@ GONE = "peer process is no longer available"
         ({"in_ccm": "never"}, False, True),
     ],
 )
-def test_with_fencing_what_misbehaves_is_fenced(
+def test_with_fencing_unexpected_state_makes_node_unclean(
     given: dict[str, str], *, online: bool, unclean: bool
 ) -> None:
-    """INP-34, one case per line."""
+    """INP-34."""
     w = read([], [state("one", given=given), state("two")])
 
     assert (node(w, "one").online, node(w, "one").unclean) == (online, unclean)
 
 
 @pytest.mark.parametrize("given", [{"join": "pending"}, {"expected": "down"}])
-def test_a_node_that_is_joining_gets_no_resources_yet(given: dict[str, str]) -> None:
-    """INP-34: it is kept in standby."""
+def test_joining_node_is_pending_and_unavailable(given: dict[str, str]) -> None:
+    """INP-34."""
     w = read([], [state("one", given=given), state("two")])
 
     assert node(w, "one").pending
     assert not node(w, "one").avail
 
 
-def test_only_loss_of_membership_has_a_priority_delay() -> None:
-    """INP-34: the other half of a split may be fencing us at the same moment."""
+def test_only_lost_membership_has_priority_delay() -> None:
+    """INP-34: the other partition may be fencing us at the same time."""
     w = read(
         [], [state("one", in_ccm="false", crmd="offline"), state("two", crmd="offline")]
     )
@@ -60,7 +60,7 @@ def test_only_loss_of_membership_has_a_priority_delay() -> None:
 
 
 @pytest.mark.parametrize(("crmd", "online"), [("online", True), ("offline", False)])
-def test_a_node_that_shuts_down_is_judged_by_its_manager_alone(
+def test_node_that_shuts_down_is_online_while_controller_is(
     crmd: str, *, online: bool
 ) -> None:
     """INP-34: it is never fenced for leaving."""
@@ -84,7 +84,7 @@ def test_a_node_that_shuts_down_is_judged_by_its_manager_alone(
         ({"join": "pending"}, False, False),
     ],
 )
-def test_without_fencing_a_node_has_to_be_a_full_member(
+def test_without_fencing_only_full_member_is_online(
     given: dict[str, str], *, online: bool, unclean: bool
 ) -> None:
     """INP-33."""
@@ -94,10 +94,8 @@ def test_without_fencing_a_node_has_to_be_a_full_member(
 
 
 @pytest.mark.parametrize(("timeout", "unclean"), [("40s", True), ("60s", False)])
-def test_a_node_may_take_its_time_to_join_but_not_for_ever(
-    timeout: str, *, unclean: bool
-) -> None:
-    """INP-35: a deadline ahead is when to look again."""
+def test_pending_node_is_fenced_after_timeout(timeout: str, *, unclean: bool) -> None:
+    """INP-35: a future deadline sets the recheck time."""
     joining = state("one", in_ccm=str(NOW - 50), crmd="0", expected="down")
 
     w = read([], [joining, state("two")], node_pending_timeout=timeout)
@@ -115,7 +113,7 @@ def test_a_node_may_take_its_time_to_join_but_not_for_ever(
         ("true", {"in_ccm": "0", "crmd": "0", "join": "down"}, False),
     ],
 )
-def test_fencing_can_be_requested_and_is_done_once(
+def test_terminate_attribute_fences_node_unless_already_down(
     terminate: str, given: dict[str, str], *, unclean: bool
 ) -> None:
     """INP-25, INP-34."""
@@ -127,10 +125,10 @@ def test_fencing_can_be_requested_and_is_done_once(
 
 
 @pytest.mark.parametrize(("quorate", "unclean"), [(True, False), (False, True)])
-def test_without_quorum_policy_fence_ends_every_node(
+def test_no_quorum_policy_fence_makes_nodes_unclean(
     *, quorate: bool, unclean: bool
 ) -> None:
-    """HIS-1: the policy needs a cluster that had quorum once (INP-36)."""
+    """HIS-1, INP-36: it needs a cluster that has had quorum."""
     w = read(
         [],
         [state("one"), state("two")],

@@ -1,4 +1,4 @@
-"""What a failure means: configured, else by default (HIS-60 to HIS-65)."""
+"""Resolution of the on-fail policy (HIS-60 to HIS-65)."""
 
 from collections.abc import Mapping
 
@@ -25,7 +25,7 @@ def answer(
     agent: str = "ocf:heartbeat:Dummy",
     managed: str = "true",
 ) -> OnFail:
-    """Return what a failure of that task means with these operations configured."""
+    """Return the policy for a failure of `task` with these operations configured."""
     rsc = primitive("rsc", ops=ops, agent=agent, is_managed=managed)
     w = configured([rsc], [state("one")], stonith_enabled=str(fencing))
     return resolve_on_fail(w, w.by_id["rsc"], Record(did(task, 1, interval=interval)))
@@ -48,24 +48,24 @@ def answer(
         ("lrm_delete", "block", OnFail.IGNORE),
     ],
 )
-def test_what_is_configured_counts_if_it_makes_sense(
+def test_configured_policy_applies_if_valid_for_operation(
     task: str, text: str, expected: OnFail
 ) -> None:
-    """HIS-61, HIS-62: senseless values fall back to the default."""
+    """HIS-61, HIS-62."""
     op = {"name": task, "interval": "0", "on-fail": text}
 
     assert answer(task, op) is expected
 
 
-def test_without_fencing_there_is_another_last_resort() -> None:
-    """HIS-62, HIS-64: fence becomes stop, a failed stop blocks."""
+def test_without_fencing_fence_means_stop_and_failed_stop_blocks() -> None:
+    """HIS-62, HIS-64."""
     op = {"name": "start", "interval": "0", "on-fail": "fence"}
 
     assert answer("start", op, fencing=False) is OnFail.STOP
     assert answer("stop", fencing=False) is OnFail.BLOCK
 
 
-def test_a_demote_answers_like_the_monitor_of_the_promoted_role() -> None:
+def test_demote_inherits_policy_of_promoted_monitor() -> None:
     """HIS-61."""
     assert answer("demote", PROMOTED_MONITOR) is OnFail.STANDBY
     assert answer("demote") is OnFail.RESTART
@@ -74,7 +74,9 @@ def test_a_demote_answers_like_the_monitor_of_the_promoted_role() -> None:
 @pytest.mark.parametrize(
     ("role", "expected"), [("Promoted", OnFail.DEMOTE), ("Started", OnFail.RESTART)]
 )
-def test_only_monitors_of_the_promoted_role_demote(role: str, expected: OnFail) -> None:
+def test_demote_policy_is_valid_only_for_promoted_monitor(
+    role: str, expected: OnFail
+) -> None:
     """HIS-61."""
     op = {"name": "monitor", "interval": "10s", "role": role, "on-fail": "demote"}
 
@@ -90,16 +92,16 @@ def test_only_monitors_of_the_promoted_role_demote(role: str, expected: OnFail) 
         ("stop", "false", OnFail.STOP),
     ],
 )
-def test_a_lost_connection_resets_its_remote_node(
+def test_lost_connection_resets_remote_node(
     task: str, managed: str, expected: OnFail
 ) -> None:
-    """HIS-63: neither a probe nor a start says that a connection was lost."""
+    """HIS-63: a failed probe or start is not a lost connection."""
     found = answer(task, agent="ocf:pacemaker:remote", managed=managed)
 
     assert found is expected
 
 
-def test_a_start_is_ruled_out_by_stop_alone() -> None:
+def test_role_after_failure_depends_on_policy_and_task() -> None:
     """HIS-65."""
     w = configured([primitive("rsc")], [state("one")])
     rsc, record = w.by_id["rsc"], Record(did("promote", 1))

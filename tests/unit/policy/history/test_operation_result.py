@@ -1,4 +1,4 @@
-"""What single operations say about a resource (HIS-40 to HIS-59)."""
+"""The effect of recorded operations on a resource's state (HIS-40 to HIS-59)."""
 
 import pytest
 
@@ -29,10 +29,8 @@ STARTED = did("start", call=2)
         ([did("start", 0, op_status="-1", rc_code="193")], Role.STARTED),
     ],
 )
-def test_the_role_follows_from_the_operations(
-    operations: list[HistoryOp], role: Role
-) -> None:
-    """HIS-51, 54, 56, 58: an unexpected result implies "possibly active"."""
+def test_role_follows_from_operations(operations: list[HistoryOp], role: Role) -> None:
+    """HIS-51: an unexpected result means possibly active."""
     _, rsc, _ = after(*operations)
 
     assert rsc.role is role
@@ -41,15 +39,15 @@ def test_the_role_follows_from_the_operations(
 @pytest.mark.parametrize(
     "operation", [did("start", op_status="1"), did("notify"), did("start", 999)]
 )
-def test_some_entries_say_nothing(operation: HistoryOp) -> None:
-    """HIS-40: cancelled, of another kind, or with a result that is none."""
+def test_cancelled_unrelated_or_invalid_entry_is_ignored(operation: HistoryOp) -> None:
+    """HIS-40."""
     _, rsc, node = after(operation)
 
     assert node not in rsc.probed
 
 
-def test_what_works_badly_works() -> None:
-    """HIS-48: whatever operation says that it is degraded."""
+def test_degraded_result_is_no_failure() -> None:
+    """HIS-48."""
     _, started, _ = after(did("start", 190))
     _, watched, _ = after(STARTED, did("monitor", 190, interval=5, call=3))
 
@@ -57,8 +55,8 @@ def test_what_works_badly_works() -> None:
     assert not watched.failed
 
 
-def test_a_failed_monitor_means_stop_and_start() -> None:
-    """HIS-68: the default on-fail restarts where it failed."""
+def test_failed_monitor_requires_stop_on_its_node() -> None:
+    """HIS-68."""
     _, rsc, node = after(STARTED, did("monitor", 1, interval=5, call=3))
 
     stops = rsc.actions_by_key["rsc_stop_0"]
@@ -68,8 +66,8 @@ def test_a_failed_monitor_means_stop_and_start() -> None:
     assert [(each.node, each.optional) for each in stops] == [(node, False)]
 
 
-def test_a_later_success_of_the_same_operation_undoes_a_failure() -> None:
-    """HIS-58: keys are compared, not tasks."""
+def test_later_success_of_same_operation_cancels_failure() -> None:
+    """HIS-58."""
     failed = did("monitor", 1, interval=5, call=3, id="rsc_last_failure_0")
     failed = HistoryOp(
         attributes=dict(failed.attributes) | {"operation_key": "rsc_monitor_5000"}
@@ -97,17 +95,17 @@ def test_a_later_success_of_the_same_operation_undoes_a_failure() -> None:
         (did("start", 0, op_status="10"), [-INFINITY, 0]),
     ],
 )
-def test_some_failures_ban_a_node_or_all(
+def test_hard_failure_bans_node_and_fatal_failure_bans_all(
     operation: HistoryOp, scores: list[int]
 ) -> None:
-    """HIS-53, HIS-56: masked probe failures, hard and fatal errors, failed stops."""
+    """HIS-53, HIS-56."""
     _, rsc, _ = after(operation)
 
     assert list(rsc.table.scores.values()) == scores
 
 
-def test_pending_operations_are_remembered_with_their_node() -> None:
-    """HIS-54: a start under way may have started it already."""
+def test_pending_start_counts_as_active() -> None:
+    """HIS-54."""
     _, rsc, node = after(did("start", 193, call=-1, op_status="-1"))
 
     assert rsc.start_pending
@@ -118,8 +116,8 @@ def test_pending_operations_are_remembered_with_their_node() -> None:
 @pytest.mark.parametrize(
     ("age", "failed"), [(59, True), (61, False)], ids=["young", "old"]
 )
-def test_a_failure_is_forgotten_after_its_time(age: int, *, failed: bool) -> None:
-    """HIS-44, HIS-52: an expired failure of a start says nothing at all."""
+def test_failure_expires_after_failure_timeout(age: int, *, failed: bool) -> None:
+    """HIS-44, HIS-52."""
     failure = did("start", 1, last_rc_change=str(NOW - age))
 
     _, rsc, node = after(failure, failure_timeout="60s")
@@ -129,7 +127,7 @@ def test_a_failure_is_forgotten_after_its_time(age: int, *, failed: bool) -> Non
 
 
 def test_an_expired_recurring_failure_is_rescheduled() -> None:
-    """HIS-52: its restart digest counts as changed from now on."""
+    """HIS-52."""
     failure = did("monitor", 1, interval=5, call=3, last_rc_change=str(NOW - 61))
 
     w, rsc, _ = after(STARTED, failure, failure_timeout="60s")
@@ -138,7 +136,7 @@ def test_an_expired_recurring_failure_is_rescheduled() -> None:
     assert id(failure) in w.expired_monitors
 
 
-def test_what_a_probe_found_does_not_expire() -> None:
+def test_probe_result_does_not_expire() -> None:
     """HIS-47."""
     probe = did("monitor", 0, last_rc_change=str(NOW - 61))
 

@@ -1,4 +1,4 @@
-"""Which of two remembered operations is the newer one (HIS-30, HIS-32)."""
+"""Sorting recorded operations by age (HIS-30, HIS-32)."""
 
 import pytest
 
@@ -55,24 +55,24 @@ def entry(name: str, call: int, **more: str) -> HistoryOp:
         (entry("x", -1), entry("y", 8, transition_magic="0:0;3:5:0:uuid"), EQUAL),
     ],
 )
-def test_age_is_compared_by_call_then_change_then_transition(
+def test_age_is_compared_by_call_id_then_time_then_transition(
     a: HistoryOp, b: HistoryOp, expected: int
 ) -> None:
-    """HIS-32, in the order of its cases; the mirror image holds as well."""
+    """HIS-32."""
     assert compare(Record(a), Record(b)) == expected
 
     assert compare(Record(b), Record(a)) == -expected
 
 
-def test_what_cannot_be_told_apart_is_taken_in_reverse_document_order() -> None:
-    """HIS-30: the sort is stable and starts from the last entry."""
+def test_equal_entries_sort_in_reverse_document_order() -> None:
+    """HIS-30."""
     first, second = entry("x", -1), entry("y", -1)
 
     assert [each.id for each in oldest_first([first, second])] == ["y", "x"]
 
 
-def test_an_entry_that_does_not_say_where_was_where_the_others_were() -> None:
-    """They stand in one node's history; `crm_simulate` does not write `on_node`."""
+def test_entry_without_on_node_counts_as_same_node() -> None:
+    """`crm_simulate` does not write `on_node`."""
     probe, start = entry("probe", 1, on_node="one"), entry("start", 2)
 
     assert [each.id for each in oldest_first([probe, start])] == ["probe", "start"]

@@ -1,4 +1,4 @@
-"""Remote and guest nodes: their state follows from their connection (02 section 10)."""
+"""Remote and guest node states, derived from their connection (HIS-110, HIS-113)."""
 
 from clusterd.model.cib import HistoryOp, NodeState
 from clusterd.policy.world.enums import Role
@@ -38,7 +38,7 @@ def guest(launcher: HistoryOp, connection: HistoryOp) -> World:
     )
 
 
-def test_a_connected_node_is_online_and_its_history_counts() -> None:
+def test_connected_node_is_online_and_its_history_is_read() -> None:
     """HIS-2, HIS-110."""
     w = remote(did("start"))
 
@@ -46,15 +46,15 @@ def test_a_connected_node_is_online_and_its_history_counts() -> None:
     assert w.by_id["rsc"].active == [node(w, "far")]
 
 
-def test_a_node_whose_connection_shall_stop_shuts_down() -> None:
+def test_node_shuts_down_if_connection_must_stop() -> None:
     """HIS-110, HIS-6."""
     w = remote(did("start"), target_role="Stopped")
 
     assert node(w, "far").shutdown
 
 
-def test_a_lost_connection_takes_the_node_with_it() -> None:
-    """HIS-68, HIS-110: it is fenced, and its history is read late."""
+def test_failed_connection_makes_node_offline_and_unclean() -> None:
+    """HIS-68, HIS-110."""
     w = remote(did("start"), did("monitor", 1, interval=5000, call=3))
 
     assert not node(w, "far").online
@@ -75,7 +75,7 @@ def test_a_fenced_node_is_not_fenced_again() -> None:
     assert not node(w, "far").unclean
 
 
-def test_a_request_to_shut_down_stops_the_connection() -> None:
+def test_shutdown_request_stops_the_connection() -> None:
     """HIS-6, HIS-113."""
     leaving = state("far", transient={"shutdown": "1"})
 
@@ -85,8 +85,8 @@ def test_a_request_to_shut_down_stops_the_connection() -> None:
     assert w.by_id["far"].next_role is Role.STOPPED
 
 
-def test_probes_can_be_switched_off() -> None:
-    """HIS-113: only for nodes behind a connection."""
+def test_remote_node_can_disable_probes() -> None:
+    """HIS-113."""
     quiet = state("far", transient={"resource-discovery-enabled": "false"})
 
     w = remote(did("start"), far=quiet)
@@ -94,7 +94,7 @@ def test_probes_can_be_switched_off() -> None:
     assert not node(w, "far").probes_allowed
 
 
-def test_a_connection_that_is_not_managed_is_maintenance() -> None:
+def test_unmanaged_connection_puts_node_in_maintenance() -> None:
     """HIS-113."""
     w = remote(did("start"), is_managed="false")
 
@@ -109,7 +109,7 @@ def test_a_guest_is_online_with_its_launcher() -> None:
     assert w.by_id["rsc"].active == [node(w, "far")]
 
 
-def test_a_guest_in_a_failed_launcher_needs_a_reset() -> None:
+def test_guest_with_failed_launcher_needs_reset() -> None:
     """HIS-110."""
     w = guest(did("stop", 1), did("start"))
 
@@ -117,8 +117,8 @@ def test_a_guest_in_a_failed_launcher_needs_a_reset() -> None:
     assert node(w, "far").needs_reset
 
 
-def test_a_failure_inside_a_guest_recovers_the_launcher() -> None:
-    """HIS-64, HIS-68: a failed connection is a failure of what launches it."""
+def test_failed_guest_connection_stops_the_launcher() -> None:
+    """HIS-64, HIS-68."""
     w = guest(did("start"), did("start", 1))
 
     stops = w.by_id["vm"].actions_by_key["vm_stop_0"]

@@ -1,4 +1,4 @@
-"""What becomes of a resource after its operations on a node (HIS-66 to HIS-81)."""
+"""A resource's state and recovery after the replay (HIS-66 to HIS-81)."""
 
 from collections.abc import Mapping
 
@@ -36,7 +36,7 @@ def failed_monitor(on_fail: str) -> World:
     )
 
 
-def test_fence_ends_the_node() -> None:
+def test_on_fail_fence_makes_node_unclean() -> None:
     """HIS-68."""
     w = failed_monitor("fence")
 
@@ -44,7 +44,7 @@ def test_fence_ends_the_node() -> None:
     assert node(w, "one").fenced_reason == "rsc failed there"
 
 
-def test_standby_moves_everything_away() -> None:
+def test_on_fail_standby_makes_node_unavailable() -> None:
     """HIS-68."""
     w = failed_monitor("standby")
 
@@ -52,8 +52,8 @@ def test_standby_moves_everything_away() -> None:
     assert not node(w, "one").avail
 
 
-def test_block_leaves_it_alone() -> None:
-    """HIS-68, HIS-70: failed, but it need not stop."""
+def test_on_fail_block_leaves_resource_failed_and_unmanaged() -> None:
+    """HIS-68, HIS-70."""
     rsc = failed_monitor("block").by_id["rsc"]
 
     assert rsc.blocked
@@ -62,7 +62,7 @@ def test_block_leaves_it_alone() -> None:
     assert not rsc.must_stop
 
 
-def test_stop_keeps_it_down_everywhere() -> None:
+def test_on_fail_stop_bans_all_nodes() -> None:
     """HIS-56.5, HIS-68."""
     rsc = failed_monitor("stop").by_id["rsc"]
 
@@ -70,23 +70,23 @@ def test_stop_keeps_it_down_everywhere() -> None:
     assert set(rsc.table.scores.values()) == {-INFINITY}
 
 
-def test_ban_moves_it_away() -> None:
+def test_on_fail_migrate_bans_the_node() -> None:
     """HIS-68."""
     w = failed_monitor("migrate")
 
     assert w.by_id["rsc"].table.scores[node(w, "one")] == -INFINITY
 
 
-def test_an_ignored_failure_is_a_success() -> None:
-    """HIS-56: it counts for no threshold, either."""
+def test_on_fail_ignore_counts_as_success() -> None:
+    """HIS-56."""
     rsc = failed_monitor("ignore").by_id["rsc"]
 
     assert not rsc.failed
     assert rsc.failures_ignored
 
 
-def test_what_is_active_on_a_lost_node_has_it_fenced() -> None:
-    """HIS-67: here nobody had a reason to fence before."""
+def test_offline_node_with_active_resource_is_fenced() -> None:
+    """HIS-67."""
     gone = state("one", history("rsc", STARTED), in_ccm="0", crmd="0", expected="down")
 
     w = read([primitive("rsc")], [gone, state("two")])
@@ -98,7 +98,7 @@ def test_what_is_active_on_a_lost_node_has_it_fenced() -> None:
     ("policy", "banned", "blocked"),
     [("stop_start", False, False), ("stop_only", True, False), ("block", False, True)],
 )
-def test_being_active_twice_is_treated_by_policy(
+def test_multiple_active_policy_is_applied(
     policy: str, *, banned: bool, blocked: bool
 ) -> None:
     """HIS-77."""
@@ -115,7 +115,7 @@ def test_being_active_twice_is_treated_by_policy(
     assert (set(rsc.table.scores.values()) == {-INFINITY}) is banned
 
 
-def test_what_is_not_managed_stays_where_it_is() -> None:
+def test_unmanaged_resource_is_pinned_to_its_node() -> None:
     """HIS-76."""
     w = read(
         [primitive("rsc", is_managed="false")],
@@ -125,7 +125,7 @@ def test_what_is_not_managed_stays_where_it_is() -> None:
     assert w.by_id["rsc"].table.scores[node(w, "one")] == INFINITY
 
 
-def test_maintenance_of_a_node_is_maintenance_of_what_is_there() -> None:
+def test_node_maintenance_applies_to_its_resources() -> None:
     """HIS-31, HIS-75."""
     idle = state("one", history("rsc", STARTED), transient={"maintenance": "true"})
 
@@ -135,8 +135,8 @@ def test_maintenance_of_a_node_is_maintenance_of_what_is_there() -> None:
     assert not w.by_id["rsc"].managed
 
 
-def test_a_node_is_worth_what_runs_there() -> None:
-    """HIS-75, HIS-120: one more for the promoted role."""
+def test_node_priority_sums_active_resources() -> None:
+    """HIS-75, HIS-120: the promoted role adds 1."""
     promoted = history("rsc", STARTED, did("promote", call=3))
 
     w = read(
@@ -147,8 +147,8 @@ def test_a_node_is_worth_what_runs_there() -> None:
     assert (node(w, "one").priority, node(w, "two").priority) == (11, 10)
 
 
-def test_an_anonymous_clone_is_known_where_an_instance_is() -> None:
-    """HIS-66: up to the first unique ancestor."""
+def test_probe_of_instance_counts_for_anonymous_clone() -> None:
+    """HIS-66."""
     w = read(
         [clone(primitive("rsc"))],
         [state("one", history("rsc", did("monitor", 7))), state("two")],
@@ -157,8 +157,8 @@ def test_an_anonymous_clone_is_known_where_an_instance_is() -> None:
     assert w.by_id["rsc-clone"].probed == {node(w, "one")}
 
 
-def test_target_role_outlasts_the_history() -> None:
-    """HIS-33: a success resets the next role, the wish comes after it."""
+def test_target_role_applies_after_replay() -> None:
+    """HIS-33."""
     w = read(
         [primitive("rsc", target_role="Stopped")],
         [state("one", history("rsc", STARTED)), state("two")],
@@ -167,8 +167,8 @@ def test_target_role_outlasts_the_history() -> None:
     assert w.by_id["rsc"].next_role is Role.STOPPED
 
 
-def test_a_running_monitor_is_an_optional_action() -> None:
-    """HIS-81: but not one that a later stop ended."""
+def test_running_monitor_becomes_optional_action() -> None:
+    """HIS-81: a later stop ends the monitor."""
     monitor = did("monitor", 0, interval=5000, call=3)
     w = read(
         [primitive("rsc"), primitive("gone")],
@@ -188,7 +188,7 @@ def test_a_running_monitor_is_an_optional_action() -> None:
     assert "gone_monitor_5000" not in w.by_id["gone"].actions_by_key
 
 
-def test_without_a_start_a_promotion_or_a_monitor_counts() -> None:
+def test_promote_or_monitor_substitutes_for_missing_start() -> None:
     """HIS-80."""
     found, stopped = did("monitor", 0), did("stop")
     promoted = did("promote")

@@ -1,4 +1,4 @@
-"""What is decided again, and what is left out."""
+"""Which resources an incremental decision recomputes and which it skips."""
 
 from dataclasses import replace
 
@@ -35,8 +35,7 @@ def _stopped(cib: Cib, name: str) -> Cib:
     return replace(cib, resources=resources)
 
 
-def test_only_the_changed_resource_is_decided() -> None:
-    """The others rest: nothing was to be done about them."""
+def test_only_changed_resource_is_recomputed() -> None:
     cib = _quiet()
 
     result = _after(cib, _stopped(cib, "single1"))
@@ -47,8 +46,7 @@ def test_only_the_changed_resource_is_decided() -> None:
     ]
 
 
-def test_what_is_tied_to_the_changed_resource_is_decided_with_it() -> None:
-    """A colocation makes one of two resources the other's business."""
+def test_colocated_resource_is_recomputed_too() -> None:
     names = {"rsc": "single2", "with-rsc": "single1", "score": "-1"}
     tie = CibConstraint(kind="rsc_colocation", id="tie", attributes=names)
     cib = replace(_quiet(), constraints=(tie,))
@@ -58,8 +56,7 @@ def test_what_is_tied_to_the_changed_resource_is_decided_with_it() -> None:
     assert _decided(result) == {"single1", "single2"}
 
 
-def test_a_lost_node_is_everybodys_business() -> None:
-    """Fencing concerns all that ran there, and all that may come from there."""
+def test_lost_node_forces_full_decision() -> None:
     cib = _quiet()
     lost = NodeEvent(change=NodeChange.FAIL, node="node0")
 
@@ -68,8 +65,7 @@ def test_a_lost_node_is_everybodys_business() -> None:
     assert not result.skipped
 
 
-def test_what_is_being_done_stays_in_sight() -> None:
-    """Until a change is carried out, the resource is decided about each time."""
+def test_resource_with_pending_change_is_recomputed_each_time() -> None:
     cib = _quiet()
     stopping = _stopped(cib, "single1")
     first = _after(cib, stopping)
@@ -79,8 +75,7 @@ def test_what_is_being_done_stays_in_sight() -> None:
     assert _decided(second) == {"single1"}
 
 
-def test_a_clock_that_went_back_leaves_nothing_out() -> None:
-    """What could not become true with time may have been true before."""
+def test_clock_going_backwards_forces_full_decision() -> None:
     cib = _quiet()
     cache = decide_incrementally(cib, NOW, None).cache
 

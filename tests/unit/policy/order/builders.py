@@ -1,4 +1,4 @@
-"""Small worlds for tests of orderings."""
+"""Builders for small working sets, for the tests of `policy.order`."""
 
 from clusterd.model.cib import Cib
 from clusterd.policy.act.actions import ensure_action, pseudo

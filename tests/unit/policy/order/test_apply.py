@@ -1,4 +1,4 @@
-"""From orderings to edges, and what follows."""
+"""Resolving orderings into edges, and the resulting propagation."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.order.apply import apply_orderings
@@ -24,8 +24,8 @@ from tests.unit.policy.order.builders import (
 MANDATORY = ORDERED | FIRST_FORCES_THEN | FIRST_BLOCKS_THEN
 
 
-def test_what_never_starts_stops_its_dependents() -> None:
-    """ORD-20, ORD-22, ORD-35, ORD-90: a missing start blocks what waits for it."""
+def test_missing_start_blocks_and_stops_dependents() -> None:
+    """ORD-20, ORD-22, ORD-35, ORD-90."""
     w = a_world(n1 := a_node("n1"))
     a, b = a_primitive(w, "a"), a_primitive(w, "b", n1)
     stop, start = an_action(w, b, "stop", n1), an_action(w, b, "start", n1)
@@ -41,8 +41,8 @@ def test_what_never_starts_stops_its_dependents() -> None:
     assert start.reason == "unrunnable a start"
 
 
-def test_a_restart_takes_the_dependents_along() -> None:
-    """ORD-91, with the reason of ACT-6."""
+def test_restart_propagates_to_dependents() -> None:
+    """ORD-91, ACT-6."""
     w = a_world(n1 := a_node("n1"))
     a, b = a_primitive(w, "a", n1), a_primitive(w, "b", n1)
     for resource in (a, b):
@@ -57,7 +57,7 @@ def test_a_restart_takes_the_dependents_along() -> None:
     assert b.actions[1].reason == "required a start"
 
 
-def test_an_optional_ordering_carries_nothing_on() -> None:
+def test_optional_ordering_does_not_propagate() -> None:
     """ORD-92."""
     w = a_world(n1 := a_node("n1"))
     a, b = a_primitive(w, "a", n1), a_primitive(w, "b", n1)
@@ -71,7 +71,7 @@ def test_an_optional_ordering_carries_nothing_on() -> None:
     assert start.runnable
 
 
-def test_no_stop_is_invented_for_what_is_stopped() -> None:
+def test_no_stop_is_created_for_stopped_resource() -> None:
     """ORD-20."""
     w = a_world(n1 := a_node("n1"))
     a, b = a_primitive(w, "a"), a_primitive(w, "b", n1)
@@ -83,7 +83,7 @@ def test_no_stop_is_invented_for_what_is_stopped() -> None:
     assert a.actions == []
 
 
-def test_nothing_is_invented_for_the_then_side() -> None:
+def test_no_action_is_created_for_then_side() -> None:
     """ORD-21."""
     w = a_world(n1 := a_node("n1"))
     a, b = a_primitive(w, "a", n1), a_primitive(w, "b")
@@ -95,8 +95,8 @@ def test_nothing_is_invented_for_the_then_side() -> None:
     assert b.actions == []
 
 
-def test_others_wait_until_all_of_a_group_runs() -> None:
-    """ORD-30.5 and ORD-40: the edge moves to the group's completion."""
+def test_edge_from_group_moves_to_its_completion() -> None:
+    """ORD-30.5, ORD-40."""
     w = a_world(n1 := a_node("n1"))
     member, other = a_primitive(w, "m"), a_primitive(w, "other")
     an_action(w, member, "start", n1, optional=False)
@@ -113,8 +113,8 @@ def test_others_wait_until_all_of_a_group_runs() -> None:
     assert not then.optional
 
 
-def test_a_group_is_as_able_as_its_members() -> None:
-    """ORD-41: one unrunnable member makes the completion unrunnable."""
+def test_unrunnable_member_makes_group_completion_unrunnable() -> None:
+    """ORD-41."""
     w = a_world(n1 := a_node("n1"), a_node("away", online=False))
     one, two = a_primitive(w, "one"), a_primitive(w, "two")
     group = a_collective(w, "g", Kind.GROUP, one, two)
@@ -145,7 +145,7 @@ def test_one_runnable_instance_makes_a_clone_runnable() -> None:
     assert running.runnable
 
 
-def test_who_must_be_with_something_that_cannot_start_cannot_either() -> None:
+def test_unrunnable_start_blocks_mandatory_colocation_dependent() -> None:
     """ORD-50."""
     w = a_world(n1 := a_node("n1"), away := a_node("away", online=False))
     a, b = a_primitive(w, "a"), a_primitive(w, "b")
@@ -158,7 +158,7 @@ def test_who_must_be_with_something_that_cannot_start_cannot_either() -> None:
     assert (start.runnable, start.reason) == (False, "colocation with a")
 
 
-def test_a_probe_comes_before_what_would_restart_because_of_it() -> None:
+def test_probe_precedes_stop_of_dependent() -> None:
     """ORD-75."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     a, b = a_primitive(w, "a"), a_primitive(w, "b", n1)
@@ -175,8 +175,8 @@ def test_a_probe_comes_before_what_would_restart_because_of_it() -> None:
     assert edge.flags == ORDERED
 
 
-def test_a_probe_comes_before_what_waits_for_a_stop() -> None:
-    """ORD-76: flags that are exactly one of two special ones are kept."""
+def test_probe_precedes_successors_of_stop() -> None:
+    """ORD-76: ANTI_SAME_NODE is kept on the new edge."""
     w = a_world(n1 := a_node("n1"))
     a, b = a_primitive(w, "a", n1), a_primitive(w, "b")
     probe = an_action(w, a, "monitor", n1)

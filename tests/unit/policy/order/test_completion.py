@@ -1,4 +1,4 @@
-"""What stands for a collective's being done."""
+"""The action that completes a collective's action."""
 
 import pytest
 
@@ -15,7 +15,7 @@ from tests.unit.policy.order.builders import (
 @pytest.mark.parametrize(
     ("task", "completed"), [("start", "running"), ("demote", "demoted")]
 )
-def test_a_collective_is_done_when_its_completion_is(task: str, completed: str) -> None:
+def test_collective_action_maps_to_its_completion(task: str, completed: str) -> None:
     """ORD-40."""
     w = a_world()
     clone = a_collective(w, "c", Kind.CLONE, a_primitive(w, "p"))
@@ -26,7 +26,7 @@ def test_a_collective_is_done_when_its_completion_is(task: str, completed: str) 
     assert completion_of(done) is done
 
 
-def test_a_notifying_clone_is_done_when_everyone_has_been_told() -> None:
+def test_notifying_clone_completes_with_confirmed_post_notification() -> None:
     """ORD-40."""
     w = a_world()
     clone = a_collective(w, "c", Kind.CLONE, a_primitive(w, "p"))
@@ -38,8 +38,8 @@ def test_a_notifying_clone_is_done_when_everyone_has_been_told() -> None:
     assert completion_of(stop) is told
 
 
-def test_without_its_completion_an_action_stands_for_itself() -> None:
-    """ORD-40: a group that asks for notifications never gets any."""
+def test_action_without_completion_maps_to_itself() -> None:
+    """ORD-40: a group with `notify` gets no notifications."""
     w = a_world()
     group = a_collective(w, "g", Kind.GROUP, a_primitive(w, "p"))
     group.notify = True

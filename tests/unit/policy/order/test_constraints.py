@@ -1,4 +1,4 @@
-"""`rsc_order` of the user."""
+"""Reading `rsc_order` constraints."""
 
 from clusterd.model.cib import CibConstraint, ResourceSet
 from clusterd.policy.order.constraints import unpack_order
@@ -45,7 +45,7 @@ def abcd() -> World:
     return w
 
 
-def test_an_ordering_is_mandatory_and_symmetric_unless_it_says_otherwise() -> None:
+def test_ordering_defaults_to_mandatory_and_symmetric() -> None:
     """ORD-1 to ORD-4."""
     w = abcd()
 
@@ -66,7 +66,7 @@ def test_a_legacy_score_of_zero_means_optional() -> None:
     assert [flags for _, _, flags in asked(w)] == [ORDERED, ORDERED]
 
 
-def test_serialized_actions_have_no_inverse_even_if_asked_for() -> None:
+def test_serialize_has_no_inverse_even_if_symmetrical() -> None:
     """ORD-2."""
     w = abcd()
 
@@ -88,7 +88,7 @@ def test_an_asymmetric_ordering_is_one_way() -> None:
     assert asked(w) == [("a_start_0", "b_stop_0", ORDERED | ASYMMETRIC)]
 
 
-def test_what_cannot_be_inverted_has_no_inverse_and_says_so() -> None:
+def test_action_without_inverse_gives_notice() -> None:
     """ORD-4."""
     w = abcd()
 
@@ -98,7 +98,7 @@ def test_what_cannot_be_inverted_has_no_inverse_and_says_so() -> None:
     assert "'monitor' has no inverse" in w.notices[0]
 
 
-def test_enough_instances_are_enough() -> None:
+def test_clone_min_orders_through_pseudo_action() -> None:
     """ORD-5."""
     w = abcd()
     clone = a_collective(w, "cl", Kind.CLONE, w.by_id["a"], w.by_id["b"])
@@ -116,7 +116,7 @@ def test_enough_instances_are_enough() -> None:
     ]
 
 
-def test_within_a_set_each_follows_the_one_before() -> None:
+def test_set_members_follow_their_predecessor() -> None:
     """ORD-6."""
     w = abcd()
 
@@ -143,8 +143,8 @@ def test_a_serialized_set_orders_each_before_all_later_ones() -> None:
     ]
 
 
-def test_only_a_written_sequential_lets_the_ends_stand_for_their_sets() -> None:
-    """ORD-7: absent means false between sets, though true within."""
+def test_only_explicit_sequential_limits_edges_between_sets() -> None:
+    """ORD-7: unset means false between sets but true within one."""
     w = abcd()
     one = a_set("one", "a", "b", sequential="true")
     other = a_set("other", "c", "d")
@@ -164,7 +164,7 @@ def test_only_a_written_sequential_lets_the_ends_stand_for_their_sets() -> None:
     ]
 
 
-def test_one_of_a_set_suffices_to_start_but_all_wait_to_stop() -> None:
+def test_require_all_false_applies_to_starts_only() -> None:
     """ORD-7."""
     w = abcd()
     one = a_set("one", "a", "b", sequential="false", require_all="false")
@@ -180,7 +180,7 @@ def test_one_of_a_set_suffices_to_start_but_all_wait_to_stop() -> None:
     ]
 
 
-def test_a_tag_stands_for_its_members_without_an_order_among_them() -> None:
+def test_tag_expands_to_unordered_members() -> None:
     """ORD-8."""
     w = abcd()
     w.tags["t"] = ("b", "c")

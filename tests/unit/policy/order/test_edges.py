@@ -1,11 +1,11 @@
-"""Edges between actions."""
+"""Adding edges between actions."""
 
 from clusterd.policy.order.edges import add_edge
 from clusterd.policy.world.order_flags import FIRST_BLOCKS_THEN, GRAPH_THEN, ORDERED
 from tests.unit.policy.order.builders import a_node, a_primitive, a_world, an_action
 
 
-def test_an_edge_without_flags_is_none() -> None:
+def test_edge_without_flags_is_dropped() -> None:
     """ORD-25."""
     w = a_world(n1 := a_node("n1"))
     a = an_action(w, a_primitive(w, "a"), "start", n1)
@@ -17,7 +17,7 @@ def test_an_edge_without_flags_is_none() -> None:
     assert (a.after, b.before) == ([], [])
 
 
-def test_a_common_flag_drops_the_new_edge_with_all_its_other_flags() -> None:
+def test_edge_sharing_a_flag_is_dropped_entirely() -> None:
     """ORD-26."""
     w = a_world(n1 := a_node("n1"))
     a = an_action(w, a_primitive(w, "a"), "start", n1)
@@ -30,8 +30,8 @@ def test_a_common_flag_drops_the_new_edge_with_all_its_other_flags() -> None:
     assert [edge.flags for edge in b.before] == [ORDERED]
 
 
-def test_edges_without_a_common_flag_lie_side_by_side() -> None:
-    """ORD-26 and ORD-27: the newest is the last of both lists."""
+def test_edges_without_shared_flag_are_both_kept() -> None:
+    """ORD-26, ORD-27."""
     w = a_world(n1 := a_node("n1"))
     a = an_action(w, a_primitive(w, "a"), "start", n1)
     b = an_action(w, a_primitive(w, "b"), "start", n1)

@@ -1,4 +1,4 @@
-"""What becomes an input in the graph."""
+"""Which edges become inputs in the transition graph."""
 
 import pytest
 
@@ -17,7 +17,7 @@ from clusterd.policy.world.order_flags import (
 from tests.unit.policy.order.builders import a_node, a_primitive, a_world, an_action
 
 
-def test_edges_from_one_action_are_one_input_and_sorted() -> None:
+def test_edges_from_one_action_are_merged_and_sorted() -> None:
     """ORD-82."""
     w = a_world(n1 := a_node("n1"))
     a, b, c = (a_primitive(w, name) for name in "abc")
@@ -45,10 +45,8 @@ def test_edges_from_one_action_are_one_input_and_sorted() -> None:
         (FIRST_BLOCKS_THEN, True),
     ],
 )
-def test_nobody_waits_in_vain_for_what_only_comes_before(
-    flags: int, *, kept: bool
-) -> None:
-    """ORD-83: but what blocks is an input even if it never runs."""
+def test_unrunnable_first_is_input_only_if_it_blocks(flags: int, *, kept: bool) -> None:
+    """ORD-83."""
     w = a_world(n1 := a_node("n1"))
     first = an_action(w, a_primitive(w, "a"), "start", n1, optional=False)
     then = an_action(w, a_primitive(w, "b"), "start", n1, optional=False)
@@ -61,7 +59,7 @@ def test_nobody_waits_in_vain_for_what_only_comes_before(
 
 
 @pytest.mark.parametrize("flags", [ORDERED, ORDERED | UNLESS_MIGRATING])
-def test_nobody_waits_for_the_stop_of_what_migrates(flags: int) -> None:
+def test_stop_of_migrating_resource_is_no_input(flags: int) -> None:
     """ORD-83."""
     w = a_world(n1 := a_node("n1"))
     first = an_action(w, a_primitive(w, "a", n1), "stop", n1, optional=False)
@@ -73,7 +71,7 @@ def test_nobody_waits_for_the_stop_of_what_migrates(flags: int) -> None:
 
 
 @pytest.mark.parametrize("flags", [ANTI_SAME_NODE, LOAD_SAME_NODE])
-def test_edges_about_a_place_are_disabled_between_two_places(flags: int) -> None:
+def test_same_node_edges_are_disabled_across_nodes(flags: int) -> None:
     """ORD-83."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     first = an_action(w, a_primitive(w, "a", n1), "stop", n1, optional=False)
@@ -84,8 +82,8 @@ def test_edges_about_a_place_are_disabled_between_two_places(flags: int) -> None
     assert first.after[0].flags == 0
 
 
-def test_capacity_is_waited_for_where_a_migration_ends() -> None:
-    """ORD-83: migrate_to runs on the source but needs room on the target."""
+def test_migrate_to_waits_for_capacity_on_target() -> None:
+    """ORD-83."""
     w = a_world(n1 := a_node("n1"), n2 := a_node("n2"))
     moving = a_primitive(w, "m", n1)
     moving.assigned_node = n2
@@ -96,8 +94,8 @@ def test_capacity_is_waited_for_where_a_migration_ends() -> None:
     assert len(inputs(w, then)) == 1
 
 
-def test_optional_actions_outside_the_graph_are_not_waited_for() -> None:
-    """ORD-83, end."""
+def test_optional_action_outside_graph_is_no_input() -> None:
+    """ORD-83."""
     w = a_world(n1 := a_node("n1"))
     first = an_action(w, a_primitive(w, "a"), "start", n1)
     then = an_action(w, a_primitive(w, "b"), "start", n1, optional=False)

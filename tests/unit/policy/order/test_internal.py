@@ -1,4 +1,4 @@
-"""Orderings and colocations that every type has by nature."""
+"""Implicit orderings and colocations of each resource kind."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.order.internal import internal_constraints
@@ -12,7 +12,7 @@ from tests.unit.policy.order.builders import (
 )
 
 
-def test_an_unmanaged_primitive_has_none() -> None:
+def test_unmanaged_primitive_has_no_orderings() -> None:
     """ORD-10."""
     w = a_world()
     a_primitive(w, "a").managed = False
@@ -22,7 +22,7 @@ def test_an_unmanaged_primitive_has_none() -> None:
     assert w.orderings == []
 
 
-def test_members_follow_each_other_and_stay_together() -> None:
+def test_group_members_are_ordered_and_colocated() -> None:
     """ORD-11, PLC-71."""
     w = a_world()
     one, two = a_primitive(w, "one"), a_primitive(w, "two")
@@ -38,7 +38,7 @@ def test_members_follow_each_other_and_stay_together() -> None:
     assert together.score == INFINITY
 
 
-def test_a_gap_of_inactive_members_does_not_undo_the_order_of_stops() -> None:
+def test_stop_order_holds_across_inactive_members() -> None:
     """ORD-11.5."""
     w = a_world(n1 := a_node("n1"))
     one, gap = a_primitive(w, "one", n1), a_primitive(w, "gap")
@@ -53,7 +53,7 @@ def test_a_gap_of_inactive_members_does_not_undo_the_order_of_stops() -> None:
 
 
 def test_instances_of_an_ordered_clone_start_by_number() -> None:
-    """ORD-12: each before every later one."""
+    """ORD-12."""
     w = a_world()
     parts = [a_primitive(w, f"p:{number}") for number in range(3)]
     clone = a_collective(w, "c", Kind.CLONE, *parts)
@@ -74,7 +74,7 @@ def test_instances_of_an_ordered_clone_start_by_number() -> None:
     ]
 
 
-def test_what_is_launched_follows_its_launcher() -> None:
+def test_launched_resource_follows_launcher() -> None:
     """ORD-45, PLC-165."""
     w = a_world()
     launcher, launched = a_primitive(w, "vm"), a_primitive(w, "probe")
@@ -90,7 +90,7 @@ def test_what_is_launched_follows_its_launcher() -> None:
 
 
 def test_connections_and_fence_devices_stay_off_remote_nodes() -> None:
-    """PLC-164: set, not added."""
+    """PLC-164."""
     w = a_world(n1 := a_node("n1"), remote := a_node("r1"))
     connection = a_primitive(w, "r1")
     connection.remote_connection = True

@@ -1,4 +1,4 @@
-"""Queuing orderings."""
+"""Migration and anti-colocation orderings that are queued implicitly."""
 
 from clusterd.policy.order.orderings import order_anti_colocation, order_resources
 from clusterd.policy.world.constraint import Colocation
@@ -13,7 +13,7 @@ from tests.unit.policy.order.builders import (
 )
 
 
-def test_a_migrating_dependent_leaves_only_after_what_it_needs_has_started() -> None:
+def test_dependent_migrates_after_first_has_started() -> None:
     """ORD-70."""
     w = a_world()
     a, b = a_primitive(w, "a"), a_primitive(w, "b")
@@ -24,7 +24,7 @@ def test_a_migrating_dependent_leaves_only_after_what_it_needs_has_started() -> 
     assert asked(w)[1:] == [("a_start_0", "b_migrate_to_0", ORDERED)]
 
 
-def test_two_migrating_resources_arrive_and_leave_in_order() -> None:
+def test_two_migrations_are_ordered() -> None:
     """ORD-70."""
     w = a_world()
     a, b = a_primitive(w, "a"), a_primitive(w, "b")
@@ -38,7 +38,7 @@ def test_two_migrating_resources_arrive_and_leave_in_order() -> None:
     ]
 
 
-def test_a_partial_migration_is_not_completed_before_what_must_stop_first() -> None:
+def test_partial_migration_completes_after_first_demotes() -> None:
     """ORD-70."""
     w = a_world()
     a, b = a_primitive(w, "a"), a_primitive(w, "b")
@@ -53,8 +53,8 @@ def test_a_partial_migration_is_not_completed_before_what_must_stop_first() -> N
     ]
 
 
-def test_a_member_does_not_wait_for_its_own_group_to_migrate() -> None:
-    """ORD-70 is for unrelated resources."""
+def test_no_migration_ordering_between_group_and_member() -> None:
+    """ORD-70."""
     w = a_world()
     member = a_primitive(w, "m")
     member.migratable = True
@@ -65,8 +65,8 @@ def test_a_member_does_not_wait_for_its_own_group_to_migrate() -> None:
     assert len(w.orderings) == 1
 
 
-def test_who_must_not_meet_leaves_before_the_other_comes() -> None:
-    """ORD-60, both ways."""
+def test_anti_colocation_orders_both_directions() -> None:
+    """ORD-60."""
     w = a_world()
     a, b = a_primitive(w, "a"), a_primitive(w, "b")
     apart = Colocation("apart", a, b, -1_000_000, dependent_role=Role.PROMOTED)

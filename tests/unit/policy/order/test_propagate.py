@@ -1,4 +1,4 @@
-"""What one edge does to the actions at its ends."""
+"""The effect of each ordering flag on the two actions of an edge."""
 
 import pytest
 
@@ -48,7 +48,7 @@ def test_a_required_first_forces_then() -> None:
     assert then.reasons[0] == ("required a start", "ORD-32.7", "a_start_0")
 
 
-def test_a_first_that_migrates_forces_nothing() -> None:
+def test_migrating_first_does_not_force_then() -> None:
     """ORD-71."""
     w, first, then, _ = two("start", "start")
     first.optional, first.migratable = False, True
@@ -59,8 +59,8 @@ def test_a_first_that_migrates_forces_nothing() -> None:
     assert then.optional
 
 
-def test_a_required_then_does_not_force_a_plain_first() -> None:
-    """ORD-33: the flag has no effect on actions of primitives."""
+def test_required_then_does_not_force_primitive_first() -> None:
+    """ORD-33."""
     w, first, then, _ = two("stop", "stop")
     then.optional = False
     add_edge(w, first, then, THEN_FORCES_FIRST)
@@ -71,7 +71,7 @@ def test_a_required_then_does_not_force_a_plain_first() -> None:
 
 
 @pytest.mark.parametrize(("role", "forced"), [(Role.PROMOTED, True), (2, False)])
-def test_only_who_is_promoted_must_be_demoted_first(role: int, *, forced: bool) -> None:
+def test_stop_requires_demote_only_if_promoted(role: int, *, forced: bool) -> None:
     """ORD-32.3."""
     w = a_world(n1 := a_node("n1"))
     a = a_primitive(w, "a", n1)
@@ -97,8 +97,8 @@ def test_an_unrunnable_first_blocks_then_and_its_migration() -> None:
     assert then.reason == "unrunnable a start"
 
 
-def test_a_broken_chain_of_a_migration_becomes_stop_and_start() -> None:
-    """ORD-32.4 and ORD-32.5."""
+def test_unrunnable_migration_makes_start_real() -> None:
+    """ORD-32.4, ORD-32.5."""
     w, first, then, _ = two("migrate_from", "start")
     then.migratable, then.pseudo = True, True
     first.runnable = False
@@ -109,7 +109,7 @@ def test_a_broken_chain_of_a_migration_becomes_stop_and_start() -> None:
     assert (then.pseudo, then.migratable) == (False, False)
 
 
-def test_a_required_end_of_a_chain_makes_its_beginning_required() -> None:
+def test_required_migrate_from_requires_migrate_to() -> None:
     """ORD-32.4."""
     w, first, then, _ = two("migrate_to", "migrate_from")
     then.migratable, then.optional = True, False
@@ -121,7 +121,7 @@ def test_a_required_end_of_a_chain_makes_its_beginning_required() -> None:
     assert first.runnable
 
 
-def test_an_unmanaged_resource_is_not_stopped_for_want_of_a_start() -> None:
+def test_unrunnable_start_does_not_stop_unmanaged_resource() -> None:
     """ORD-35."""
     w = a_world(n1 := a_node("n1"))
     a = a_primitive(w, "a", n1)
@@ -134,7 +134,7 @@ def test_an_unmanaged_resource_is_not_stopped_for_want_of_a_start() -> None:
     assert stop.optional
 
 
-def test_an_asymmetric_ordering_keeps_what_already_runs() -> None:
+def test_asymmetric_ordering_keeps_running_resource() -> None:
     """ORD-32.1."""
     w, first, then, _ = two("start", "start")
     first.runnable = False
@@ -146,7 +146,7 @@ def test_an_asymmetric_ordering_keeps_what_already_runs() -> None:
     assert then.runnable
 
 
-def test_an_asymmetric_ordering_blocks_what_would_have_to_act() -> None:
+def test_asymmetric_ordering_blocks_state_change() -> None:
     """ORD-32.1."""
     w, first, then, _ = two("start", "stop")
     first.runnable = False
@@ -158,7 +158,7 @@ def test_an_asymmetric_ordering_blocks_what_would_have_to_act() -> None:
     assert not then.runnable
 
 
-def test_edges_for_one_node_vanish_between_two() -> None:
+def test_same_node_edge_is_disabled_across_nodes() -> None:
     """ORD-30.2."""
     w, first, then, _ = two("stop", "start")
     first.node, first.optional = a_node("n2"), False
@@ -183,7 +183,7 @@ def test_a_restart_cancels_a_reload() -> None:
     assert not reload.resource.reload
 
 
-def test_unfencing_forces_from_then_on() -> None:
+def test_unfencing_edge_becomes_first_forces_then() -> None:
     """ORD-31."""
     w, first, then, _ = two("stop", "start")
     first.optional = False
@@ -195,8 +195,8 @@ def test_unfencing_forces_from_then_on() -> None:
     assert not then.optional
 
 
-def test_a_required_end_keeps_the_other_in_the_graph() -> None:
-    """ORD-31, end."""
+def test_graph_flags_keep_other_action_in_graph() -> None:
+    """ORD-31."""
     w, first, then, _ = two("start", "start")
     first.optional = then.optional = False
     add_edge(w, first, then, GRAPH_FIRST | GRAPH_THEN)
@@ -207,7 +207,7 @@ def test_a_required_end_keeps_the_other_in_the_graph() -> None:
     assert then.always_in_graph
 
 
-def test_a_nested_probe_waits_for_nothing_if_its_host_is_up() -> None:
+def test_nested_probe_runs_if_container_is_active() -> None:
     """ORD-31."""
     w, first, then, _ = two("start", "monitor")
     first.runnable = False
@@ -219,7 +219,7 @@ def test_a_nested_probe_waits_for_nothing_if_its_host_is_up() -> None:
     assert first.after[0].flags == 0
 
 
-def test_a_nested_probe_cannot_run_if_its_host_never_starts() -> None:
+def test_nested_probe_is_blocked_if_container_cannot_start() -> None:
     """ORD-31."""
     w, first, then, _ = two("start", "monitor")
     assert first.resource is not None
@@ -232,10 +232,10 @@ def test_a_nested_probe_cannot_run_if_its_host_never_starts() -> None:
 
 
 @pytest.mark.parametrize(("needed", "runnable"), [(1, True), (2, False)])
-def test_enough_runnable_firsts_make_it_runnable(
+def test_minimum_of_runnable_firsts_makes_action_runnable(
     needed: int, *, runnable: bool
 ) -> None:
-    """ORD-30, ORD-31: counted anew on every visit."""
+    """ORD-30, ORD-31: they are recounted on every update."""
     w, one, other, _ = two("start", "start")
     other.runnable = False
     enough = named_pseudo(w, "one-or-more:s")
@@ -249,8 +249,8 @@ def test_enough_runnable_firsts_make_it_runnable(
     assert enough.runnable is runnable
 
 
-def test_nothing_starts_after_a_stop_that_only_people_can_do() -> None:
-    """ORD-31, end."""
+def test_blocked_stop_blocks_successor() -> None:
+    """ORD-31."""
     w, stop, then, _ = two("stop", "start")
     assert stop.resource is not None
     stop.resource.managed, stop.resource.blocked = False, True

@@ -1,4 +1,4 @@
-"""Small pieces of a world: nodes, primitives, actions, graphs."""
+"""Builders for nodes, actions and graphs, for the tests of `policy.output`."""
 
 from clusterd.model.cib import Cib
 from clusterd.policy.output.graph import Graph, Synapse

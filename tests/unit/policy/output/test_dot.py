@@ -1,4 +1,4 @@
-"""The picture of a graph (OUT-56)."""
+"""Graphviz output of the transition graph (OUT-56)."""
 
 from clusterd.policy.output.dot import dot_lines
 from clusterd.policy.world.order_flags import LOAD_SAME_NODE, ORDERED
@@ -7,8 +7,8 @@ from tests.unit.policy.output.builders import add, before, online, primitive, wo
 NODE = online("n1")
 
 
-def test_what_is_done_is_green_and_what_is_only_wanted_red() -> None:
-    """Joints have orange letters."""
+def test_scheduled_actions_are_green_and_blocked_ones_red() -> None:
+    """Pseudo-actions have an orange font."""
     w, rsc = world(), primitive("rsc")
     add(w, rsc, "start", NODE).in_graph = True
     add(w, rsc, "stop", NODE)
@@ -22,8 +22,7 @@ def test_what_is_done_is_green_and_what_is_only_wanted_red() -> None:
     assert '"rsc_running_0" [ style=bold color="green" fontcolor="orange"]' in lines
 
 
-def test_what_is_optional_or_unmanaged_is_not_shown() -> None:
-    """Unless it is done."""
+def test_optional_or_unmanaged_action_is_hidden() -> None:
     w, rsc, alien = world(), primitive("rsc"), primitive("alien")
     alien.managed = False
     add(w, rsc, "start", NODE).optional = True
@@ -32,8 +31,7 @@ def test_what_is_optional_or_unmanaged_is_not_shown() -> None:
     assert list(dot_lines(w)) == [' digraph "g" {', "}"]
 
 
-def test_a_wanted_action_without_a_node_is_shown_on_none() -> None:
-    """It is nowhere, and cannot run."""
+def test_required_action_without_node_is_shown_on_none() -> None:
     w = world()
     add(w, primitive("rsc"), "start", None)
 
@@ -41,7 +39,7 @@ def test_a_wanted_action_without_a_node_is_shown_on_none() -> None:
 
 
 def test_used_edges_are_bold_and_others_dashed() -> None:
-    """Edges that were disabled, and those about capacity alone, are not drawn."""
+    """Disabled edges and capacity edges are not drawn."""
     w, rsc = world(), primitive("rsc")
     a, b, c, d, e = (add(w, rsc, task, NODE) for task in "abcde")
     before(a, b).used = True
@@ -57,8 +55,8 @@ def test_used_edges_are_bold_and_others_dashed() -> None:
     }
 
 
-def test_edges_between_the_same_two_are_one() -> None:
-    """Their flags are united first (ORD-82)."""
+def test_edges_between_same_actions_are_merged() -> None:
+    """ORD-82."""
     w, rsc = world(), primitive("rsc")
     a, b = add(w, rsc, "a", NODE), add(w, rsc, "b", NODE)
     before(a, b, LOAD_SAME_NODE)

@@ -1,4 +1,4 @@
-"""What enters the graph (OUT-10)."""
+"""Which actions enter the transition graph (OUT-10)."""
 
 import pytest
 
@@ -11,21 +11,18 @@ def _start() -> Action:
     return add(world(), primitive("rsc"), "start", online("n1"))
 
 
-def test_a_required_runnable_action_is_done() -> None:
-    """The plain case."""
+def test_required_runnable_action_is_eligible() -> None:
     assert eligible(_start())
 
 
-def test_an_unrunnable_action_is_never_done() -> None:
-    """Not even one that always shall be in the graph."""
+def test_unrunnable_action_is_never_eligible() -> None:
     action = _start()
     action.runnable, action.always_in_graph = False, True
 
     assert not eligible(action)
 
 
-def test_an_optional_action_is_done_if_it_always_is() -> None:
-    """A start that is pending already is waited for."""
+def test_optional_action_is_eligible_if_always_in_graph() -> None:
     action = _start()
     action.optional = True
     assert not eligible(action)
@@ -38,8 +35,7 @@ def test_an_optional_action_is_done_if_it_always_is() -> None:
 @pytest.mark.parametrize(
     ("task", "done"), [("monitor", True), ("start", False), ("notify", False)]
 )
-def test_unmanaged_resources_are_only_watched(task: str, *, done: bool) -> None:
-    """Hands off, eyes on."""
+def test_unmanaged_resource_allows_only_monitors(task: str, *, done: bool) -> None:
     rsc = primitive("rsc")
     rsc.managed = False
 
@@ -47,8 +43,9 @@ def test_unmanaged_resources_are_only_watched(task: str, *, done: bool) -> None:
 
 
 @pytest.mark.parametrize(("cancelled", "done"), [("monitor", True), ("check", False)])
-def test_watching_an_unmanaged_resource_can_end(cancelled: str, *, done: bool) -> None:
-    """A cancel counts as what it cancels."""
+def test_unmanaged_resource_allows_cancel_of_monitor(
+    cancelled: str, *, done: bool
+) -> None:
     rsc = primitive("rsc")
     rsc.managed = False
     action = add(world(), rsc, "cancel", online("n1"), 10_000)
@@ -57,8 +54,7 @@ def test_watching_an_unmanaged_resource_can_end(cancelled: str, *, done: bool) -
     assert eligible(action) is done
 
 
-def test_nothing_is_asked_of_a_node_that_is_offline_or_unclean() -> None:
-    """Nobody would answer."""
+def test_action_on_offline_or_unclean_node_is_ineligible() -> None:
     offline, unclean = _start(), _start()
     assert offline.node is not None
     assert unclean.node is not None
@@ -68,8 +64,7 @@ def test_nothing_is_asked_of_a_node_that_is_offline_or_unclean() -> None:
     assert not eligible(unclean)
 
 
-def test_fencing_and_joints_need_no_node_that_answers() -> None:
-    """They happen elsewhere, or nowhere."""
+def test_fencing_and_pseudo_actions_need_no_online_node() -> None:
     away = online("n1")
     away.online = False
     fencing = add(world(), None, "stonith", away)

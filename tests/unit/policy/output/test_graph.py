@@ -8,8 +8,8 @@ from tests.unit.policy.output.builders import add, before, online, primitive, wo
 NODE = online("n1")
 
 
-def test_a_group_comes_before_its_members_and_new_before_old() -> None:
-    """OUT-3; node actions come last."""
+def test_group_precedes_members_and_node_actions_come_last() -> None:
+    """OUT-3."""
     w, member = world(), primitive("member")
     group = Resource(id="group", kind=Kind.GROUP, cib=None, children=[member])
     member.parent = group
@@ -26,8 +26,8 @@ def test_a_group_comes_before_its_members_and_new_before_old() -> None:
     assert [each.id for each in graph.synapses] == [0, 1, 2, 3]
 
 
-def test_a_clones_instances_come_before_the_clone() -> None:
-    """OUT-3: their flags decide about it."""
+def test_instances_precede_their_clone() -> None:
+    """OUT-3."""
     w, instance = world(), primitive("a:0")
     clone = Resource(id="a", kind=Kind.CLONE, cib=None, children=[instance])
     instance.parent = clone
@@ -39,8 +39,8 @@ def test_a_clones_instances_come_before_the_clone() -> None:
     assert [each.action for each in build_graph(w).synapses] == [start, pseudo]
 
 
-def test_a_clones_joint_becomes_required_with_its_instances() -> None:
-    """The flags are refreshed before anything is emitted (ORD-41)."""
+def test_clone_pseudo_action_is_required_with_its_instances() -> None:
+    """ORD-41."""
     w, instance = world(), primitive("a:0")
     clone = Resource(id="a", kind=Kind.CLONE, cib=None, children=[instance])
     instance.parent = clone
@@ -52,8 +52,8 @@ def test_a_clones_joint_becomes_required_with_its_instances() -> None:
     assert pseudo in build_graph(w).of_action
 
 
-def test_inputs_stand_in_the_order_of_their_numbers() -> None:
-    """OUT-11; edges that are used say so."""
+def test_inputs_are_sorted_by_action_number() -> None:
+    """OUT-11."""
     w, rsc = world(), primitive("rsc")
     w.resources = [rsc]
     one, two, three = (add(w, rsc, task, NODE) for task in ("x", "y", "z"))
@@ -65,8 +65,8 @@ def test_inputs_stand_in_the_order_of_their_numbers() -> None:
     assert all(edge.used for edge in edges)
 
 
-def test_the_more_urgent_of_resource_and_action_counts() -> None:
-    """OUT-2; below zero is nothing."""
+def test_synapse_priority_is_maximum_of_resource_action_and_zero() -> None:
+    """OUT-2."""
     w, dear, cheap = world(), primitive("dear"), primitive("cheap")
     dear.priority, cheap.priority = 10, -10
     w.resources = [dear, cheap]

@@ -1,12 +1,11 @@
-"""Where everything is once a transition is over."""
+"""Resource locations before and after a transition."""
 
 from clusterd.policy.output.locations import current_locations, locations_after
 from clusterd.policy.world.enums import Role
 from tests.unit.policy.output.builders import add, online, primitive, world
 
 
-def test_a_migration_ends_where_it_went() -> None:
-    """Arrival comes first, then the stop at the source."""
+def test_migration_ends_on_target() -> None:
     w, one, two = world(), online("n1"), online("n2")
     vm = primitive("vm", one)
     steps = [
@@ -20,8 +19,7 @@ def test_a_migration_ends_where_it_went() -> None:
     assert after == {vm: {two: Role.STARTED}}
 
 
-def test_promoted_and_demoted_again() -> None:
-    """A promotable instance is never merely started."""
+def test_promotable_instance_is_promoted_or_unpromoted() -> None:
     w, one = world(), online("n1")
     db = primitive("db")
     db.promotable = True
@@ -35,8 +33,7 @@ def test_promoted_and_demoted_again() -> None:
     }
 
 
-def test_a_fenced_host_takes_its_guests_along() -> None:
-    """What ran inside a guest is gone with the host."""
+def test_fencing_host_clears_its_guests() -> None:
     w, host, guest = world(), online("host"), online("guest")
     vm, inside = primitive("vm", host), primitive("inside", guest)
     guest.connection = primitive("guest", host)
@@ -52,7 +49,6 @@ def test_a_fenced_host_takes_its_guests_along() -> None:
 
 
 def test_unfencing_stops_nothing() -> None:
-    """It is the opposite of fencing."""
     w, one = world(), online("n1")
     rsc = primitive("rsc", one)
     fencing = add(w, None, "stonith", one)
@@ -63,8 +59,8 @@ def test_unfencing_stops_nothing() -> None:
     }
 
 
-def test_what_is_active_in_the_role_stopped_counts_as_started() -> None:
-    """A dangling migration source has a process and no role (ACT-121)."""
+def test_active_resource_with_stopped_role_counts_as_started() -> None:
+    """ACT-121: a dangling migration source has a process but no role."""
     w, one = world(), online("n1")
     rsc = primitive("rsc", one)
     rsc.role = Role.STOPPED

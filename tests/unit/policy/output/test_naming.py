@@ -1,4 +1,4 @@
-"""What actions and resources are called outside (OUT-12, OUT-13, OUT-56)."""
+"""Printed names of actions and resources (OUT-12, OUT-13, OUT-56)."""
 
 import pytest
 
@@ -9,7 +9,6 @@ NODE = online("n1")
 
 
 def test_keys_are_built_from_the_history_name() -> None:
-    """A renamed instance is still called what its node calls it."""
     rsc = primitive("rsc:0")
     rsc.history_id = "rsc"
 
@@ -20,7 +19,6 @@ def test_keys_are_built_from_the_history_name() -> None:
 
 
 def test_a_recurring_operation_called_notify_is_no_notification() -> None:
-    """Its key is built like that of any other operation."""
     rsc = primitive("rsc:0")
     rsc.history_id = "rsc"
 
@@ -33,16 +31,15 @@ def test_a_recurring_operation_called_notify_is_no_notification() -> None:
     ("task", "name"),
     [("stonith", "stonith 'off' n1"), ("do_shutdown", "do_shutdown n1")],
 )
-def test_what_happens_to_nodes_has_names_of_its_own(task: str, name: str) -> None:
-    """The key would name the node twice."""
+def test_node_actions_have_their_own_format(task: str, name: str) -> None:
     action = add(world(), None, task, NODE)
     action.fence_mode = "off"
 
     assert display_name(action) == name
 
 
-def test_a_cancel_is_named_after_what_it_cancels() -> None:
-    """Its key is that of the recurring operation (ACT-58)."""
+def test_cancel_is_named_after_cancelled_operation() -> None:
+    """ACT-58."""
     cancel = add(world(), primitive("rsc"), "cancel", NODE, 10_000)
     cancel.key, cancel.cancel_of = "rsc_monitor_10000", "monitor"
 
@@ -50,7 +47,7 @@ def test_a_cancel_is_named_after_what_it_cancels() -> None:
 
 
 def test_anonymous_instances_share_a_name() -> None:
-    """Also those of a clone that is no longer configured."""
+    """So do the instances of a removed clone."""
     instance, gone, unique = primitive("a:1"), primitive("b:0"), primitive("c:2")
     instance.unique, instance.base_id = False, "a"
     gone.removed = True

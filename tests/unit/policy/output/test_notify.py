@@ -53,8 +53,8 @@ def _edges(w: World) -> set[tuple[str, str, int]]:
     }
 
 
-def test_notifications_surround_what_they_are_about() -> None:
-    """ACT-100: before it, and after its completion."""
+def test_notifications_enclose_action_and_completion() -> None:
+    """ACT-100."""
     w = world()
 
     _around(w, _clone(w), "start", "running")
@@ -73,8 +73,8 @@ def test_notifications_surround_what_they_are_about() -> None:
     assert _keyed(w, pre).priority == 0
 
 
-def test_stops_are_told_before_starts_begin() -> None:
-    """ACT-100: between the kinds, whichever was created first."""
+def test_stop_notifications_precede_start_notifications() -> None:
+    """ACT-100."""
     w = world()
     clone = _clone(w)
 
@@ -85,8 +85,8 @@ def test_stops_are_told_before_starts_begin() -> None:
     assert (*between, ORDERED) in _edges(w)
 
 
-def test_who_runs_hears_of_a_start_before_and_after() -> None:
-    """ACT-103: whoever starts hears it only afterwards."""
+def test_starting_instance_gets_only_post_notification() -> None:
+    """ACT-103."""
     w = world()
     running = _instance("a:0", Role.STARTED, ONE)
     starting = _instance("a:1", Role.STOPPED, TWO)
@@ -107,8 +107,8 @@ def test_who_runs_hears_of_a_start_before_and_after() -> None:
     assert _keyed(w, "a:0_post_notify_start_0").priority == INFINITY
 
 
-def test_nobody_hears_of_a_demotion_that_cannot_happen() -> None:
-    """ACT-103: the node of the promoted instance is lost, and nothing fences it."""
+def test_unrunnable_demote_is_not_notified() -> None:
+    """ACT-103."""
     w = world()
     promoted = _instance("a:0", Role.PROMOTED, TWO)
     clone = _clone(w, promoted, _instance("a:1", Role.UNPROMOTED, ONE))
@@ -120,7 +120,7 @@ def test_nobody_hears_of_a_demotion_that_cannot_happen() -> None:
     assert not [e for e in w.actions if e.task == "notify" and e.resource is not clone]
 
 
-def test_recurring_monitors_wait_for_the_last_word() -> None:
+def test_monitors_wait_for_post_notification() -> None:
     """ACT-104."""
     w = world()
     starting = _instance("a:0", Role.STOPPED, ONE)
@@ -136,8 +136,8 @@ def test_recurring_monitors_wait_for_the_last_word() -> None:
     assert (last, "a:0_monitor_10000", ORDERED) in _edges(w)
 
 
-def test_monitors_wait_for_the_last_word_even_where_nobody_hears_it() -> None:
-    """ACT-104: the order does not depend on a notification of this very instance."""
+def test_monitors_wait_even_if_instance_is_not_notified() -> None:
+    """ACT-104."""
     w = world()
     starting = _instance("a:0", Role.STOPPED, ONE)
     starting.next_role = Role.STARTED
@@ -154,7 +154,7 @@ def test_monitors_wait_for_the_last_word_even_where_nobody_hears_it() -> None:
     assert not [each for each in w.actions if each.key == "a:0_post_notify_start_0"]
 
 
-def test_nobody_is_told_of_starts_when_nothing_starts() -> None:
+def test_no_start_notification_if_nothing_starts() -> None:
     """ACT-103."""
     w = world()
     clone = _clone(w, _instance("a:0", Role.STARTED, ONE))
@@ -165,8 +165,8 @@ def test_nobody_is_told_of_starts_when_nothing_starts() -> None:
     assert not [each for each in w.actions if each.resource in clone.children]
 
 
-def test_who_stops_is_told_before_and_the_others_also_after() -> None:
-    """ACT-103 for stops."""
+def test_stopping_instance_gets_only_pre_notification() -> None:
+    """ACT-103."""
     w = world()
     stopping = _instance("a:0", Role.STARTED, ONE)
     clone = _clone(w, stopping, _instance("a:1", Role.STARTED, TWO))
@@ -184,7 +184,7 @@ def test_who_stops_is_told_before_and_the_others_also_after() -> None:
     }
 
 
-def test_a_node_that_is_offline_is_not_told() -> None:
+def test_offline_node_is_not_notified() -> None:
     """ACT-104."""
     w, away = world(), online("n3")
     away.online = False
@@ -196,8 +196,8 @@ def test_a_node_that_is_offline_is_not_told() -> None:
     assert not [each for each in w.actions if each.resource in clone.children]
 
 
-def test_a_stop_by_fencing_is_told_with_fencing_as_its_completion() -> None:
-    """ACT-106: who was there hears nothing any more."""
+def test_fencing_causes_post_notification_of_survivors() -> None:
+    """ACT-106."""
     w, lost = world(), online("n3")
     lost.needs_reset = True
     gone = _instance("a:0", Role.STARTED, lost)
@@ -214,7 +214,7 @@ def test_a_stop_by_fencing_is_told_with_fencing_as_its_completion() -> None:
 
 
 def test_lists_name_each_instance_once_in_order() -> None:
-    """ACT-105: sorted by resource, then node; an empty list is a blank."""
+    """ACT-105: an empty list is a single space."""
     w = world()
     b, a = primitive("b"), primitive("a")
     lists = NotifyLists()

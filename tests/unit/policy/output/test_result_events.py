@@ -1,4 +1,4 @@
-"""What a plan leaves behind, as events."""
+"""Events that result from a simulated transition."""
 
 import pytest
 
@@ -25,8 +25,8 @@ def _ended(task: str, code: int, expected: int = 0) -> OperationEvent:
     )
 
 
-def test_operations_end_as_expected_but_for_those_that_fail() -> None:
-    """A probe expects to find nothing (OUT-24)."""
+def test_operations_return_expected_code_unless_they_fail() -> None:
+    """OUT-24."""
     probe, start = _action("monitor"), _action("start")
     probe.meta["op_target_rc"] = "7"
 
@@ -39,15 +39,14 @@ def test_operations_end_as_expected_but_for_those_that_fail() -> None:
     ("task", "memory"),
     [("clear_failcount", HistoryScope.FAILURES), ("delete", HistoryScope.EVERYTHING)],
 )
-def test_what_is_cleaned_up_is_forgotten(task: str, memory: HistoryScope) -> None:
-    """Else the next plan would clean up again."""
+def test_cleanup_action_clears_history(task: str, memory: HistoryScope) -> None:
+    """Otherwise the next plan would repeat the cleanup."""
     forgotten = ClearHistoryEvent(scope=memory, resource="db", node="n1")
 
     assert list(result_events([_action(task)])) == [forgotten]
 
 
-def test_a_monitor_that_is_cancelled_is_forgotten_alone() -> None:
-    """The others go on."""
+def test_cancel_clears_only_its_operation() -> None:
     cancel = _action("cancel", 10_000)
     cancel.cancel_of = "monitor"
 
@@ -66,18 +65,16 @@ def test_a_monitor_that_is_cancelled_is_forgotten_alone() -> None:
     ("mode", "events"),
     [("off", [NodeEvent(change=NodeChange.DOWN, node="n1")]), ("on", [])],
 )
-def test_a_fenced_node_is_off_and_an_unfenced_one_is_not(
+def test_fencing_takes_node_down_and_unfencing_does_not(
     mode: str, events: list[Event]
 ) -> None:
-    """Unfencing lets a node in again."""
     fence = add(world(), None, "stonith", online("n1"))
     fence.fence_mode = mode
 
     assert list(result_events([fence])) == events
 
 
-def test_joints_leave_nothing_behind() -> None:
-    """Nobody is called for them."""
+def test_pseudo_action_gives_no_event() -> None:
     pseudo = _action("start")
     pseudo.pseudo = True
 

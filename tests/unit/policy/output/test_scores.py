@@ -1,4 +1,4 @@
-"""Lines of scores (OUT-50, OUT-51)."""
+"""Allocation and promotion score lines (OUT-50, OUT-51)."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.output.scores import print_promotion, print_scores
@@ -14,8 +14,7 @@ def _listening() -> World:
     return w
 
 
-def test_infinities_are_words() -> None:
-    """The harness of the data compares text."""
+def test_infinite_scores_print_as_words() -> None:
     w, rsc = _listening(), primitive("rsc")
     other = online("n2")
     rsc.table.scores = {NODE: INFINITY, other: -INFINITY}
@@ -29,7 +28,6 @@ def test_infinities_are_words() -> None:
 
 
 def test_children_are_printed_under_the_same_phase() -> None:
-    """A group's members appear with the group's function."""
     w, group, member = _listening(), primitive("group"), primitive("member")
     group.children = [member]
     member.table.scores = {NODE: 7}
@@ -39,8 +37,7 @@ def test_children_are_printed_under_the_same_phase() -> None:
     assert w.score_lines == ["pcmk__group_assign: member allocation score on n1: 7"]
 
 
-def test_what_is_removed_is_not_printed_nor_what_is_below() -> None:
-    """Nobody can place what is not configured."""
+def test_removed_resource_and_children_are_not_printed() -> None:
     w, group, member = _listening(), primitive("group"), primitive("member")
     group.children, group.removed = [member], True
     member.table.scores = {NODE: 7}
@@ -50,8 +47,8 @@ def test_what_is_removed_is_not_printed_nor_what_is_below() -> None:
     assert w.score_lines == []
 
 
-def test_promotion_without_a_node_is_inactive() -> None:
-    """The word is that of current versions (OUT-51)."""
+def test_promotion_score_without_node_prints_inactive() -> None:
+    """OUT-51."""
     w, rsc = _listening(), primitive("rsc:0")
     rsc.promotion_priority = 10
 

@@ -1,4 +1,4 @@
-"""Carrying out a graph in mind (OUT-20 to OUT-25)."""
+"""Simulated execution of a transition graph (OUT-20 to OUT-25)."""
 
 from dataclasses import replace
 
@@ -14,8 +14,8 @@ from tests.unit.policy.output.builders import (
 )
 
 
-def test_what_becomes_ready_in_a_pass_is_done_in_the_same_pass() -> None:
-    """OUT-25: the first is confirmed at once, so the second need not wait."""
+def test_action_that_becomes_ready_fires_in_same_pass() -> None:
+    """OUT-25."""
     w, rsc, node = world(), primitive("rsc"), online("n1")
     start, monitor = add(w, rsc, "start", node), add(w, rsc, "monitor", node)
     before(start, monitor)
@@ -26,8 +26,7 @@ def test_what_becomes_ready_in_a_pass_is_done_in_the_same_pass() -> None:
     assert execution.complete
 
 
-def test_what_was_passed_by_is_done_in_the_next_pass() -> None:
-    """Emission puts what waits before what it waits for, too."""
+def test_skipped_action_fires_in_next_pass() -> None:
     w, rsc, node = world(), primitive("rsc"), online("n1")
     start, stop, probe = (add(w, rsc, task, node) for task in ("start", "stop", "x"))
     before(stop, start)
@@ -37,8 +36,8 @@ def test_what_was_passed_by_is_done_in_the_next_pass() -> None:
     assert [each.action for each in execution.done] == [stop, probe, start]
 
 
-def test_what_waits_for_something_outside_the_graph_is_stuck() -> None:
-    """It is wanted, and can never be done: blocked (ORD-83)."""
+def test_action_with_input_outside_graph_is_stuck() -> None:
+    """ORD-83."""
     w, rsc, node = world(), primitive("rsc"), online("n1")
     start, monitor = add(w, rsc, "start", node), add(w, rsc, "monitor", node)
     before(start, monitor)
@@ -50,7 +49,7 @@ def test_what_waits_for_something_outside_the_graph_is_stuck() -> None:
 
 
 def test_a_loop_is_stuck() -> None:
-    """Nothing breaks loops (ORD-81)."""
+    """ORD-81."""
     w, rsc, node = world(), primitive("rsc"), online("n1")
     one, two = add(w, rsc, "start", node), add(w, rsc, "stop", node)
     before(one, two)
@@ -59,8 +58,7 @@ def test_a_loop_is_stuck() -> None:
     assert len(execute(graph_of(one, two)).stuck) == 2
 
 
-def test_joints_take_no_wave_of_their_own() -> None:
-    """Waves count what takes time."""
+def test_pseudo_actions_add_no_wave() -> None:
     w, rsc, node = world(), primitive("rsc"), online("n1")
     stop, pseudo, start = (add(w, rsc, t, node) for t in ("stop", "stopped", "start"))
     pseudo.pseudo = True
@@ -70,8 +68,8 @@ def test_joints_take_no_wave_of_their_own() -> None:
     assert execute(graph_of(stop, pseudo, start)).waves == {0: 1, 1: 1, 2: 2}
 
 
-def test_a_failure_ends_the_transition() -> None:
-    """OUT-21: what waits for it is not done, and nothing else is begun any more."""
+def test_failure_aborts_transition() -> None:
+    """OUT-21."""
     w, rsc, node = world(), primitive("rsc"), online("n1")
     start, monitor, other = (add(w, rsc, t, node) for t in ("start", "monitor", "x"))
     before(start, monitor)
@@ -83,8 +81,8 @@ def test_a_failure_ends_the_transition() -> None:
     assert execution.done == ()
 
 
-def test_what_completes_something_is_done_after_a_failure() -> None:
-    """OUT-20: who was told that it begins is told that it ended."""
+def test_completion_fires_after_failure() -> None:
+    """OUT-20."""
     w, rsc, node = world(), primitive("rsc"), online("n1")
     start, notified = add(w, rsc, "start", node), add(w, rsc, "notified", node)
     before(start, notified)

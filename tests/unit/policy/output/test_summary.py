@@ -1,4 +1,4 @@
-"""Which line a change becomes (ACT-120 to ACT-124)."""
+"""The summary line for each kind of change (ACT-120 to ACT-124)."""
 
 from clusterd.policy.output.summary import summarize
 from clusterd.policy.output.summary_line import Line, ResourceLine, Verb
@@ -38,15 +38,15 @@ def _only(w: World) -> ResourceLine:
     return lines[0]
 
 
-def test_what_stays_is_not_worth_a_line() -> None:
-    """Its start is optional (ACT-123.3)."""
+def test_unchanged_resource_has_no_line() -> None:
+    """ACT-123.3."""
     w = world()
     _optional(add(w, _resource(w, ONE, ONE), "start", ONE))
 
     assert _verbs(w) == []
 
 
-def test_what_is_unmanaged_is_not_worth_a_line() -> None:
+def test_unmanaged_resource_has_no_line() -> None:
     """ACT-121."""
     w = world()
     rsc = _resource(w, None, ONE)
@@ -56,7 +56,7 @@ def test_what_is_unmanaged_is_not_worth_a_line() -> None:
     assert _verbs(w) == []
 
 
-def test_a_start() -> None:
+def test_stopped_resource_with_start_gives_start() -> None:
     """ACT-124.8."""
     w = world()
     add(w, _resource(w, None, ONE), "start", ONE)
@@ -66,8 +66,8 @@ def test_a_start() -> None:
     assert (line.verb, line.source, line.target) == (Verb.START, None, "n1")
 
 
-def test_a_start_that_cannot_run_is_blocked() -> None:
-    """The line's own action counts (ACT-126)."""
+def test_unrunnable_start_is_marked_blocked() -> None:
+    """ACT-126."""
     w = world()
     start = add(w, _resource(w, None, ONE), "start", ONE)
     start.runnable, start.reason = False, "no quorum"
@@ -78,7 +78,7 @@ def test_a_start_that_cannot_run_is_blocked() -> None:
     assert line.because == "due to no quorum (blocked)"
 
 
-def test_a_stop_tells_the_reason_of_the_stop() -> None:
+def test_stop_line_shows_reason_of_stop() -> None:
     """ACT-124.1."""
     w = world()
     stop = add(w, _resource(w, ONE, None), "stop", ONE)
@@ -89,8 +89,8 @@ def test_a_stop_tells_the_reason_of_the_stop() -> None:
     assert (line.verb, line.reason) == (Verb.STOP, "node availability")
 
 
-def test_what_is_active_twice_stops_twice() -> None:
-    """One line per active node (ACT-124.1)."""
+def test_multiply_active_resource_has_stop_line_per_node() -> None:
+    """ACT-124.1."""
     w = world()
     rsc = _resource(w, ONE, None)
     rsc.active.append(TWO)
@@ -102,8 +102,8 @@ def test_what_is_active_twice_stops_twice() -> None:
     assert sources == ["n1", "n2"]
 
 
-def test_a_start_that_cannot_run_makes_it_a_stop() -> None:
-    """ACT-123.4: the reason is the start's if the stop has none."""
+def test_unrunnable_start_of_active_resource_gives_stop() -> None:
+    """ACT-123.4: the start supplies the reason if the stop has none."""
     w = world()
     rsc = _resource(w, ONE, ONE)
     add(w, rsc, "stop", ONE)
@@ -117,8 +117,8 @@ def test_a_start_that_cannot_run_makes_it_a_stop() -> None:
     assert not line.blocked
 
 
-def test_a_move_and_what_failed_before_it() -> None:
-    """ACT-123.5: to another node, with and without a failure."""
+def test_node_change_gives_move_or_recover() -> None:
+    """ACT-123.5."""
     w = world()
     rsc = _resource(w, ONE, TWO)
     add(w, rsc, "stop", ONE)
@@ -129,8 +129,8 @@ def test_a_move_and_what_failed_before_it() -> None:
     assert _verbs(w) == [Verb.RECOVER]
 
 
-def test_a_migration_that_can_run() -> None:
-    """ACT-123.1; one that cannot is a move."""
+def test_runnable_migration_gives_migrate() -> None:
+    """ACT-123.1."""
     w = world()
     rsc = _resource(w, ONE, TWO)
     add(w, rsc, "stop", ONE)
@@ -142,8 +142,8 @@ def test_a_migration_that_can_run() -> None:
     assert _verbs(w) == [Verb.MOVE]
 
 
-def test_a_restart_in_place() -> None:
-    """ACT-123.7: for the start's reason."""
+def test_restart_shows_reason_of_start() -> None:
+    """ACT-123.7."""
     w = world()
     rsc = _resource(w, ONE, ONE)
     add(w, rsc, "stop", ONE)
@@ -154,8 +154,8 @@ def test_a_restart_in_place() -> None:
     assert (line.verb, line.reason) == (Verb.RESTART, "required db start")
 
 
-def test_demoted_and_promoted_again_in_place() -> None:
-    """ACT-123.3: both are required, the start is not."""
+def test_required_demote_and_promote_give_repromote() -> None:
+    """ACT-123.3."""
     w = world()
     rsc = _resource(w, ONE, ONE)
     rsc.role = rsc.next_role = Role.PROMOTED
@@ -168,8 +168,8 @@ def test_demoted_and_promoted_again_in_place() -> None:
     assert (line.verb, line.reason) == (Verb.REPROMOTE, "it failed")
 
 
-def test_promotion_and_demotion_in_place() -> None:
-    """ACT-124.6 and 7."""
+def test_role_change_gives_promote_or_demote() -> None:
+    """ACT-124.6."""
     w = world()
     rsc = _resource(w, ONE, ONE)
     rsc.role, rsc.next_role = Role.UNPROMOTED, Role.PROMOTED
@@ -193,8 +193,8 @@ def test_a_reload_has_no_reason() -> None:
     assert (line.verb, line.because) == (Verb.RELOAD, "")
 
 
-def test_looking_for_a_start_gives_it_a_node() -> None:
-    """OUT-56: the picture is drawn after the summary."""
+def test_summary_assigns_node_to_start_without_one() -> None:
+    """OUT-56."""
     w = world()
     start = add(w, _resource(w, None, ONE), "start", None)
 

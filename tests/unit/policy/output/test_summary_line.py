@@ -1,4 +1,4 @@
-"""Lines of the summary as text (ACT-120, ACT-125, ACT-126)."""
+"""Text format of summary lines (ACT-120, ACT-125, ACT-126)."""
 
 import pytest
 
@@ -24,14 +24,14 @@ UNPROMOTED, PROMOTED = Role.UNPROMOTED, Role.PROMOTED
         (("n1", "n2"), (PROMOTED, STARTED), True, "Promoted n1 -> Started n2"),
     ],
 )
-def test_details(
+def test_details_show_nodes_and_roles(
     places: tuple[str | None, str | None],
     roles: tuple[Role, Role],
     *,
     matters: bool,
     details: str,
 ) -> None:
-    """ACT-125, every form."""
+    """ACT-125."""
     line = ResourceLine(
         verb=Verb.MOVE,
         resource="rsc",
@@ -54,7 +54,9 @@ def test_details(
         ("no quorum", True, "due to no quorum (blocked)"),
     ],
 )
-def test_because(reason: str, *, blocked: bool, because: str) -> None:
+def test_because_shows_reason_and_blocked(
+    reason: str, *, blocked: bool, because: str
+) -> None:
     """ACT-126."""
     line = ResourceLine(
         verb=Verb.START,
@@ -71,8 +73,7 @@ def test_because(reason: str, *, blocked: bool, because: str) -> None:
     assert line.because == because
 
 
-def test_ids_and_details_stand_in_columns() -> None:
-    """Node lines have no columns."""
+def test_resource_lines_are_aligned_in_columns() -> None:
     start = ResourceLine(
         verb=Verb.START,
         resource="a",

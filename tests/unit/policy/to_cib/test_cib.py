@@ -1,4 +1,4 @@
-"""A configuration in the scheduler's terms: nothing added, nothing lost."""
+"""Converting a configuration into a CIB."""
 
 from clusterd.config.loader import load
 from clusterd.model.cib import Cib, CibBundle, CibClone, CibGroup, CibPrimitive
@@ -6,7 +6,7 @@ from clusterd.policy.to_cib.cib import configuration_to_cib
 
 
 def wanted(text: str) -> Cib:
-    """Return what a YAML text wants."""
+    """Return the CIB for a YAML configuration."""
     loaded = load(text, file="test.yaml", metadata=None)
 
     assert loaded.configuration is not None, loaded.diagnostics
@@ -17,7 +17,7 @@ A = "resources: {a: {agent: pacemaker:Dummy}, b: {agent: pacemaker:Dummy}}\n"
 
 
 def test_an_earlier_rule_outranks_a_later_one_and_plain_values() -> None:
-    """INP-17: blocks are sorted by score."""
+    """INP-17."""
     (found, *_) = wanted("""
 resources:
   a:
@@ -37,15 +37,15 @@ resources:
     assert [len(block.rules) for block in found.params] == [1, 0, 0]
 
 
-def test_an_option_nobody_set_is_not_there() -> None:
-    """Pacemaker's own defaults decide then."""
+def test_unset_option_is_omitted() -> None:
+    """Pacemaker's default then applies."""
     names = {name for block in wanted(A).options for name, _ in block.pairs}
 
     assert "fencing-enabled" not in names
     assert "placement-strategy" not in names
 
 
-def test_a_time_limit_that_is_not_set_is_left_to_the_defaults() -> None:
+def test_default_timeout_is_left_to_operation_defaults() -> None:
     """INP-90."""
     found = wanted("""
 operation-defaults: {meta: {timeout: 90s}}
@@ -61,8 +61,8 @@ resources:
     assert dict(found.op_defaults[0].pairs) == {"timeout": "90s"}
 
 
-def test_a_clone_says_only_what_differs_from_clones() -> None:
-    """INP-52; what says nothing can be told by the defaults of resources."""
+def test_clone_omits_default_options() -> None:
+    """INP-52: resource defaults can then supply them."""
     (clone,) = wanted("""
 resources: {a: {agent: pacemaker:Stateful}}
 clones:
@@ -73,7 +73,7 @@ clones:
     assert dict(clone.meta[0].pairs) == {"promotable": "true", "promoted-max": "2"}
 
 
-def test_a_group_that_does_not_order_says_so() -> None:
+def test_unordered_group_sets_ordered_false() -> None:
     """PLC-70."""
     (found,) = wanted(
         f"{A}groups: {{g: {{members: [a, b], ordered: false}}}}"
@@ -83,8 +83,8 @@ def test_a_group_that_does_not_order_says_so() -> None:
     assert dict(found.meta[0].pairs) == {"ordered": "false"}
 
 
-def test_an_empty_bundle_stands_where_its_number_says() -> None:
-    """The order of resources decides who is placed first."""
+def test_bundle_keeps_its_configured_position() -> None:
+    """The order of resources decides which is placed first."""
     found = wanted(f"{A}bundles: {{x: {{image: i, place: 1, replicas: 2}}}}").resources
 
     assert [each.id for each in found] == ["a", "x", "b"]
@@ -106,8 +106,8 @@ constraints:
     assert found.attributes == {"rsc": "a"}
 
 
-def test_sets_without_a_name_get_one_from_their_place() -> None:
-    """ORD-7: an action may be named after it."""
+def test_unnamed_sets_get_numbered_ids() -> None:
+    """ORD-7: a pseudo-action may be named after a set."""
     (found,) = wanted(f"""
 {A}
 constraints:
@@ -123,7 +123,7 @@ constraints:
     ]
 
 
-def test_a_serialized_order_has_no_direction() -> None:
+def test_serialize_order_omits_symmetrical() -> None:
     """ORD-2."""
     (found,) = wanted(f"""
 {A}

@@ -1,4 +1,4 @@
-"""Worlds from a few lines of CIB."""
+"""Builders for working sets from CIB fragments, for the tests of `policy.unpack`."""
 
 from datetime import datetime
 

@@ -1,4 +1,4 @@
-"""Blocks of nvpairs as one table."""
+"""Merging attribute sets into one dict."""
 
 from clusterd.model.cib import Block, Expression, Rule
 from clusterd.policy.unpack.attribute_sets import flatten, merge
@@ -9,19 +9,19 @@ def _block(value: str, score: str | None = None) -> Block:
     return Block(score=score, pairs=(("x", value),))
 
 
-def test_the_higher_score_goes_first() -> None:
+def test_higher_score_wins() -> None:
     """INP-17."""
     assert flatten(unpacked(), (_block("low", "1"), _block("high", "2"))) == {
         "x": "high"
     }
 
 
-def test_of_equal_scores_the_later_block_goes_first() -> None:
+def test_later_block_wins_on_equal_score() -> None:
     """INP-17, TRP-43."""
     assert flatten(unpacked(), (_block("early"), _block("late"))) == {"x": "late"}
 
 
-def test_within_a_block_the_first_value_counts() -> None:
+def test_first_value_in_block_wins() -> None:
     """INP-17."""
     block = Block(pairs=(("x", "first"), ("x", "second")))
 
@@ -36,8 +36,8 @@ def test_a_block_counts_only_if_its_rule_passes() -> None:
     assert flatten(unpacked(), (block,)) == {}
 
 
-def test_default_takes_a_value_away() -> None:
-    """INP-18: whoever set it."""
+def test_default_removes_earlier_value() -> None:
+    """INP-18."""
     table = {"x": "1", "y": "2"}
 
     merge(unpacked(), table, (Block(pairs=(("x", "#Default"),)),))

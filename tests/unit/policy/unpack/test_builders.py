@@ -1,4 +1,4 @@
-"""Trees of resources."""
+"""Building primitives, groups and clones."""
 
 from clusterd.policy.unpack.builders import new_instance
 from tests.unit.policy.unpack.builders import (
@@ -23,8 +23,8 @@ def test_instances_and_their_members_carry_numbers() -> None:
     assert w.by_id["b:1"].base_id == "b"
 
 
-def test_a_clone_has_an_instance_per_node() -> None:
-    """PLC-81: by default; clone-max 0 still has a removed one."""
+def test_clone_max_defaults_to_node_count() -> None:
+    """PLC-81: clone-max 0 still creates one removed instance."""
     none = meta("d", clone_max="0")
     w = unpacked(
         f'<clone id="c">{primitive("r")}</clone>'
@@ -35,8 +35,8 @@ def test_a_clone_has_an_instance_per_node() -> None:
     assert [each.removed for each in w.by_id["d"].children] == [True]
 
 
-def test_several_per_node_are_unique() -> None:
-    """INP-43: unless the agent cannot tell them apart."""
+def test_several_instances_per_node_are_unique_if_agent_allows() -> None:
+    """INP-43."""
     values = {"clone_max": "4", "clone_node_max": "2"}
     w = unpacked(
         f'<clone id="c">{meta("c", **values)}{primitive("r")}</clone>'
@@ -50,8 +50,8 @@ def test_several_per_node_are_unique() -> None:
     assert (anonymous.clone_node_max, anonymous.clone_max) == (1, 2)
 
 
-def test_only_ocf_agents_are_promoted() -> None:
-    """INP-43: anything else makes the resource unusable."""
+def test_promotable_clone_needs_ocf_agent() -> None:
+    """INP-43."""
     promotable = meta("c", promotable="true")
     w = unpacked(
         f'<clone id="c">{promotable}{primitive("r", agent=_LSB)}</clone>'
@@ -62,8 +62,8 @@ def test_only_ocf_agents_are_promoted() -> None:
     assert "cannot be promoted" in w.notices[0]
 
 
-def test_priority_decides_the_base_order() -> None:
-    """PLC-28: else the document does."""
+def test_resources_sort_by_priority_then_document_order() -> None:
+    """PLC-28."""
     w = unpacked(
         primitive("a") + primitive("b", meta("b", priority="5")) + primitive("c")
     )
@@ -71,8 +71,8 @@ def test_priority_decides_the_base_order() -> None:
     assert ids(w.resources) == ["b", "a", "c"]
 
 
-def test_every_node_is_allowed_with_its_own_score() -> None:
-    """PLC-5: in a symmetric cluster."""
+def test_symmetric_cluster_allows_every_node_with_its_score() -> None:
+    """PLC-5."""
     nodes = '<node id="1" uname="n1" score="7"/><node id="2" uname="n2"/>'
     text = f'<group id="g">{primitive("a")}</group>'
 
@@ -81,8 +81,8 @@ def test_every_node_is_allowed_with_its_own_score() -> None:
     assert scores(asymmetric, "a") == {}
 
 
-def test_a_connection_to_a_guest_is_allowed_everywhere() -> None:
-    """PLC-7: even in an asymmetric cluster."""
+def test_guest_connection_is_allowed_in_asymmetric_cluster() -> None:
+    """PLC-7."""
     w = unpacked(
         primitive("vm", meta("vm", remote_node="g")),
         options={"symmetric-cluster": "false"},
@@ -91,8 +91,8 @@ def test_a_connection_to_a_guest_is_allowed_everywhere() -> None:
     assert scores(w, "g") == {"g": 0, "n1": 0, "n2": 0}
 
 
-def test_what_history_adds_beyond_clone_max_is_removed() -> None:
-    """HIS-22: with all that is in it."""
+def test_instance_beyond_clone_max_is_removed() -> None:
+    """HIS-22."""
     w = unpacked(f'<clone id="c">{primitive("r")}</clone>')
     node(w, "n1").score = -5
 

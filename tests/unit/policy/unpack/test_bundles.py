@@ -1,4 +1,4 @@
-"""Bundles and what they imply."""
+"""Bundles and their implicit resources."""
 
 from clusterd.model.score import INFINITY
 from clusterd.policy.unpack.parameters import parameters
@@ -16,8 +16,8 @@ def _bundle(
     return unpacked(f'{first}<bundle id="b">{engine}{network}{inside}</bundle>')
 
 
-def test_a_replica_is_container_address_and_connection() -> None:
-    """INP-72: the clone of what is inside comes last."""
+def test_replica_has_container_address_and_connection() -> None:
+    """INP-72."""
     w = _bundle(inside=primitive("r"))
 
     assert ids(w.by_id["b"].children) == [
@@ -32,8 +32,8 @@ def test_a_replica_is_container_address_and_connection() -> None:
     assert w.by_id["b-0"].launcher is w.by_id["b-docker-0"]
 
 
-def test_addresses_leave_out_the_end_of_a_network() -> None:
-    """INP-72: after .253 comes the next network's .1."""
+def test_addresses_wrap_to_next_network_after_253() -> None:
+    """INP-72."""
     w = _bundle(network='<network ip-range-start="10.0.0.253"/>')
 
     assert [each.address for each in w.by_id["b"].replicas] == [
@@ -42,7 +42,7 @@ def test_addresses_leave_out_the_end_of_a_network() -> None:
     ]
 
 
-def test_the_parameters_of_a_container_are_exact() -> None:
+def test_container_parameters_match_pacemaker() -> None:
     """INP-74: checked against digests that real clusters recorded."""
     w = _bundle(inside=primitive("r"))
 
@@ -62,7 +62,7 @@ def test_the_parameters_of_a_container_are_exact() -> None:
     }
 
 
-def test_without_addresses_the_options_end_in_a_blank() -> None:
+def test_run_options_end_in_space_without_addresses() -> None:
     """INP-74."""
     w = _bundle('<podman image="web" network="host"/>', "")
 
@@ -70,8 +70,8 @@ def test_without_addresses_the_options_end_in_a_blank() -> None:
     assert run_opts == " -e PCMK_stderr=1 --net=host -e PCMK_remote_port=3121 "
 
 
-def test_an_address_has_a_netmask() -> None:
-    """INP-74: 32 unless one is given."""
+def test_address_resource_gets_host_netmask() -> None:
+    """INP-74."""
     w = _bundle()
 
     assert parameters(w, w.by_id["b-ip-192.168.122.131"], None) == {
@@ -80,8 +80,8 @@ def test_an_address_has_a_netmask() -> None:
     }
 
 
-def test_the_node_of_a_replica_is_for_its_instance_alone() -> None:
-    """INP-73: everything else is banned and never probes there."""
+def test_bundle_node_is_reserved_for_its_instance() -> None:
+    """INP-73."""
     w = _bundle(inside=primitive("r"))
 
     inside = w.by_id["r:1"]
@@ -97,7 +97,7 @@ def test_the_node_of_a_replica_is_for_its_instance_alone() -> None:
     assert scores(w, "b-0") == {"n1": 0, "n2": 0}
 
 
-def test_what_was_read_before_is_kept_from_a_node_known_before() -> None:
+def test_earlier_resources_are_banned_from_configured_bundle_node() -> None:
     """INP-73."""
     w = unpacked(
         primitive("early")
@@ -111,8 +111,8 @@ def test_what_was_read_before_is_kept_from_a_node_known_before() -> None:
     assert scores(w, "b-docker-0") == {"n1": 0, "b-0": 0}
 
 
-def test_promoted_replicas_make_a_promotable_clone() -> None:
-    """INP-71: named -master, as many replicas as may be promoted."""
+def test_promoted_max_makes_promotable_clone() -> None:
+    """INP-71."""
     w = _bundle('<docker image="web" promoted-max="3"/>', inside=primitive("r"))
 
     clone = w.by_id["b-master"]
@@ -120,15 +120,15 @@ def test_promoted_replicas_make_a_promotable_clone() -> None:
     assert (clone.clone_max, clone.promoted_max) == (3, 3)
 
 
-def test_something_inside_must_be_reachable() -> None:
-    """INP-71: by address or by port."""
+def test_bundled_primitive_needs_address_or_control_port() -> None:
+    """INP-71."""
     w = _bundle(network="", inside=primitive("r"))
 
     assert w.resources == []
     assert "ip-range-start or control-port" in w.notices[0]
 
 
-def test_a_port_of_its_own_allows_one_replica_per_host() -> None:
+def test_control_port_forces_one_replica_per_host() -> None:
     """INP-71."""
     engine = '<docker image="web" replicas="4" replicas-per-host="2"/>'
     w = _bundle(engine, '<network control-port="9999"/>', primitive("r"))
@@ -137,7 +137,7 @@ def test_a_port_of_its_own_allows_one_replica_per_host() -> None:
     assert parameters(w, w.by_id["b-0"], None) == {"addr": "#uname", "port": "9999"}
 
 
-def test_the_container_carries_what_the_resource_inside_uses() -> None:
+def test_container_gets_utilization_of_bundled_primitive() -> None:
     """PLC-147."""
     use = '<utilization id="u"><nvpair id="v" name="cpu" value="2"/></utilization>'
     w = _bundle(inside=primitive("r", use))

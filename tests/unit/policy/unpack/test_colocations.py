@@ -1,4 +1,4 @@
-"""Colocations: sorted lists, pairs, sets."""
+"""Reading colocation constraints, with sets and tags."""
 
 import pytest
 
@@ -27,7 +27,7 @@ def _sets(*sets: str, **attributes: str) -> World:
     )
 
 
-def test_a_score_of_nothing_is_no_constraint() -> None:
+def test_zero_score_is_dropped() -> None:
     """PLC-42."""
     w = unpacked(_FOUR)
 
@@ -36,8 +36,8 @@ def test_a_score_of_nothing_is_no_constraint() -> None:
     assert w.colocations == []
 
 
-def test_lists_are_sorted_with_the_newest_of_equals_first() -> None:
-    """PLC-44a: priority, then kind, then promotable clones, then id."""
+def test_lists_sort_by_priority_kind_and_id() -> None:
+    """PLC-44a."""
     promotable = meta("p", promotable="true")
     w = unpacked(
         primitive("x")
@@ -60,8 +60,8 @@ def test_lists_are_sorted_with_the_newest_of_equals_first() -> None:
     assert [each.id for each in w.by_id["a"].this_with] == ["3", "1"]
 
 
-def test_a_pair_is_written_with_roles_and_attribute() -> None:
-    """INP-110: Started is any role (PLC-42)."""
+def test_pair_keeps_roles_and_attribute() -> None:
+    """INP-110, PLC-42: Started means any role."""
     w = constrained(
         _FOUR,
         '<rsc_colocation id="x" rsc="a" with-rsc="b" score="5" rsc-role="Started"'
@@ -75,8 +75,8 @@ def test_a_pair_is_written_with_roles_and_attribute() -> None:
     assert colocation.explicit
 
 
-def test_what_is_not_critical_has_no_influence() -> None:
-    """INP-113, PLC-43: unless the constraint says so."""
+def test_influence_defaults_to_critical() -> None:
+    """INP-113, PLC-43."""
     resources = primitive("a", meta("a", critical="false")) + primitive("b")
     pair = '<rsc_colocation id="{}" rsc="a" with-rsc="b" score="1" {}/>'
     w = constrained(
@@ -87,7 +87,7 @@ def test_what_is_not_critical_has_no_influence() -> None:
 
 
 @pytest.mark.parametrize("attributes", ['with-rsc="q"', 'with-rsc="b" rsc-role="King"'])
-def test_what_names_nothing_is_ignored_and_said(attributes: str) -> None:
+def test_unknown_resource_or_role_is_ignored_with_notice(attributes: str) -> None:
     """INP-107, INP-110."""
     w = constrained(_FOUR, f'<rsc_colocation id="x" rsc="a" score="1" {attributes}/>')
 
@@ -95,13 +95,13 @@ def test_what_names_nothing_is_ignored_and_said(attributes: str) -> None:
     assert len(w.notices) == 1
 
 
-def test_in_a_set_each_goes_with_the_one_before() -> None:
+def test_set_member_is_colocated_with_predecessor() -> None:
     """INP-111."""
     assert _pairs(_sets(_set("s", "abc"), score="5")) == [("b", "a", 5), ("c", "b", 5)]
 
 
-def test_in_a_set_of_enemies_each_avoids_all_before() -> None:
-    """INP-111: the set's own score counts."""
+def test_negative_set_separates_all_members() -> None:
+    """INP-111."""
     assert _pairs(_sets(_set("s", "abc", score="-5"), score="5")) == [
         ("b", "a", -5),
         ("c", "a", -5),
@@ -109,16 +109,16 @@ def test_in_a_set_of_enemies_each_avoids_all_before() -> None:
     ]
 
 
-def test_between_sets_the_first_one_depends() -> None:
-    """INP-112: the first of the one with the last of the other."""
+def test_earlier_set_depends_on_next_set() -> None:
+    """INP-112."""
     w = _sets(_set("s", "ab"), _set("t", "cd"), score="5")
 
     assert ("a", "d", 5) in _pairs(w)
     assert len(w.colocations) == 3
 
 
-def test_sets_without_sequence_pair_all() -> None:
-    """INP-112: and nothing inside them."""
+def test_non_sequential_sets_pair_all_members() -> None:
+    """INP-112."""
     w = _sets(
         _set("s", "ab", sequential="false"),
         _set("t", "cd", sequential="false"),
@@ -128,8 +128,8 @@ def test_sets_without_sequence_pair_all() -> None:
     assert _pairs(w) == [("a", "c", 5), ("a", "d", 5), ("b", "c", 5), ("b", "d", 5)]
 
 
-def test_a_tag_becomes_a_set_without_sequence() -> None:
-    """INP-114: the role moves with it."""
+def test_tag_becomes_non_sequential_set_with_role() -> None:
+    """INP-114."""
     w = constrained(
         _FOUR,
         '<rsc_colocation id="x" rsc="t" with-rsc="c" score="5" rsc-role="Promoted"/>',
@@ -140,6 +140,6 @@ def test_a_tag_becomes_a_set_without_sequence() -> None:
     assert w.colocations[0].dependent_role is Role.PROMOTED
 
 
-def test_a_set_with_a_stranger_pairs_nobody() -> None:
-    """INP-107: the constraint is ignored as a whole."""
+def test_unknown_set_member_voids_constraint() -> None:
+    """INP-107."""
     assert _pairs(_sets(_set("s", "abq"), score="5")) == []

@@ -11,8 +11,8 @@ _SICK = (
 )
 
 
-def test_red_nodes_are_left() -> None:
-    """INP-60: but by resources that do not mind."""
+def test_red_node_is_banned_unless_resource_allows_unhealthy() -> None:
+    """INP-60."""
     w = constrained(
         primitive("r") + primitive("s", meta("s", allow_unhealthy_nodes="true")),
         "",
@@ -26,8 +26,8 @@ def test_red_nodes_are_left() -> None:
     ] == [("r", [("n1", -INFINITY)])]
 
 
-def test_progressive_health_adds_up_from_its_base() -> None:
-    """INP-60: on every node."""
+def test_progressive_health_adds_to_base() -> None:
+    """INP-60."""
     w = constrained(
         primitive("r"),
         "",
@@ -42,6 +42,6 @@ def test_progressive_health_adds_up_from_its_base() -> None:
     assert [each.scores[0][1] for each in w.locations] == [7, 10]
 
 
-def test_without_a_strategy_health_means_nothing() -> None:
+def test_health_is_ignored_without_strategy() -> None:
     """INP-60."""
     assert constrained(primitive("r"), "", nodes=_SICK).locations == []

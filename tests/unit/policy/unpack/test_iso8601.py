@@ -1,4 +1,4 @@
-"""Dates of ISO 8601."""
+"""Parsing ISO 8601 dates and durations."""
 
 from datetime import UTC, datetime
 
@@ -30,7 +30,7 @@ def test_dates_are_read_as_utc(text: str, written: str) -> None:
 
 
 @pytest.mark.parametrize("text", ["", "tomorrow", "2024-02-30", "2024-02-29T25:00"])
-def test_what_is_no_date_is_nothing(text: str) -> None:
+def test_invalid_date_gives_none(text: str) -> None:
     """INP-104."""
     assert parse_date(text, _DAY) is None
 
@@ -45,13 +45,13 @@ def test_what_is_no_date_is_nothing(text: str) -> None:
         ("P1DS", None),
     ],
 )
-def test_durations_count_seconds(text: str, seconds: int | None) -> None:
+def test_durations_parse_to_seconds(text: str, seconds: int | None) -> None:
     """INP-13."""
     assert parse_duration(text) == seconds
 
 
-def test_a_month_later_is_the_same_day_clipped() -> None:
-    """INP-102: years and months first, then the rest."""
+def test_adding_month_clips_day_to_month_end() -> None:
+    """INP-102."""
     start = datetime(2024, 1, 31, tzinfo=UTC)
 
     end = plus_duration(start, {"months": "1", "days": "1"})

@@ -33,8 +33,8 @@ def _read(w: World) -> list[tuple[str, str, Role, dict[str, int]]]:
     ]
 
 
-def test_a_node_and_a_score_are_a_constraint() -> None:
-    """INP-108: the node's name is compared without case."""
+def test_node_and_score_create_constraint() -> None:
+    """INP-108: node names ignore case."""
     w = constrained(
         primitive("r"), '<rsc_location id="l" rsc="r" node="N1" score="7"/>'
     )
@@ -52,7 +52,7 @@ def test_an_unknown_node_is_ignored() -> None:
     assert w.locations == []
 
 
-def test_an_unknown_resource_is_said() -> None:
+def test_unknown_resource_gives_notice() -> None:
     """INP-107."""
     w = constrained("", '<rsc_location id="l" rsc="r" node="n1" score="7"/>')
 
@@ -60,7 +60,7 @@ def test_an_unknown_resource_is_said() -> None:
     assert "no resource r" in w.notices[0]
 
 
-def test_a_rule_is_asked_for_each_node() -> None:
+def test_rule_is_evaluated_per_node() -> None:
     """INP-109."""
     w = constrained(
         primitive("r"), f'<rsc_location id="l" rsc="r">{_RULE}</rsc_location>'
@@ -69,8 +69,8 @@ def test_a_rule_is_asked_for_each_node() -> None:
     assert _read(w) == [("l", "r", Role.UNKNOWN, {"n2": 50})]
 
 
-def test_a_rule_may_take_its_score_from_the_node() -> None:
-    """INP-109: nodes without a valid one are left out."""
+def test_score_attribute_skips_nodes_without_valid_value() -> None:
+    """INP-109."""
     rule = (
         '<rule id="r1" score-attribute="weight">'
         '<expression id="e" attribute="#uname" operation="defined"/></rule>'
@@ -89,8 +89,8 @@ def test_a_rule_may_take_its_score_from_the_node() -> None:
     assert _read(w) == [("l", "r", Role.UNKNOWN, {"n1": 9})]
 
 
-def test_a_pattern_names_top_level_resources() -> None:
-    """INP-108: a leading "!" names all others."""
+def test_pattern_matches_top_level_resources() -> None:
+    """INP-108: a leading "!" inverts the match."""
     resources = primitive("web-1") + primitive("db") + _PAIR
     w = constrained(
         resources,
@@ -120,7 +120,7 @@ def test_a_set_overrides_role_and_score() -> None:
     ]
 
 
-def test_a_tag_means_its_members() -> None:
+def test_tag_expands_to_members() -> None:
     """INP-107."""
     w = constrained(
         primitive("r") + primitive("s"),
@@ -131,8 +131,8 @@ def test_a_tag_means_its_members() -> None:
     assert [each.resource.id for each in w.locations] == ["s", "r"]
 
 
-def test_only_promoted_and_stopped_filter() -> None:
-    """PLC-15: Started is any role."""
+def test_started_role_means_any_role() -> None:
+    """PLC-15."""
     w = constrained(
         primitive("r"),
         '<rsc_location id="l" rsc="r" role="Started" node="n1" score="1"/>',
@@ -142,7 +142,7 @@ def test_only_promoted_and_stopped_filter() -> None:
 
 
 def test_exclusive_discovery_marks_the_resource() -> None:
-    """PLC-17: already when it is read."""
+    """PLC-17."""
     w = constrained(
         primitive("r"),
         '<rsc_location id="l" rsc="r" node="n1" score="1"'
@@ -160,7 +160,7 @@ def _apply(w: World, name: str, score: int, role: Role = Role.UNKNOWN) -> None:
 
 
 def test_scores_are_added_to_entries() -> None:
-    """PLC-17: and the stricter probe mode stays."""
+    """PLC-17."""
     w = unpacked(primitive("r"))
 
     _apply(w, "r", 7)
@@ -171,7 +171,7 @@ def test_scores_are_added_to_entries() -> None:
 
 
 def test_a_missing_entry_starts_with_exactly_the_score() -> None:
-    """PLC-17: the node's own score is not added."""
+    """PLC-17."""
     w = unpacked(primitive("r"), options={"symmetric-cluster": "false"})
     node(w, "n1").score = 100
 
@@ -180,8 +180,8 @@ def test_a_missing_entry_starts_with_exactly_the_score() -> None:
     assert scores(w, "r") == {"n1": 7}
 
 
-def test_a_missing_entry_takes_the_probe_mode_of_its_node() -> None:
-    """OVR-22, INP-73: a location does not make a bundle's node probe strangers."""
+def test_missing_entry_inherits_node_probe_mode() -> None:
+    """OVR-22, INP-73."""
     w = constrained(primitive("r"), "")
     resource, place = w.by_id["r"], w.nodes[0]
     del resource.table.scores[place]
@@ -194,8 +194,8 @@ def test_a_missing_entry_takes_the_probe_mode_of_its_node() -> None:
     assert resource.table.scores[place] == 5
 
 
-def test_the_first_member_carries_the_group() -> None:
-    """PLC-18: later ones get zeros, which count in asymmetric clusters."""
+def test_group_score_goes_to_first_member() -> None:
+    """PLC-18: later members get 0, which matters in an asymmetric cluster."""
     w = unpacked(_PAIR, options={"symmetric-cluster": "false"})
 
     _apply(w, "g", 7)
@@ -207,7 +207,7 @@ def test_the_first_member_carries_the_group() -> None:
     ]
 
 
-def test_members_that_are_not_colocated_carry_themselves() -> None:
+def test_non_colocated_members_each_get_score() -> None:
     """PLC-18."""
     apart = meta("g", collocated="false")
     w = unpacked(f'<group id="g">{apart}{primitive("a")}{primitive("b")}</group>')
@@ -226,8 +226,8 @@ def test_every_instance_gets_the_scores_of_its_clone() -> None:
     assert [scores(w, name)["n1"] for name in ("c", "r:0", "r:1")] == [7, 7, 7]
 
 
-def test_a_role_that_is_not_the_next_one_leaves_tables_alone() -> None:
-    """PLC-16: Promoted filters wait for the promotion."""
+def test_constraint_for_other_role_leaves_scores_unchanged() -> None:
+    """PLC-16."""
     w = unpacked(primitive("r"))
 
     _apply(w, "r", 7, Role.PROMOTED)
@@ -235,8 +235,8 @@ def test_a_role_that_is_not_the_next_one_leaves_tables_alone() -> None:
     assert scores(w, "r") == {"n1": 0, "n2": 0}
 
 
-def test_a_bundle_hands_scores_to_containers_and_addresses() -> None:
-    """PLC-19: a Promoted filter also to the clone inside."""
+def test_bundle_score_goes_to_containers_and_addresses() -> None:
+    """PLC-19: a Promoted constraint also goes to the bundled clone."""
     w = unpacked(
         '<bundle id="b"><docker image="i"/><network ip-range-start="10.0.0.1"/>'
         f"{primitive('r')}</bundle>"

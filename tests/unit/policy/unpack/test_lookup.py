@@ -1,11 +1,11 @@
-"""Resources by what others call them."""
+"""Looking up resources by id, history name and template."""
 
 from clusterd.policy.unpack.lookup import find_referenced, find_resource, named_members
 from tests.unit.policy.unpack.builders import primitive, unpacked
 
 
-def test_a_resource_has_a_history_name() -> None:
-    """INP-107: beside its id."""
+def test_resource_is_found_by_history_name() -> None:
+    """INP-107."""
     w = unpacked(f'<clone id="c">{primitive("r")}</clone>')
     instance = w.by_id["r:1"]
 
@@ -16,8 +16,8 @@ def test_a_resource_has_a_history_name() -> None:
     assert find_resource(w, "r:0") is w.by_id["r:0"]
 
 
-def test_to_name_an_instance_is_to_name_its_clone() -> None:
-    """INP-107: up to a bundle, but not beyond."""
+def test_instance_reference_resolves_to_clone_below_bundle() -> None:
+    """INP-107."""
     w = unpacked(
         f'<clone id="c">{primitive("r")}</clone>{primitive("s")}'
         '<bundle id="b"><docker image="i"/><network control-port="1"/>'
@@ -30,8 +30,8 @@ def test_to_name_an_instance_is_to_name_its_clone() -> None:
     assert find_referenced(w, "b-docker-0") is w.by_id["b-docker-0"]
 
 
-def test_a_template_stands_for_what_uses_it() -> None:
-    """INP-107: unless a resource has its name."""
+def test_template_resolves_to_its_users() -> None:
+    """INP-107."""
     template = '<template id="t" class="ocf" provider="pacemaker" type="Dummy"/>'
     w = unpacked(
         f'{template}<primitive id="a" template="t"/><group id="g">'

@@ -1,4 +1,4 @@
-"""What meta-attributes make of a resource."""
+"""Effective meta-attributes and the resource fields derived from them."""
 
 import pytest
 
@@ -17,8 +17,8 @@ def _one(options: dict[str, str] | None = None, **values: str) -> Resource:
     return w.by_id["r"]
 
 
-def test_defaults_are_asked_after_ancestors() -> None:
-    """INP-40: own, group, rsc_defaults."""
+def test_own_values_override_group_and_defaults() -> None:
+    """INP-40."""
     group = primitive("a", meta("a", priority="1")) + primitive("b")
     w = unpacked(
         f'<group id="g">{meta("g", priority="2")}{group}</group>', extra=_DEFAULTS
@@ -28,8 +28,8 @@ def test_defaults_are_asked_after_ancestors() -> None:
     assert w.by_id["a"].stickiness == 100
 
 
-def test_clones_are_sticky_by_one() -> None:
-    """INP-40: with everything below; other resources are not."""
+def test_clones_default_to_stickiness_one() -> None:
+    """INP-40."""
     w = unpacked(f'<clone id="c">{primitive("r")}</clone>{primitive("s")}')
 
     assert [w.by_id[name].stickiness for name in ("c", "r:0", "s")] == [1, 1, 0]
@@ -44,12 +44,12 @@ def test_clones_are_sticky_by_one() -> None:
         pytest.param("Running", Role.UNKNOWN, id="invalid"),
     ],
 )
-def test_target_role_may_restrict(text: str, role: Role) -> None:
+def test_only_stopped_target_role_restricts_primitive(text: str, role: Role) -> None:
     """INP-41."""
     assert _one(target_role=text).next_role is role
 
 
-def test_only_what_is_promotable_can_be_held_unpromoted() -> None:
+def test_unpromoted_target_role_restricts_promotable_clone() -> None:
     """INP-41."""
     values = meta("c", promotable="true", target_role="Unpromoted")
     w = unpacked(f'<clone id="c">{values}{primitive("r")}</clone>')
@@ -61,13 +61,13 @@ def test_only_what_is_promotable_can_be_held_unpromoted() -> None:
     ("text", "threshold"),
     [("3", 3), ("0", 0), ("-1", INFINITY), ("x", INFINITY), ("default", INFINITY)],
 )
-def test_a_threshold_is_not_negative(text: str, threshold: int) -> None:
+def test_negative_or_invalid_threshold_is_infinity(text: str, threshold: int) -> None:
     """INP-42."""
     assert _one(migration_threshold=text).threshold == threshold
 
 
-def test_maintenance_outweighs_is_managed() -> None:
-    """INP-45: of the cluster and of the resource."""
+def test_maintenance_overrides_is_managed() -> None:
+    """INP-45."""
     cluster = _one({"maintenance-mode": "true"}, is_managed="true")
     own = _one(maintenance="true", is_managed="true")
 
@@ -77,7 +77,7 @@ def test_maintenance_outweighs_is_managed() -> None:
     assert own.in_maintenance
 
 
-def test_unmanaged_is_no_maintenance() -> None:
+def test_unmanaged_does_not_imply_maintenance() -> None:
     """INP-45."""
     resource = _one(is_managed="false")
 
@@ -97,16 +97,16 @@ def test_unmanaged_is_no_maintenance() -> None:
         ),
     ],
 )
-def test_a_start_requires_what_the_cluster_can_give(
+def test_missing_or_invalid_requires_follows_cluster_options(
     options: dict[str, str], requires: Requires
 ) -> None:
-    """INP-50: also where the value is invalid."""
+    """INP-50."""
     assert _one(options).requires is requires
     assert _one(options, requires="luck").requires is requires
 
 
-def test_unfencing_anywhere_is_the_default_everywhere() -> None:
-    """INP-50, ACT-95; a fence device needs only quorum."""
+def test_unfencing_device_makes_unfencing_the_default() -> None:
+    """INP-50, ACT-95."""
     device = primitive(
         "f", meta("f", provides="unfencing"), agent='class="stonith" type="x"'
     )
@@ -117,8 +117,8 @@ def test_unfencing_anywhere_is_the_default_everywhere() -> None:
     assert w.by_id["f"].requires is Requires.QUORUM
 
 
-def test_a_connection_forgets_failures_when_it_tries_again() -> None:
-    """INP-42: reconnect_interval is its failure timeout."""
+def test_reconnect_interval_is_failure_timeout() -> None:
+    """INP-42."""
     inside = meta("c", failure_timeout="1h") + params("c", reconnect_interval="30s")
     agent = 'class="ocf" provider="pacemaker" type="remote"'
     connection = unpacked(primitive("c", inside, agent=agent)).by_id["c"]
@@ -128,7 +128,7 @@ def test_a_connection_forgets_failures_when_it_tries_again() -> None:
     assert connection.allow_migrate
 
 
-def test_an_unknown_policy_is_stop_start() -> None:
+def test_unknown_multiple_active_means_stop_start() -> None:
     """INP-42."""
     assert _one(multiple_active="panic").multiple_active is MultipleActive.STOP_START
     assert _one(multiple_active="block").multiple_active is MultipleActive.BLOCK

@@ -1,4 +1,4 @@
-"""Nodes, configured and implied."""
+"""Configured, remote and guest nodes."""
 
 import pytest
 
@@ -18,12 +18,12 @@ _REMOTE = 'class="ocf" provider="pacemaker" type="remote"'
         pytest.param("n1", "n01", id="of equal numbers the shorter first"),
     ],
 )
-def test_nodes_are_sorted_as_people_count(first: str, second: str) -> None:
+def test_nodes_sort_in_natural_order(first: str, second: str) -> None:
     """INP-20."""
     assert node_rank(first) < node_rank(second)
 
 
-def test_a_node_of_unknown_type_ends_the_reading() -> None:
+def test_unknown_node_type_stops_reading() -> None:
     """INP-21."""
     w = unpacked(
         nodes='<node id="1" uname="a"/><node id="2" uname="b" type="moon"/>'
@@ -34,7 +34,7 @@ def test_a_node_of_unknown_type_ends_the_reading() -> None:
 
 
 def test_every_node_has_built_in_attributes() -> None:
-    """INP-23: `#is_dc` by the CIB's dc-uuid."""
+    """INP-23."""
     w = unpacked(options={"cluster-name": "prod"})
 
     assert node(w, "N1").attributes == {
@@ -47,8 +47,8 @@ def test_every_node_has_built_in_attributes() -> None:
     }
 
 
-def test_a_site_has_a_name_of_its_own() -> None:
-    """INP-23: from the node's attributes."""
+def test_site_name_comes_from_node_attribute() -> None:
+    """INP-23."""
     w = unpacked(
         nodes='<node id="1" uname="n1"><instance_attributes id="a">'
         '<nvpair id="b" name="site-name" value="west"/></instance_attributes></node>'
@@ -57,16 +57,16 @@ def test_a_site_has_a_name_of_its_own() -> None:
     assert node(w, "n1").attributes["#site-name"] == "west"
 
 
-def test_until_seen_a_node_is_unclean() -> None:
-    """INP-30: unless startup fencing is off."""
+def test_startup_fencing_makes_unseen_node_unclean() -> None:
+    """INP-30."""
     trusting = unpacked(options={"startup-fencing": "false"})
 
     assert node(unpacked(), "n1").unclean
     assert not node(trusting, "n1").unclean
 
 
-def test_a_remote_resource_is_a_node() -> None:
-    """INP-22, HIS-111: unclean at first like any other."""
+def test_remote_resource_creates_unclean_node() -> None:
+    """INP-22, HIS-111."""
     w = unpacked(primitive("r1", agent=_REMOTE))
 
     remote = node(w, "r1")
@@ -76,8 +76,8 @@ def test_a_remote_resource_is_a_node() -> None:
     assert remote.attributes["#kind"] == "remote"
 
 
-def test_a_guest_is_a_node_with_a_connection_of_its_own() -> None:
-    """INP-22: the connection comes last; the guest's state follows its launcher."""
+def test_remote_node_meta_creates_guest_and_connection() -> None:
+    """INP-22."""
     guest = meta("vm", remote_node="g1", remote_addr="192.0.2.1")
     w = unpacked(primitive("vm", guest) + primitive("after"))
 
@@ -91,8 +91,8 @@ def test_a_guest_is_a_node_with_a_connection_of_its_own() -> None:
     assert node(w, "g1").attributes["#kind"] == "container"
 
 
-def test_a_resource_of_that_name_is_no_guest() -> None:
-    """INP-22: then the node is somebody else's."""
+def test_no_guest_is_created_if_id_is_taken() -> None:
+    """INP-22."""
     w = unpacked(primitive("vm", meta("vm", remote_node="g1")) + primitive("g1"))
 
     assert w.node("g1") is None

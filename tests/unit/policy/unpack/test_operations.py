@@ -30,7 +30,7 @@ def _meta(told: tuple[World, Resource], task: str, interval: int = 0) -> dict[st
 
 
 def test_an_op_is_found_by_name_and_duration() -> None:
-    """HIS-60: however the interval is spelt."""
+    """HIS-60."""
     _, resource = _ops('<op id="m" name="monitor" interval="1min"/>')
 
     found = find_op(resource, "monitor", 60_000)
@@ -47,15 +47,15 @@ def test_a_disabled_op_is_found_only_on_demand() -> None:
     assert find_op(resource, "monitor", 10_000, include_disabled=True) is not None
 
 
-def test_migrations_share_an_op() -> None:
+def test_migrations_fall_back_to_migrate_op() -> None:
     """HIS-60."""
     _, resource = _ops('<op id="m" name="migrate" interval="0"/>')
 
     assert find_op(resource, "migrate_to", 0) is not None
 
 
-def test_the_element_outweighs_its_blocks() -> None:
-    """INP-90, INP-91: the id is no meta-attribute."""
+def test_op_attributes_override_meta_blocks() -> None:
+    """INP-90, INP-91."""
     block = (
         '<meta_attributes id="b"><nvpair id="c" name="timeout" value="5s"/>'
         '<nvpair id="d" name="record-pending" value="1"/></meta_attributes>'
@@ -71,7 +71,7 @@ def test_the_element_outweighs_its_blocks() -> None:
 
 
 def test_defaults_apply_to_the_operations_they_name() -> None:
-    """INP-90; without any, 20 seconds (INP-14)."""
+    """INP-90, INP-14."""
     told = _ops()
 
     assert _meta(told, "start") == {"timeout": "77000"}
@@ -88,8 +88,8 @@ def test_a_probe_borrows_the_timeout_of_the_most_frequent_monitor() -> None:
     assert _meta(told, "monitor") == {"timeout": "2000"}
 
 
-def test_a_fence_device_has_a_timeout_of_its_own() -> None:
-    """INP-92: for starts and probes."""
+def test_fence_device_start_uses_pcmk_monitor_timeout() -> None:
+    """INP-92."""
     told = _ops(
         inside=params("r", pcmk_monitor_timeout="99s"), agent='class="stonith" type="x"'
     )
@@ -106,7 +106,9 @@ def test_a_fence_device_has_a_timeout_of_its_own() -> None:
         pytest.param('interval-origin="2024-02-29 11:55"', "600000", id="origin"),
     ],
 )
-def test_a_start_may_be_delayed(attribute: str, delay: str) -> None:
+def test_start_delay_comes_from_option_or_interval_origin(
+    attribute: str, delay: str
+) -> None:
     """INP-93."""
     told = _ops(f'<op id="m" name="monitor" interval="15min" {attribute}/>')
 

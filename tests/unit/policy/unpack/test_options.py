@@ -6,8 +6,8 @@ from clusterd.policy.world.enums import QuorumPolicy
 from tests.unit.policy.unpack.builders import unpacked
 
 
-def test_an_option_has_a_legacy_name() -> None:
-    """INP-19: the new name wins."""
+def test_current_name_overrides_legacy_name() -> None:
+    """INP-19."""
     old = unpacked(options={"stonith-enabled": "false"})
     both = unpacked(options={"stonith-enabled": "false", "fencing-enabled": "true"})
 
@@ -15,8 +15,8 @@ def test_an_option_has_a_legacy_name() -> None:
     assert both.options.fencing_enabled
 
 
-def test_an_invalid_value_is_the_default() -> None:
-    """INP-19: and said."""
+def test_invalid_value_gives_default_and_notice() -> None:
+    """INP-19."""
     w = unpacked(options={"symmetric-cluster": "perhaps"})
 
     assert w.options.symmetric
@@ -25,13 +25,13 @@ def test_an_invalid_value_is_the_default() -> None:
     ]
 
 
-def test_nothing_is_fenced_at_startup_where_nothing_is_fenced() -> None:
+def test_startup_fencing_is_off_without_fencing() -> None:
     """INP-30."""
     assert not unpacked(options={"fencing-enabled": "false"}).options.startup_fencing
 
 
-def test_fencing_everyone_needs_fencing() -> None:
-    """INP-36: without it, the policy is stop."""
+def test_no_quorum_policy_fence_needs_fencing() -> None:
+    """INP-36."""
     fence = {"no-quorum-policy": "suicide"}
 
     assert unpacked(options=fence).options.no_quorum_policy is QuorumPolicy.FENCE

@@ -1,4 +1,4 @@
-"""Resource parameters as a node sees them."""
+"""Evaluating resource parameters for a node."""
 
 from clusterd.policy.unpack.parameters import parameters
 from tests.unit.policy.unpack.builders import node, params, primitive, unpacked
@@ -19,8 +19,8 @@ def test_own_parameters_come_before_those_of_ancestors() -> None:
     assert parameters(w, w.by_id["r"], None) == {"port": "1", "ip": "x"}
 
 
-def test_rules_see_the_node() -> None:
-    """INP-85: without one they see no attributes."""
+def test_parameter_rules_see_node_attributes() -> None:
+    """INP-85."""
     w = unpacked(primitive("r", _BY_NODE))
     resource = w.by_id["r"]
 

@@ -1,4 +1,4 @@
-"""Resources known from the history only."""
+"""Removed resources, which exist only in the history."""
 
 from clusterd.model.cib import HistoryResource
 from clusterd.model.score import INFINITY
@@ -10,8 +10,8 @@ def _history(**attributes: str) -> HistoryResource:
     return HistoryResource(id="gone", attributes=attributes)
 
 
-def test_what_was_removed_may_run_nowhere() -> None:
-    """HIS-14: it comes last (PLC-28)."""
+def test_removed_resource_is_banned_and_comes_last() -> None:
+    """HIS-14, PLC-28."""
     w = unpacked(primitive("r"))
 
     new_removed(w, _history(**{"class": "ocf", "type": "Dummy"}))
@@ -21,8 +21,8 @@ def test_what_was_removed_may_run_nowhere() -> None:
     assert scores(w, "gone") == {"n1": -INFINITY, "n2": -INFINITY}
 
 
-def test_what_is_not_stopped_is_left_alone() -> None:
-    """HIS-14: stop-removed-resources=false."""
+def test_removed_resource_is_unmanaged_if_stopping_is_disabled() -> None:
+    """HIS-14."""
     w = unpacked(options={"stop-removed-resources": "false"})
 
     removed = new_removed(w, _history())
@@ -31,8 +31,8 @@ def test_what_is_not_stopped_is_left_alone() -> None:
     assert scores(w, "gone") == {"n1": 0, "n2": 0}
 
 
-def test_a_removed_connection_brings_its_node() -> None:
-    """HIS-14: which shuts down."""
+def test_removed_connection_creates_node_that_shuts_down() -> None:
+    """HIS-14."""
     w = unpacked()
 
     removed = new_removed(
@@ -43,6 +43,6 @@ def test_a_removed_connection_brings_its_node() -> None:
     assert node(w, "gone").shutdown
 
 
-def test_one_that_ran_in_a_container_is_marked() -> None:
-    """HIS-14: its launcher is looked for later."""
+def test_removed_resource_with_container_is_marked_launched() -> None:
+    """HIS-14."""
     assert new_removed(unpacked(), _history(container="vm")).removed_launched

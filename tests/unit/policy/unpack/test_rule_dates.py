@@ -1,4 +1,4 @@
-"""Conditions on time."""
+"""Date expressions in rules."""
 
 from datetime import UTC, datetime
 
@@ -33,8 +33,8 @@ def test_a_range_includes_its_ends(
     assert date_expression_passes(unpacked(), expression) is passes
 
 
-def test_a_duration_stands_for_the_end() -> None:
-    """INP-102: counted from the start."""
+def test_duration_replaces_end() -> None:
+    """INP-102."""
     expression = DateExpression(
         start="2024-02-29T11:00:00Z", duration={"minutes": "59"}
     )
@@ -43,19 +43,19 @@ def test_a_duration_stands_for_the_end() -> None:
 
 
 @pytest.mark.parametrize(("operation", "passes"), [("gt", False), ("lt", False)])
-def test_after_and_before_are_strict(
+def test_gt_and_lt_are_strict(
     operation: str,
     passes: bool,  # noqa: FBT001  # The expectation itself.
 ) -> None:
-    """INP-102: now itself is neither."""
+    """INP-102."""
     now = "2024-02-29T12:00:00Z"
     expression = DateExpression(operation=operation, start=now, end=now)
 
     assert date_expression_passes(unpacked(), expression) is passes
 
 
-def test_what_time_alone_will_change_is_a_recheck() -> None:
-    """INP-106: the earliest counts."""
+def test_earliest_future_change_sets_recheck() -> None:
+    """INP-106."""
     w = unpacked()
 
     date_expression_passes(w, DateExpression(start="2024-02-29T14:00:00Z"))
@@ -76,7 +76,7 @@ def test_what_time_alone_will_change_is_a_recheck() -> None:
         pytest.param({"years": "-"}, False, id="a range of nothing"),
     ],
 )
-def test_every_part_must_contain_now(
+def test_date_spec_needs_every_field_to_match(
     spec: dict[str, str],
     passes: bool,  # noqa: FBT001  # The expectation itself.
 ) -> None:

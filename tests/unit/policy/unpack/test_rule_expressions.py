@@ -1,4 +1,4 @@
-"""One condition against what it is asked about."""
+"""Attribute, resource and operation expressions in rules."""
 
 import pytest
 
@@ -44,26 +44,26 @@ def _passes(
     return expression_passes(expression, context or RuleContext(node=_NODE))
 
 
-def test_equality_is_textual_and_without_case() -> None:
-    """INP-101: the default type of eq and ne."""
+def test_equality_defaults_to_case_insensitive_string() -> None:
+    """INP-101."""
     assert _passes("rack", "eq", "a")
     assert not _passes("size", "eq", "10.0")
 
 
-def test_order_is_numeric_by_default() -> None:
-    """INP-101: integers, or numbers where a side has a point."""
+def test_ordering_defaults_to_numeric() -> None:
+    """INP-101."""
     assert _passes("size", "gt", "9")
     assert _passes("size", "lt", "10.5")
 
 
-def test_numbers_that_are_none_are_texts() -> None:
+def test_non_numbers_compare_as_text() -> None:
     """INP-101."""
     assert _passes("rack", "gt", "1", kind="integer")
     assert _passes("size", "lt", "big", kind="number")
 
 
 def test_versions_compare_part_by_part() -> None:
-    """INP-101: missing parts are zero, text after the numbers is ignored."""
+    """INP-101: missing parts are zero, and trailing text is ignored."""
     assert _passes("kernel", "lt", "6.10", kind="version")
     assert _passes("kernel", "eq", "6.1-rc2", kind="version")
 
@@ -71,7 +71,7 @@ def test_versions_compare_part_by_part() -> None:
 @pytest.mark.parametrize(
     ("operation", "passes"), [("eq", False), ("ne", True), ("lt", False)]
 )
-def test_a_missing_attribute_differs_from_everything(
+def test_missing_attribute_passes_only_ne(
     operation: str,
     passes: bool,  # noqa: FBT001  # The expectation itself.
 ) -> None:
@@ -79,19 +79,19 @@ def test_a_missing_attribute_differs_from_everything(
     assert _passes("color", operation, "red") is passes
 
 
-def test_missing_equals_missing() -> None:
-    """INP-101: a parameter that is not set is a missing reference."""
+def test_missing_attribute_equals_missing_parameter() -> None:
+    """INP-101."""
     assert _passes("color", "eq", "paint", source="param")
 
 
-def test_definedness_takes_no_value() -> None:
-    """INP-101: with a value it fails."""
+def test_defined_with_value_fails() -> None:
+    """INP-101."""
     assert _passes("rack", "defined")
     assert _passes("color", "not_defined")
     assert not _passes("rack", "defined", "A")
 
 
-def test_the_reference_may_be_a_parameter_or_a_meta_attribute() -> None:
+def test_value_source_reads_parameter_or_meta_attribute() -> None:
     """INP-101."""
     resource = Resource(id="r", kind=Kind.PRIMITIVE, cib=None, meta={"home": "A"})
     context = RuleContext(node=_NODE, resource=resource, params={"shelf": "A"})
@@ -101,8 +101,8 @@ def test_the_reference_may_be_a_parameter_or_a_meta_attribute() -> None:
     assert not _passes("rack", "eq", "A", source="oracle", context=context)
 
 
-def test_submatches_complete_the_name() -> None:
-    """INP-101: %1 is what the pattern's first group matched."""
+def test_submatches_expand_in_attribute_name() -> None:
+    """INP-101."""
     context = RuleContext(node=_NODE, submatches=("dc-1", "dc"))
 
     assert _passes("%1-site", "eq", "west", context=context)
@@ -124,15 +124,15 @@ def test_without_a_node_there_are_no_attributes() -> None:
     assert _passes("rack", "not_defined", context=RuleContext())
 
 
-def test_given_parts_of_an_agent_must_equal() -> None:
+def test_resource_expression_matches_given_parts_exactly() -> None:
     """INP-105."""
     assert resource_passes(ResourceExpression(standard="ocf"), _RESOURCE)
     assert not resource_passes(ResourceExpression(type="dummy"), _RESOURCE)
     assert not resource_passes(ResourceExpression(), None)
 
 
-def test_an_operation_is_its_name_and_interval() -> None:
-    """INP-105: intervals are compared as durations."""
+def test_operation_expression_matches_name_and_interval() -> None:
+    """INP-105."""
     monitor = ("monitor", 60_000)
 
     assert operation_passes(OperationExpression(name="monitor"), monitor)

@@ -1,4 +1,4 @@
-"""Rules combine conditions."""
+"""Combining conditions in rules."""
 
 import pytest
 
@@ -33,7 +33,7 @@ _FALSE = Expression(attribute="b", operation="defined")
         pytest.param(Rule(boolean_op="or"), True, id="or without condition"),
     ],
 )
-def test_conditions_are_joined(
+def test_boolean_op_combines_conditions(
     rule: Rule,
     passing: bool,  # noqa: FBT001  # The expectation itself.
 ) -> None:

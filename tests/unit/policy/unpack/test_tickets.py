@@ -1,4 +1,4 @@
-"""Tickets act while constraints are read."""
+"""Ticket constraints and loss policies."""
 
 import pytest
 
@@ -43,20 +43,20 @@ def test_a_granted_ticket_changes_nothing() -> None:
 
 
 @pytest.mark.parametrize("status", ["", _GRANTED.format("true")])
-def test_without_the_ticket_nothing_may_run(status: str) -> None:
-    """PLC-151, PLC-153: also in standby, also if nobody knows the ticket."""
+def test_missing_or_standby_ticket_bans_all_nodes(status: str) -> None:
+    """PLC-151, PLC-153."""
     assert scores(_world(status=status), "r") == _BANNED
 
 
-def test_a_promoted_dependence_leaves_the_rest_alone() -> None:
-    """PLC-151: demote is its default policy (PLC-150)."""
+def test_promoted_role_ticket_defaults_to_demote_without_ban() -> None:
+    """PLC-151, PLC-150."""
     w = _world('rsc-role="Promoted"', role=Role.PROMOTED)
 
     assert w.ticket_constraints[0].loss_policy == "demote"
     assert scores(w, "r") == {"n1": 0, "n2": 0}
 
 
-def test_fence_ends_every_node_it_runs_on() -> None:
+def test_fence_policy_fences_active_nodes() -> None:
     """PLC-151."""
     w = _world('loss-policy="fence"', role=Role.STARTED)
 
@@ -65,21 +65,20 @@ def test_fence_ends_every_node_it_runs_on() -> None:
     assert not node(w, "n2").unclean
 
 
-def test_who_is_promoted_is_started() -> None:
-    """A role of Started asks for nothing more than a role."""
+def test_started_role_matches_promoted_resource() -> None:
     w = _world('loss-policy="fence" rsc-role="Started"', role=Role.PROMOTED)
 
     assert node(w, "n1").unclean
 
 
-def test_fence_spares_another_role() -> None:
+def test_fence_policy_ignores_other_role() -> None:
     """PLC-151."""
     w = _world('loss-policy="fence" rsc-role="Promoted"', role=Role.UNPROMOTED)
 
     assert not node(w, "n1").unclean
 
 
-def test_freeze_leaves_it_as_it_is() -> None:
+def test_freeze_policy_blocks_resource() -> None:
     """PLC-151."""
     w = _world('loss-policy="freeze"', role=Role.STARTED)
 
@@ -88,7 +87,7 @@ def test_freeze_leaves_it_as_it_is() -> None:
     assert scores(w, "r") == {"n1": 0, "n2": 0}
 
 
-def test_no_fencing_means_stop() -> None:
+def test_fence_policy_means_stop_without_fencing() -> None:
     """PLC-150."""
     w = unpacked(
         primitive("r"),

@@ -1,4 +1,4 @@
-"""What nodes have to give."""
+"""Node capacities."""
 
 from clusterd.policy.unpack.configuration import unpack_constraints
 from tests.unit.policy.unpack.builders import node, unpacked
@@ -15,12 +15,12 @@ _STATE = (
 )
 
 
-def test_capacity_is_read_as_integers() -> None:
-    """INP-24, PLC-140: invalid ones are nothing."""
+def test_capacity_is_integer_and_invalid_is_zero() -> None:
+    """INP-24, PLC-140."""
     assert node(unpacked(nodes=_NODE), "n1").free == {"cpu": 4, "ram": 0}
 
 
-def test_what_the_status_reports_overrides() -> None:
+def test_transient_capacity_overrides_configured() -> None:
     """INP-24."""
     w = unpacked(nodes=_NODE, status=_STATE)
 

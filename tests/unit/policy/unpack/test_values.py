@@ -1,4 +1,4 @@
-"""Texts of the CIB as values."""
+"""Parsing CIB values."""
 
 import pytest
 
@@ -21,8 +21,8 @@ from tests.unit.policy.unpack.builders import unpacked
     ("text", "value"),
     [("Yes", True), ("ON", True), ("1", True), ("n", False), ("0", False)],
 )
-def test_booleans_have_five_spellings_each(text: str, value: bool) -> None:  # noqa: FBT001  # The value itself.
-    """INP-10: without regard to case."""
+def test_booleans_ignore_case(text: str, value: bool) -> None:  # noqa: FBT001  # The value itself.
+    """INP-10."""
     assert parse_bool(text) is value
 
 
@@ -37,7 +37,7 @@ def test_an_invalid_boolean_is_not_true(text: str | None) -> None:
     ("text", "value"),
     [(" 12abc", 12), ("-3", -3), ("+4.9", 4), ("abc", None), ("", None)],
 )
-def test_an_integer_ends_where_its_digits_end(text: str, value: int | None) -> None:
+def test_integer_ignores_trailing_text(text: str, value: int | None) -> None:
     """INP-11."""
     assert parse_int(text) == value
 
@@ -58,8 +58,8 @@ def test_scores_are_clamped_or_the_default(text: str | None, score: int) -> None
     assert parse_score(None, text, 7) == score
 
 
-def test_colours_are_worth_what_the_strategy_says() -> None:
-    """INP-61: wherever a score is read."""
+def test_colours_follow_health_strategy() -> None:
+    """INP-61."""
     w = unpacked(options={"node-health-strategy": "custom", "node-health-yellow": "-7"})
 
     assert [parse_score(w, colour) for colour in ("RED", "Yellow", "green")] == [
@@ -100,29 +100,31 @@ def test_intervals_become_milliseconds(text: str | None, milliseconds: int) -> N
         (None, 20_000),
     ],
 )
-def test_a_timeout_is_never_nothing(text: str | None, milliseconds: int) -> None:
-    """INP-14: invalid ones are 20 seconds; there is no ISO form."""
+def test_missing_invalid_or_zero_timeout_is_twenty_seconds(
+    text: str | None, milliseconds: int
+) -> None:
+    """INP-14."""
     assert parse_timeout(text) == milliseconds
 
 
 @pytest.mark.parametrize(
     ("milliseconds", "rounded"), [(0, 0), (1, 1), (999, 1), (1499, 1), (1500, 2)]
 )
-def test_seconds_round_half_up_but_never_to_nothing(
+def test_seconds_round_half_up_with_minimum_one(
     milliseconds: int, rounded: int
 ) -> None:
     """INP-15."""
     assert seconds(milliseconds) == rounded
 
 
-def test_roles_have_old_names() -> None:
+def test_legacy_role_names_are_accepted() -> None:
     """INP-16."""
     assert parse_role("Slave") is parse_role("unpromoted") is Role.UNPROMOTED
     assert parse_role("MASTER") is Role.PROMOTED
     assert parse_role(None) is Role.UNKNOWN
 
 
-def test_an_invalid_role_is_refused() -> None:
+def test_invalid_role_raises() -> None:
     """INP-16."""
     with pytest.raises(ValueError, match="leader"):
         parse_role("leader")

@@ -65,7 +65,7 @@ def interpret_exit(operation: Operation, returncode: int, stderr: str) -> AgentR
     if returncode < 0:
         return ocf.interpret(returncode, "")
     convention = fence if standard is Standard.FENCE else lsb
-    code = convention.meaning(operation.operation, returncode)
+    code = convention.to_ocf_code(operation.operation, returncode)
     reason = ocf.exit_reason(stderr)
     if not reason and code is not ExitCode.SUCCESS:
         reason = _last_line(stderr)

@@ -3,6 +3,7 @@
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, field
 from types import MappingProxyType
+from typing import Any
 
 from clusterd.config.agent_checks import AgentInventory, check_agents
 from clusterd.config.collectives import CollectiveReader
@@ -24,16 +25,14 @@ from clusterd.model.agent import AgentMetadata, AgentName
 from clusterd.model.configuration import (
     Configuration,
     FencingLevel,
-    HealthStrategy,
     NodeKind,
     NodeSettings,
-    NoQuorumPolicy,
     OperationDefaults,
-    PlacementStrategy,
     Properties,
     Tag,
 )
 from clusterd.model.names import ConstraintName, NodeName, ResourceName
+from clusterd.model.property_table import PROPERTY_TABLE, PropertySpec, PropertyType
 from clusterd.model.resource import Primitive
 
 REMOTE_AGENT = "ocf:pacemaker:remote"
@@ -120,9 +119,9 @@ def _configuration(
     """Return the valid parts of the configuration and the agents it uses."""
     cluster = root.mapping("cluster", CLUSTER)
     name = cluster.name("name")
-    properties = read_properties(cluster)
+    properties = _read_properties(cluster)
     nodes = _nodes(root)
-    tags = read_tags(root)
+    tags = _read_tags(root)
     symbols = SymbolTable(
         nodes=[each.name for each in nodes],
         tags={each.name for each in tags},
@@ -144,7 +143,7 @@ def _configuration(
         resources=CollectiveReader(root, symbols, primitives).read(),
         constraints=ConstraintReader(root, symbols).read(),
         tags=tags,
-        fencing_levels=read_fencing_levels(root, symbols),
+        fencing_levels=_read_fencing_levels(root, symbols),
     )
     # A type with a slash is a user-chosen path; never execute it to get metadata.
     agents = {each.agent for each in primitives.values() if "/" not in each.agent.type}
@@ -200,53 +199,39 @@ def _primitives(
     return found
 
 
-def read_properties(cluster: MappingReader) -> Properties:
-    """Read the options of the cluster."""
+def _read_properties(cluster: MappingReader) -> Properties:
+    """Read the cluster properties."""
     table = cluster.mapping("properties", PROPERTIES)
+    values: dict[str, Any] = {
+        spec.attribute: _read_property(table, spec) for spec in PROPERTY_TABLE
+    }
     return Properties(
-        no_quorum_policy=table.word("no-quorum-policy", NoQuorumPolicy),
-        symmetric=table.flag("symmetric"),
-        maintenance=table.flag("maintenance"),
-        start_failure_is_fatal=table.flag("start-failure-is-fatal"),
-        stop_all=table.flag("stop-all"),
-        batch_limit=table.integer("batch-limit"),
-        node_action_limit=table.integer("node-action-limit"),
-        recheck_interval=table.duration("recheck-interval"),
-        fencing=table.maybe_flag("fencing"),
-        fencing_action=table.plain_word("fencing-action"),
-        fencing_timeout=table.maybe_duration("fencing-timeout"),
-        watchdog=table.maybe_flag("watchdog"),
-        concurrent_fencing=table.maybe_flag("concurrent-fencing"),
-        startup_fencing=table.maybe_flag("startup-fencing"),
-        fence_remote_without_quorum=table.maybe_flag("fence-remote-without-quorum"),
-        priority_fencing_delay=table.maybe_duration("priority-fencing-delay"),
-        node_pending_timeout=table.maybe_duration("node-pending-timeout"),
-        placement_strategy=table.maybe_word("placement-strategy", PlacementStrategy),
-        health_strategy=table.maybe_word("health-strategy", HealthStrategy),
-        health_red=table.maybe_score("health-red"),
-        health_yellow=table.maybe_score("health-yellow"),
-        health_green=table.maybe_score("health-green"),
-        health_base=table.maybe_score("health-base"),
-        shutdown_lock=table.maybe_flag("shutdown-lock"),
-        shutdown_lock_limit=table.maybe_duration("shutdown-lock-limit"),
-        stop_removed=table.maybe_flag("stop-removed"),
-        cancel_removed=table.maybe_flag("cancel-removed"),
-        startup_probes=table.maybe_flag("startup-probes"),
-        advice=table.flag("advice"),
-        tolerant=table.flag("tolerant"),
-        extra=table.texts("extra"),
-        rules=read_rules(table, PROPERTY_RULE),
+        **values, extra=table.texts("extra"), rules=read_rules(table, PROPERTY_RULE)
     )
 
 
-def read_tags(root: MappingReader) -> tuple[Tag, ...]:
+def _read_property(table: MappingReader, spec: PropertySpec) -> object:
+    match spec.type:
+        case PropertyType.BOOLEAN:
+            return table.maybe_flag(spec.key)
+        case PropertyType.INTEGER:
+            return table.maybe_integer(spec.key)
+        case PropertyType.DURATION:
+            return table.maybe_duration(spec.key)
+        case PropertyType.SCORE:
+            return table.maybe_score(spec.key)
+        case PropertyType.CHOICE:
+            return (spec.choices or {}).get(table.plain_word(spec.key) or "")
+
+
+def _read_tags(root: MappingReader) -> tuple[Tag, ...]:
     """Read the `tags` section. Members are not resolved."""
     return tuple(
         Tag(name=name, members=members) for name, members in root.name_lists("tags")
     )
 
 
-def read_fencing_levels(
+def _read_fencing_levels(
     root: MappingReader, symbols: SymbolTable
 ) -> tuple[FencingLevel, ...]:
     """Read the section `fencing-levels`."""

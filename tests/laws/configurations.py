@@ -8,7 +8,6 @@ from hypothesis import strategies as st
 from clusterd.config.agent_defaults import CLUSTER_OPERATIONS
 from clusterd.config.constraint_names import derived_name
 from clusterd.config.schema_constraints import ORDER_ACTIONS
-from clusterd.config.schema_properties import FENCING_ACTIONS
 from clusterd.model.agent import AgentName
 from clusterd.model.cib import PortMapping, StorageMapping
 from clusterd.model.configuration import (
@@ -38,6 +37,7 @@ from clusterd.model.constraint import (
     Ticket,
 )
 from clusterd.model.names import ConstraintName, NodeName, ResourceName
+from clusterd.model.property_table import FENCING_ACTIONS
 from clusterd.model.resource import (
     Bundle,
     Clone,

@@ -1,6 +1,7 @@
 """Convert a CIB's cluster properties, nodes and defaults."""
 
 from collections.abc import Collection, Iterator, Sequence
+from typing import Any
 
 from clusterd.config.cib.convert_blocks import (
     ConditionalValues,
@@ -10,24 +11,25 @@ from clusterd.config.cib.convert_blocks import (
 from clusterd.config.cib.convert_report import ImportReport
 from clusterd.config.cib.convert_resources import convert_meta
 from clusterd.config.cib.convert_values import AttributeValues, score_of
-from clusterd.config.schema_properties import FENCING_ACTIONS
 from clusterd.config.values import InvalidValueError, read_name
 from clusterd.model.cib import Block, Cib, CibNode
 from clusterd.model.configuration import (
-    HealthStrategy,
     NodeKind,
     NodeSettings,
     NoQuorumPolicy,
     OperationDefaults,
-    PlacementStrategy,
     Properties,
 )
 from clusterd.model.names import NodeName
+from clusterd.model.property_table import (
+    FENCING_ACTIONS,
+    PROPERTY_TABLE,
+    PropertySpec,
+    PropertyType,
+)
 from clusterd.model.resource import Meta, Ruled
 
-_MINIMUM_RECHECK = 1.0
 _KINDS = frozenset(each.value for each in NodeKind)
-_COUNT_MAX = 100_000
 
 
 def convert_properties(cib: Cib, report: ImportReport) -> tuple[str, Properties]:
@@ -39,45 +41,13 @@ def convert_properties(cib: Cib, report: ImportReport) -> tuple[str, Properties]
     values = AttributeValues(found.plain)
     name = _cluster_name(values, report)
     ruled = {name for each in found.conditional for name in each.values}
-    action = values.text("fencing-action", "stonith-action")
-    if action is not None and action not in FENCING_ACTIONS:
-        report.changed(0, f"unknown fencing-action `{action}`; using `reboot`")
-        action = None
-    recheck = values.seconds("cluster-recheck-interval")
-    built_in = Properties()
+    typed: dict[str, Any] = {
+        spec.attribute: value
+        for spec in PROPERTY_TABLE
+        if (value := _convert_property(spec, values, report)) is not None
+    }
     properties = Properties(
-        no_quorum_policy=_no_quorum_policy(values) or built_in.no_quorum_policy,
-        symmetric=_or(values.flag("symmetric-cluster"), built_in.symmetric),
-        maintenance=_or(values.flag("maintenance-mode"), built_in.maintenance),
-        start_failure_is_fatal=_or(
-            values.flag("start-failure-is-fatal"), built_in.start_failure_is_fatal
-        ),
-        stop_all=_or(values.flag("stop-all-resources"), built_in.stop_all),
-        batch_limit=_count(values.number("batch-limit")),
-        node_action_limit=_count(values.number("node-action-limit")),
-        recheck_interval=max(_MINIMUM_RECHECK, recheck)
-        if recheck
-        else built_in.recheck_interval,
-        fencing=values.flag("fencing-enabled", "stonith-enabled"),
-        fencing_action=action,
-        fencing_timeout=values.seconds("fencing-timeout", "stonith-timeout"),
-        watchdog=values.flag("have-watchdog"),
-        concurrent_fencing=values.flag("concurrent-fencing"),
-        startup_fencing=values.flag("startup-fencing"),
-        fence_remote_without_quorum=values.flag("fence-remote-without-quorum"),
-        priority_fencing_delay=values.seconds("priority-fencing-delay"),
-        node_pending_timeout=values.seconds("node-pending-timeout"),
-        placement_strategy=values.word(PlacementStrategy, "placement-strategy"),
-        health_strategy=values.word(HealthStrategy, "node-health-strategy"),
-        health_red=values.score("node-health-red"),
-        health_yellow=values.score("node-health-yellow"),
-        health_green=values.score("node-health-green"),
-        health_base=values.score("node-health-base"),
-        shutdown_lock=values.flag("shutdown-lock"),
-        shutdown_lock_limit=values.seconds("shutdown-lock-limit"),
-        stop_removed=values.flag("stop-removed-resources", "stop-orphan-resources"),
-        cancel_removed=values.flag("cancel-removed-actions", "stop-orphan-actions"),
-        startup_probes=values.flag("enable-startup-probes"),
+        **typed,
         advice=False,
         extra=values.remaining(),
         rules=tuple(
@@ -91,23 +61,51 @@ def convert_properties(cib: Cib, report: ImportReport) -> tuple[str, Properties]
     return name, properties
 
 
-def _no_quorum_policy(values: AttributeValues) -> NoQuorumPolicy | None:
-    names = ("no-quorum-policy", "no_quorum_policy")
-    found = values.word(NoQuorumPolicy, *names)
-    if found is None and any(
-        values.remaining().get(each) == "suicide" for each in names
-    ):
+def _convert_property(
+    spec: PropertySpec, values: AttributeValues, report: ImportReport
+) -> object:
+    """Consume a property; return None if it is absent or invalid."""
+    names = spec.pacemaker_names
+    match spec.type:
+        case PropertyType.BOOLEAN:
+            return values.flag(*names)
+        case PropertyType.INTEGER:
+            return _clamp(values.number(*names), spec)
+        case PropertyType.DURATION:
+            return _clamp(values.seconds(*names), spec)
+        case PropertyType.SCORE:
+            return values.score(*names)
+        case PropertyType.CHOICE:
+            return _convert_choice(spec, values, report)
+
+
+def _clamp(value: float | None, spec: PropertySpec) -> float | None:
+    """Limit a number to the property's range; a 0 below it selects the default."""
+    if value is None or (not value and spec.minimum):
+        return None
+    if spec.minimum is not None and value < spec.minimum:
+        return type(value)(spec.minimum)
+    if spec.maximum is not None and value > spec.maximum:
+        return type(value)(spec.maximum)
+    return value
+
+
+def _convert_choice(
+    spec: PropertySpec, values: AttributeValues, report: ImportReport
+) -> object:
+    names = spec.pacemaker_names
+    if spec.key == "fencing-action":
+        action = values.text(*names)
+        if action is None or action in FENCING_ACTIONS:
+            return action
+        report.changed(0, f"unknown fencing-action `{action}`; using `reboot`")
+        return None
+    found = values.choice(spec.choices or {}, *names)
+    is_suicide = "suicide" in map(values.remaining().get, names)
+    if spec.key == "no-quorum-policy" and found is None and is_suicide:
         values.text(*names)
         return NoQuorumPolicy.FENCE
     return found
-
-
-def _or(value: bool | None, built_in: bool) -> bool:  # noqa: FBT001  # Both are values.
-    return built_in if value is None else value
-
-
-def _count(number: int | None) -> int:
-    return min(number or 0, _COUNT_MAX)
 
 
 def _cluster_name(values: AttributeValues, report: ImportReport) -> str:

@@ -13,6 +13,7 @@ from clusterd.model.resource import Role
 from clusterd.model.score import INFINITY
 
 E = TypeVar("E", bound=Enum)
+V = TypeVar("V")
 
 _FLAGS = {
     **dict.fromkeys(("true", "on", "yes", "y", "1"), True),
@@ -136,9 +137,11 @@ class AttributeValues:
 
     def word(self, enum: type[E], *names: str) -> E | None:
         """Consume an enum member."""
-        text = (self._text(names) or "").lower()
-        found = next((each for each in enum if each.value == text), None)
-        return self._consume(names, found)
+        return self.choice({each.value: each for each in enum}, *names)
+
+    def choice(self, choices: Mapping[str, V], *names: str) -> V | None:
+        """Consume one of the keys of `choices`, in any case, and return its value."""
+        return self._consume(names, choices.get((self._text(names) or "").lower()))
 
     def text(self, *names: str) -> str | None:
         """Consume a string."""
@@ -151,11 +154,8 @@ class AttributeValues:
     def _text(self, names: tuple[str, ...]) -> str | None:
         return next((self._left[each] for each in names if each in self._left), None)
 
-    def _consume(self, names: tuple[str, ...], value: "V | None") -> "V | None":
+    def _consume(self, names: tuple[str, ...], value: V | None) -> V | None:
         if value is not None:
             for each in names:
                 self._left.pop(each, None)
         return value
-
-
-V = TypeVar("V")

@@ -25,6 +25,7 @@ from clusterd.model.configuration import (
 )
 from clusterd.model.constraint import Colocation
 from clusterd.model.names import ResourceName
+from clusterd.model.property_table import PROPERTY_TABLE
 from clusterd.model.resource import (
     Bundle,
     Clone,
@@ -46,13 +47,11 @@ from clusterd.policy.live.notation import Pair, boolean, score
 from clusterd.policy.to_cib.blocks import Choice, blocks
 from clusterd.policy.to_cib.constraints import constraint
 from clusterd.policy.to_cib.meta import meta_pairs
-from clusterd.policy.to_cib.options import explicit_options
+from clusterd.policy.to_cib.options import property_pairs
 from clusterd.policy.to_cib.resources import agent_class, param_blocks
 
 SUPPORTED_OPTIONS = frozenset(
-    {"placement-strategy", "node-health-strategy", "node-health-base"}
-    | {"node-health-green", "node-health-yellow", "node-health-red"}
-    | {"stop-removed-resources", "cancel-removed-actions", "enable-startup-probes"}
+    spec.pacemaker_names[0] for spec in PROPERTY_TABLE if spec.forwarded
 )
 """Further cluster options that are passed on to the scheduler."""
 IGNORED_META = frozenset({"container", "notify", "provides", "remote-node", "requires"})
@@ -95,7 +94,7 @@ def _options(
     yield "stop-all-resources", boolean(properties.stop_all)
     yield "start-failure-is-fatal", boolean(properties.start_failure_is_fatal)
     yield "batch-limit", str(properties.batch_limit)
-    for name, value in explicit_options(properties):
+    for name, value in property_pairs(properties):
         if name in SUPPORTED_OPTIONS:
             yield name, value
 

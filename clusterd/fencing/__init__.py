@@ -1,1 +1,1 @@
-"""How a node is made harmless by a power switch, a watchdog or a human word."""
+"""Fencing (STONITH) logic: devices, topology, timeouts and retries, without I/O."""

@@ -1,4 +1,4 @@
-"""What one call of a fence agent is told: lines on its standard input."""
+"""Build the `name=value` lines that a fence agent reads on standard input."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -15,12 +15,12 @@ _PLAIN = frozenset(
     {"action", "nodename", "plug", "port", "ip", "ipaddr", "ipport", "ssl"}
     | {"username", "login", "quiet", "verbose", "method", "lanplus", "devices"}
 )
-"""What may be shown; anything else an agent is told may be a secret."""
+"""Parameters that are safe to show; any other may be a secret."""
 
 
 @dataclass(frozen=True, slots=True)
 class Option:
-    """One `name=value` line. Its representation never shows what may be secret."""
+    """One `name=value` line. Its `repr` hides values that may be secret."""
 
     name: str
     value: str = field(repr=False)
@@ -32,7 +32,7 @@ class Option:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Instruction:
-    """One call: the agent's file name and its lines, in order."""
+    """The input of one agent call: the agent's file name and its options."""
 
     agent: str
     action: FenceAction
@@ -49,13 +49,13 @@ class InstructionError(ValueError):
 
 
 def encode(instruction: Instruction) -> bytes:
-    """Return what goes to standard input. Raises InstructionError.
+    """Return the bytes for standard input. Raises InstructionError.
 
-    A line break in a value would smuggle in another option, such as `action=on`.
+    A line break in a value could inject another option, such as `action=on`.
     """
     for each in instruction.options:
         if any(sign in each.name + each.value for sign in "\n\r\0"):
-            raise InstructionError(f"the value of `{each.name}` holds a line break")
+            raise InstructionError(f"the value of `{each.name}` contains a line break")
     lines = (f"{each.name}={each.value}\n" for each in instruction.options)
     return "".join(lines).encode()
 
@@ -63,10 +63,10 @@ def encode(instruction: Instruction) -> bytes:
 def build_instruction(
     device: Device, action: FenceAction, target: NodeName | None
 ) -> Instruction:
-    """Return the call for `action`; `target` None for list and monitor.
+    """Build the agent input for `action`; `target` is None for list and monitor.
 
-    The word sent is the configured one, then the target under its own name, then
-    under the device's, then what the user configured.
+    The order is: action, target node name, the device's name for the target, then the
+    configured parameters.
     """
     options = [Option("action", device.action_overrides.get(action, action.value))]
     if target is not None:

@@ -1,4 +1,4 @@
-"""What the end of a fence agent means."""
+"""Interpret the exit code and output of a fence agent call."""
 
 from dataclasses import dataclass
 from enum import Enum
@@ -9,7 +9,7 @@ _MAX_OUTPUT_CHARS = 300
 
 
 class Power(Enum):
-    """What `status` says of a target."""
+    """The target's power state as reported by `status`."""
 
     ON = "on"
     OFF = "off"
@@ -18,10 +18,10 @@ class Power(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Answer:
-    """How one call of an agent ended.
+    """The result of one fence agent call.
 
-    `status`: its exit code; None if it was killed, timed out (`timed_out`) or could
-    not be executed (`error`). Output is bounded and without secrets.
+    `status` is the exit code, or None if the agent was killed, timed out (`timed_out`)
+    or could not be run (`error`). The output is truncated and has secrets removed.
     """
 
     status: int | None = None
@@ -33,29 +33,26 @@ class Answer:
 
 
 def has_succeeded(action: FenceAction, answer: Answer) -> bool:
-    """Tell whether the action was done: exit code 0, nothing else.
-
-    A status succeeds also with 2 (off): the device could be asked.
-    """
+    """Return whether the call succeeded: exit code 0, or 2 (off) for `status`."""
     if action is FenceAction.STATUS:
         return answer.status in (0, 2)
     return answer.status == 0
 
 
 def power(answer: Answer) -> Power:
-    """Read the answer to `status`."""
+    """Return the power state from the result of `status`."""
     return {0: Power.ON, 2: Power.OFF}.get(
         -1 if answer.status is None else answer.status, Power.UNKNOWN
     )
 
 
 def describe_failure(answer: Answer) -> str:
-    """Return in one line why a call failed."""
+    """Describe a failed call in one line."""
     if answer.error:
         return answer.error
     words = " ".join((answer.stderr or answer.stdout).split())[-_MAX_OUTPUT_CHARS:]
     if answer.timed_out:
-        text = f"no answer within {answer.duration:.0f} s, killed"
+        text = f"timed out after {answer.duration:.0f} s and was killed"
     elif answer.status is None:
         text = "killed"
     else:

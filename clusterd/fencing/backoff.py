@@ -1,4 +1,4 @@
-"""No fence loops: who was fenced again and again is fenced later and later."""
+"""Exponential backoff between fencings of one node, to prevent fence loops."""
 
 from collections.abc import Iterable
 
@@ -10,19 +10,19 @@ _MAX_HISTORY = 32
 
 
 class Backoff:
-    """When each node was fenced, or could not be; on the fencer's clock."""
+    """The recent fencing attempts per node, on the fencer's clock."""
 
     def __init__(self) -> None:
         self._ends: dict[NodeName, list[tuple[float, bool]]] = {}
 
     def load_history(self, past: Iterable[Fencing], shift: float) -> None:
-        """Take in what the log tells; `shift`: from its clock to ours."""
+        """Load past fencings from the log; `shift` converts their times to ours."""
         for each in past:
             if each.stops_resources and not each.is_pending:
                 self.record(each.target, each.ended_wall + shift, each.state)
 
     def record(self, target: NodeName, ended: float, state: FencingState) -> None:
-        """Remember the end of a fencing; what was withdrawn was no attempt."""
+        """Record a finished fencing; a withdrawn one does not count."""
         if state is FencingState.WITHDRAWN:
             return
         ends = self._ends.setdefault(target, [])
@@ -31,16 +31,16 @@ class Backoff:
         del ends[:-_MAX_HISTORY]
 
     def clear_failures(self) -> None:
-        """Forget failures: the devices were changed, they may succeed now."""
+        """Forget failed attempts, because the devices have changed."""
         for ends in self._ends.values():
             ends[:] = [each for each in ends if each[1]]
 
     def reset(self, target: NodeName) -> None:
-        """Forget: an operator has looked after the node."""
+        """Forget a node's attempts, because an operator has dealt with it."""
         self._ends.pop(target, None)
 
     def not_before(self, target: NodeName, now: float, settings: Settings) -> float:
-        """Return when the node may be fenced (again); never before `now`."""
+        """Return the earliest time at which the node may be fenced, at least `now`."""
         recent = self._recent(target, now, settings)
         if not recent:
             return now
@@ -51,19 +51,19 @@ class Backoff:
     def hold(
         self, target: NodeName, now: float, settings: Settings
     ) -> tuple[float, str]:
-        """Return until when a node is not to be fenced, and why; `now`: go on."""
+        """Return `not_before` and the reason for the delay, or "" without one."""
         until = self.not_before(target, now, settings)
         return until, self.reason(target, now, settings) if until > now else ""
 
     def reason(self, target: NodeName, now: float, settings: Settings) -> str:
-        """Say why it waits, for people."""
+        """Describe the delay for the operator."""
         recent = self._recent(target, now, settings)
         until = self.not_before(target, now, settings)
         times = "once" if len(recent) == 1 else f"{len(recent)} times"
         return (
-            f"held back {until - now:.0f} s: {target} was the target of a fencing "
+            f"fencing delayed by {until - now:.0f} s: {target} was a fencing target "
             f"{times} in the last {settings.backoff_window / 60:.0f} min; "
-            f"`clusterctl node fence {target}` does it at once"
+            f"`clusterctl node fence {target}` skips the delay"
         )
 
     def _recent(self, target: NodeName, now: float, settings: Settings) -> list[float]:

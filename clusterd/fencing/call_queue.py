@@ -1,4 +1,7 @@
-"""One call at a time per device: power switches hang when two log in at once."""
+"""Queue fence agent calls per device and choose the node that runs each.
+
+A device gets one call at a time, because power switches can hang on concurrent logins.
+"""
 
 from collections import deque
 from collections.abc import Iterator
@@ -17,9 +20,9 @@ from clusterd.model.names import NodeName, ResourceName
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Job:
-    """A call that is wanted. `not_after`: then it is no longer worth it.
+    """A queued agent call, which expires at `not_after`.
 
-    `owner`: the fencing it belongs to; None: a question several may wait for.
+    `owner` is the number of its fencing, or None for a query shared by several.
     """
 
     run: str
@@ -34,7 +37,7 @@ class Job:
 
 @dataclass(frozen=True, slots=True)
 class RunningCall:
-    """A call that was made; `overdue_at`: nobody will answer any more."""
+    """An agent call in progress; it is abandoned at `overdue_at`."""
 
     job: Job
     node: NodeName
@@ -42,7 +45,7 @@ class RunningCall:
     overdue_at: float
 
     def call(self) -> CallAgent:
-        """Return the effect that makes it."""
+        """Return the effect that starts the call."""
         job = self.job
         return CallAgent(
             run=job.run,
@@ -61,7 +64,7 @@ class _DeviceQueue:
 
 
 class CallQueues:
-    """The queues of all devices. `name` begins the id of every call."""
+    """The call queues of all devices; `name` is the prefix of the run IDs."""
 
     def __init__(self, name: str) -> None:
         self._name = name
@@ -92,7 +95,7 @@ class CallQueues:
         settings: Settings,
         now: float,
     ) -> None:
-        """Queue a question whose answer several fencings may wait for."""
+        """Queue a query whose result several fencings may share."""
         job = Job(
             run=self._next_run(),
             owner=None,
@@ -113,27 +116,27 @@ class CallQueues:
         return f"{self._name}.{self._count}"
 
     def ready(self) -> Iterator[Job]:
-        """Yield, and take out of its queue, each call whose device is free.
+        """Dequeue and yield each job whose device is idle.
 
-        The taker makes it fly, or drops it and asks again for the next one.
+        Unless the caller marks the job as running, the device's next job follows.
         """
         for lane in tuple(self._queues.values()):
             while lane.running is None and lane.waiting:
                 yield lane.waiting.popleft()
 
     def mark_running(self, running: RunningCall) -> None:
-        """Note that the device is busy with this call."""
+        """Mark the device as busy with this call."""
         lane = self._queues[running.job.device.name]
         assert lane.running is None, "one call at a time per device"
         lane.running = running
 
     def running_calls(self) -> tuple[RunningCall, ...]:
-        """Return every call in flight."""
+        """Return all calls in progress."""
         found = (each.running for each in self._queues.values())
         return tuple(each for each in found if each is not None)
 
     def finish(self, run: str) -> RunningCall | None:
-        """Free the device of this call; None: it was given up before."""
+        """Free the device of this call; return None if it was already abandoned."""
         for lane in self._queues.values():
             if lane.running is not None and lane.running.job.run == run:
                 running, lane.running = lane.running, None
@@ -141,7 +144,7 @@ class CallQueues:
         return None
 
     def abandon(self, owner: int) -> list[KillAgent]:
-        """Forget what this fencing has waiting; return what ends its calls."""
+        """Drop a fencing's queued jobs and return effects that kill its calls."""
         kills = []
         for lane in self._queues.values():
             lane.waiting = deque(e for e in lane.waiting if e.owner != owner)
@@ -153,7 +156,7 @@ class CallQueues:
         return kills
 
     def pop_expired(self, now: float) -> list[Job]:
-        """Take out and return what waited too long."""
+        """Remove and return the jobs that have waited too long."""
         found = []
         for lane in self._queues.values():
             found += [each for each in lane.waiting if each.not_after <= now]
@@ -163,7 +166,7 @@ class CallQueues:
     def has_query(
         self, device: ResourceName, action: FenceAction, target: str | None
     ) -> bool:
-        """Tell whether this very question is already under way."""
+        """Return whether the same query is already queued or running."""
         lane = self._queues.get(device)
         if lane is None:
             return False
@@ -174,14 +177,14 @@ class CallQueues:
         )
 
     def busy_with(self, device: ResourceName) -> str:
-        """Say what keeps a device busy."""
+        """Describe the call that a device is running."""
         running = self._queues[device].running
         if running is None:
             return "nothing"
         return f"`{running.job.action.value}` for {running.job.target or 'itself'}"
 
     def deadline(self) -> float | None:
-        """Return when the next call is overdue or not worth it any more."""
+        """Return when the next call becomes overdue or the next job expires."""
         times = [each.overdue_at for each in self.running_calls()]
         times += [e.not_after for lane in self._queues.values() for e in lane.waiting]
         return min(times, default=None)
@@ -194,12 +197,11 @@ def choose_caller(
     peers: Peers,
     attempt: int,
 ) -> NodeName | None:
-    """Return the node for this attempt; None: there is none.
+    """Return the node that runs the agent for this attempt, or None.
 
-    Nodes where the device's monitor succeeded come first, then the coordinator
-    itself; each further attempt is another node's. The target shoots itself only
-    if nobody else is left, and it never switches itself on, except where
-    unfencing asks for exactly that.
+    Nodes where the device's monitor succeeded come first, then the coordinator; each
+    retry uses the next node. The target fences itself only as a last resort, and runs
+    `on` only if the device requires that (`on_target`).
     """
     if action is FenceAction.ON and device.on_target:
         return target if target in peers.alive else None

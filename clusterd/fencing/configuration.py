@@ -1,4 +1,4 @@
-"""From the configuration to what the fencer is told of it."""
+"""Extract fence devices, topology and settings from the cluster configuration."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -19,7 +19,7 @@ _NO_AGENT = AgentTraits()
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FencingConfig:
-    """What could be read, and what could not: a bad device spoils no other."""
+    """The usable fencing configuration, and errors for the parts left out."""
 
     configure: Configure
     errors: tuple[str, ...] = ()
@@ -46,7 +46,7 @@ def read_fencing_config(
         except ValueError as error:
             errors.append(str(error))
     properties = configuration.properties
-    has_races = len(nodes) == 2  # Else one side has a majority, and only it fences.
+    has_races = len(nodes) == 2  # Otherwise only the majority side can fence.
     settings = Settings(
         enabled=properties.fencing is not False,
         timeout=properties.fencing_timeout or Settings().timeout,

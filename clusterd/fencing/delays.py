@@ -1,4 +1,4 @@
-"""How long to wait before shooting, so that both halves do not hit each other."""
+"""Fencing delays, which keep two partitions from fencing each other at once."""
 
 from collections.abc import Mapping
 
@@ -24,7 +24,7 @@ def delay_of(
 
 
 def longest_delay(device: Device, action: FenceAction, target: NodeName) -> float:
-    """Return what `delay_of` can come to."""
+    """Return the maximum of `delay_of`."""
     if action not in (FenceAction.OFF, FenceAction.REBOOT):
         return 0.0
     return device.delay.longest(target)
@@ -33,10 +33,10 @@ def longest_delay(device: Device, action: FenceAction, target: NodeName) -> floa
 def priority_delay(
     target: NodeName, importance: Mapping[NodeName, int], seconds: float
 ) -> float:
-    """Return the wait before one of two halves fences the other.
+    """Return the `priority-fencing-delay` to apply before fencing `target`.
 
-    The node that runs what matters most is shot later, so it wins; among equals the
-    first by name: without any difference both would be shot.
+    The node with the highest resource priority is fenced later, so it wins the race.
+    Ties go to the first name, because equal delays would fence both nodes.
     """
     first = min(importance, key=lambda node: (-importance[node], node))
     return seconds if target == first else 0.0

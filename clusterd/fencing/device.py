@@ -1,4 +1,4 @@
-"""A fence device: what it can do, to whom, how late and how often."""
+"""The model of a fence device: actions, targets, delays, timeouts and retries."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -9,21 +9,21 @@ from clusterd.model.names import NodeName, ResourceName
 
 
 class HostCheck(Enum):
-    """How one learns whether a device can fence a node."""
+    """How to determine whether a device can fence a node (`pcmk_host_check`)."""
 
     STATIC_LIST = "static-list"
     DYNAMIC_LIST = "dynamic-list"
     STATUS = "status"
     NONE = "none"
-    """It fences everybody."""
+    """The device can fence every node."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Delay:
-    """Seconds before an off or a reboot, so that two halves do not shoot at once.
+    """The delay in seconds before `off` or `reboot`.
 
-    The wait is `base` plus a random part; together at most `maximum`. A `maximum`
-    of 0 is no random part. `per_node`: a base of its own for that target (lower case).
+    It is `base` plus a random part, up to `maximum` in total; a `maximum` of 0 means no
+    random part. `per_node` overrides `base` by lower-case target name.
     """
 
     base: float = 0.0
@@ -31,24 +31,23 @@ class Delay:
     per_node: Mapping[str, float] = field(default_factory=dict)
 
     def base_of(self, target: NodeName) -> float:
-        """Return the certain part for this target."""
+        """Return the fixed part of the delay for this target."""
         base = self.per_node.get(target.lower(), self.base)
         return min(base, self.maximum) if self.maximum else base
 
     def longest(self, target: NodeName) -> float:
-        """Return what the wait can come to at most."""
+        """Return the maximum delay for this target."""
         return max(self.base_of(target), self.maximum)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Device:
-    """One configured fence device.
+    """A configured fence device.
 
-    `params` go to the agent as they are. `hosts` and the keys of `host_map` are
-    lower case. `actions` is what the agent says it can. `timeouts` in seconds, as
-    configured (what is missing is derived: chain.py). `tries`: at most so many
-    calls of an action, 2 where nothing is said. `words`: what the agent is told
-    instead of the name of an action.
+    `params` are passed to the agent unchanged. `hosts` and the keys of `host_map` are
+    lower case. `actions` come from the agent's metadata. `timeouts` are the configured
+    ones in seconds; `fencing.timeouts` derives the rest. `tries` limits the calls per
+    action (default 2). `action_overrides` holds the `pcmk_*_action` replacements.
     """
 
     name: ResourceName
@@ -66,18 +65,18 @@ class Device:
     tries: Mapping[FenceAction, int] = field(default_factory=dict)
     action_overrides: Mapping[FenceAction, str] = field(default_factory=dict)
     unfences: bool = False
-    """`on` gives a node back what `off` took (storage, ports): needed at join."""
+    """The node needs `on` before it joins, to regain storage or network access."""
     on_target: bool = False
     """`on` has to be called on the target itself."""
     verify: bool = True
-    """After `off`, ask for the status and believe nothing but "off"."""
+    """After `off`, require that `status` reports the target as off."""
 
     def supports(self, action: FenceAction) -> bool:
-        """Tell whether the agent knows the action, or the word put in its place."""
+        """Return whether the agent supports the action or its override."""
         return self.action_overrides.get(action, action.value) in self.actions
 
     def effective_action(self, action: FenceAction) -> FenceAction:
-        """Return what is really done: agents without reboot switch off instead."""
+        """Return the action really performed; `off` replaces an unsupported reboot."""
         if action is not FenceAction.REBOOT:
             return action
         if self.action_overrides.get(action) == "off" or not self.supports(action):
@@ -89,17 +88,17 @@ class Device:
         return max(1, self.tries.get(action, 2))
 
     def timeout_of(self, action: FenceAction) -> float | None:
-        """Return the configured limit; a reboot done as off has that of off."""
+        """Return the configured timeout; an unsupported reboot uses that of `off`."""
         found = self.timeouts.get(action)
         if found is None and action is FenceAction.REBOOT and not self.supports(action):
             return self.timeouts.get(FenceAction.OFF)
         return found
 
     def alias(self, target: NodeName) -> str:
-        """Return what the device calls the target: its port, plug or name."""
+        """Return the device's name for the target: its port, plug or node name."""
         return self.host_map.get(target.lower(), target)
 
     def lists(self, target: NodeName) -> bool:
-        """Tell whether the configured list or map names the target."""
+        """Return whether the configured host list or map contains the target."""
         name = target.lower()
         return name in self.hosts or name in self.host_map

@@ -1,7 +1,6 @@
-"""A harmless test of whether every node reaches every device of a target.
+"""Check that every node can reach the fence devices of a target (`fencing test`).
 
-Devices that were never tried are the commonest gap of clusters with fencing. A
-trial calls `status` (or `monitor` where there is none) and switches nothing.
+The check calls `status`, or `monitor` if that is unsupported, and switches nothing.
 """
 
 from collections.abc import Mapping
@@ -26,7 +25,7 @@ from clusterd.model.names import NodeName, ResourceName
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeviceCheckResult:
-    """One device as seen from one node. `text`: the power state, or the complaint."""
+    """The result for one device from one node; `text` is the power state or error."""
 
     device: ResourceName
     node: NodeName
@@ -40,10 +39,10 @@ def check_calls(
     alive: frozenset[NodeName],
     name: str,
 ) -> tuple[CallAgent, ...]:
-    """Return the calls for the devices of `view`, to be made one after the other.
+    """Return the calls for the devices of `view`, to be run sequentially.
 
-    `name` begins the id of each call. The target itself is not asked: it will not
-    be there when it matters.
+    `name` is the prefix of the run IDs. The target is not used as a caller, because it
+    will be unavailable in a real fencing.
     """
     devices = {e.name: e for t in view.chain.tiers for e in t.tier.devices}
     callers = sorted(each for each in alive if each != view.target)
@@ -58,7 +57,7 @@ def check_calls(
 def check_results(
     calls: tuple[CallAgent, ...], answers: Mapping[str, Answer]
 ) -> tuple[DeviceCheckResult, ...]:
-    """Return what came of the calls; a missing answer is no success."""
+    """Return the result of each call; a missing result is a failure."""
     return tuple(_result(each, answers.get(each.run)) for each in calls)
 
 
@@ -84,7 +83,7 @@ def _call(
 def _result(call: CallAgent, answer: Answer | None) -> DeviceCheckResult:
     action = call.instruction.action
     if answer is None:
-        has_passed, text = False, "no answer"
+        has_passed, text = False, "no response"
     elif not has_succeeded(action, answer):
         has_passed, text = False, describe_failure(answer)
     else:

@@ -1,4 +1,4 @@
-"""The closed list of what the fencer can want."""
+"""Effects of the `Fencer`: agent calls, results and log lines."""
 
 from dataclasses import dataclass
 from typing import TypeAlias
@@ -11,9 +11,9 @@ from clusterd.model.note import Note
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CallAgent:
-    """Call a fence agent on `node`; `Answered(run)` tells how it went.
+    """Run a fence agent on `node`, then report `AgentFinished` for `run`.
 
-    `timeout` in seconds: then its process group is killed, and that is the answer.
+    After `timeout` seconds its process group is killed and the call has failed.
     """
 
     run: str
@@ -26,7 +26,7 @@ class CallAgent:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class KillAgent:
-    """Kill the process group of this call; its answer is not waited for."""
+    """Kill the process group of this call; no result is expected."""
 
     run: str
     node: NodeName
@@ -34,10 +34,10 @@ class KillAgent:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Finished:
-    """A fencing has come to its end; `requests` are those it answers.
+    """A fencing has ended; `requests` lists the requests that it completes.
 
-    Success means: every device of one level did it and, where it can tell, says
-    so; or a human vouches.
+    Success means that every device of one level succeeded, verified by status where
+    possible, or that an operator confirmed the fencing.
     """
 
     entry: Entry
@@ -46,7 +46,7 @@ class Finished:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogNote:
-    """A fact for the journal."""
+    """Write a line to the daemon's log."""
 
     note: Note
 

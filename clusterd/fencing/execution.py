@@ -1,7 +1,7 @@
-"""One fencing as a walk: level by level, device by device, try by try.
+"""Execute one fencing: try each level, device and retry in order.
 
-Written as it would be told: a generator that yields what it wants next (a wait, a
-call) and is sent what came of it. It keeps no clock; each reply brings the time.
+The logic is a generator that yields its next action (a wait or a call) and is sent the
+outcome. It has no clock; each reply carries the time.
 """
 
 from collections.abc import Callable, Generator
@@ -24,12 +24,12 @@ from clusterd.model.names import NodeName
 from clusterd.model.random_source import RandomSource
 
 RETRY_SHARE = 0.3
-"""A further try is begun only while so much of the limit is left."""
+"""A retry starts only if at least this fraction of the timeout is left."""
 
 
 @dataclass(frozen=True, slots=True)
 class Wait:
-    """Go on at this time."""
+    """Resume at this time."""
 
     until: float
 
@@ -46,7 +46,7 @@ class Call:
 
 @dataclass(frozen=True, slots=True)
 class Fenced:
-    """The node is harmless from here on; what follows is tidying up."""
+    """The target is fenced; any remaining steps only power it on again."""
 
     delegate: str
 
@@ -56,9 +56,10 @@ Action: TypeAlias = Wait | Call | Fenced
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Reply:
-    """What came of a wish. `answer` None after a wait, or if nobody could call.
+    """The outcome of an action; `answer` is None if no agent was run.
 
-    `began`: when the agent was started, after any queue. `why`: what prevented it.
+    `began` is when the agent started, after any queueing. `why` explains why it could
+    not be run.
     """
 
     now: float
@@ -69,11 +70,11 @@ class Reply:
 
 
 Steps: TypeAlias = Generator[Action, Reply, str]
-"""Yields wishes, returns what went wrong; empty: nothing."""
+"""Yields actions and returns an error message, or "" on success."""
 
 
 class Execution:
-    """Carries out a chain. `leftovers`: what failed after the node was harmless."""
+    """Runs a timeout chain. `power_on_errors` are failures after the fencing."""
 
     def __init__(
         self,
@@ -93,7 +94,7 @@ class Execution:
         self.power_on_errors: list[str] = []
 
     def steps(self) -> Steps:
-        """Walk. The levels in order, until one has succeeded as a whole."""
+        """Try the levels in order until all devices of one have succeeded."""
         errors: list[str] = []
         for place, tier in enumerate(self._chain.tiers):
             self._delegates = []
@@ -129,7 +130,7 @@ class Execution:
     def _verify(self, device: Device, timeout: float) -> Steps:
         error = yield from self._try(device, FenceAction.STATUS, timeout, _reports_off)
         if error:
-            return f"not believed, though `off` was reported as done: {error}"
+            return f"`off` reported success but could not be verified: {error}"
         return ""
 
     def _try(
@@ -139,7 +140,7 @@ class Execution:
         timeout: float,
         accepts: Callable[[Answer], bool],
     ) -> Steps:
-        """Call until it is accepted; all tries share one limit."""
+        """Call the agent until `accepts` is satisfied; all tries share one timeout."""
         error = ""
         left = timeout
         for attempt in range(device.tries_of(action)):
@@ -187,6 +188,6 @@ def _reports_off(answer: Answer) -> bool:
 def _describe_error(device: Device, action: FenceAction, reply: Reply) -> str:
     assert reply.answer is not None
     if action is FenceAction.STATUS and power(reply.answer) is Power.ON:
-        return f"{device.name}: status, asked by {reply.node}, says `on`"
+        return f"{device.name}: status from {reply.node} reports `on`"
     why = describe_failure(reply.answer)
     return f"{device.name}: {action.value} from {reply.node} failed: {why}"

@@ -1,4 +1,4 @@
-"""Host lists, host maps and what `action=list` prints, as text."""
+"""Parse `pcmk_host_list`, `pcmk_host_map` and the output of an agent's `list`."""
 
 import re
 from collections.abc import Mapping
@@ -11,7 +11,7 @@ ENTRIES_MAX = 10_000
 
 
 class HostMapError(ValueError):
-    """A host map that cannot be read; the message is for the user."""
+    """A host map is invalid; the message is shown to the user."""
 
 
 def parse_host_list(text: str) -> frozenset[str]:
@@ -30,15 +30,15 @@ def parse_host_map(text: str) -> Mapping[str, str]:
             raise HostMapError(f"`{entry}` is not NODE:PORT")
         name = parts[0].lower()
         if name in found:
-            raise HostMapError(f"`{parts[0]}` stands there twice")
+            raise HostMapError(f"`{parts[0]}` is listed twice")
         found[name] = parts[1]
     return found
 
 
 def parse_listing(text: str) -> frozenset[str]:
-    """Read what an agent printed for `list`: names and ports, in lower case.
+    """Parse the output of `list` into lower-case names and ports.
 
-    Agents print `port,alias`, some with a state behind it, some a complaint.
+    Agents print `port,alias`, sometimes followed by a state or mixed with errors.
     """
     found: set[str] = set()
     for line in text.splitlines():

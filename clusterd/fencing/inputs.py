@@ -1,4 +1,4 @@
-"""The closed list of what can happen to the fencer."""
+"""Inputs of the `Fencer`: configuration, requests, agent results and timers."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -15,7 +15,7 @@ from clusterd.model.names import NodeName, ResourceName
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Configure:
-    """The configuration, whole. What is under way goes on as it was begun."""
+    """Replace the configuration; running fencings keep the old one."""
 
     devices: tuple[Device, ...] = ()
     topology: Topology = field(default_factory=Topology)
@@ -26,7 +26,7 @@ class Configure:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Peers:
-    """Who can call agents now, and where a device's monitor last succeeded."""
+    """The nodes that can run agents, and where each device's monitor succeeded."""
 
     alive: frozenset[NodeName]
     here: NodeName | None = None
@@ -36,17 +36,17 @@ class Peers:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Submit:
-    """Fence. Each request is answered once, by `Finished`."""
+    """Request a fencing. Each request is completed by exactly one `Finished`."""
 
     request: Request
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Withdraw:
-    """The node came back: the cluster does not insist.
+    """Cancel the cluster's fencing of a node, for example because it is back.
 
-    Heeded only while no agent has been called for it; then it ends as withdrawn.
-    What an operator asked for too goes on.
+    This has no effect once an agent was called, or if an operator also requested the
+    fencing.
     """
 
     target: NodeName
@@ -55,7 +55,7 @@ class Withdraw:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AgentFinished:
-    """The call `run` has ended."""
+    """The agent call `run` has ended."""
 
     run: str
     answer: Answer
@@ -63,7 +63,7 @@ class AgentFinished:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Confirm:
-    """An operator vouches that the target is off."""
+    """An operator confirms that the target is off."""
 
     target: NodeName
     by: str
@@ -71,7 +71,7 @@ class Confirm:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Adopt:
-    """What the log tells of earlier fencings; `wall`: its clock, now."""
+    """Load earlier fencings from the log; `wall` is the current wall time."""
 
     past: tuple[Fencing, ...]
     wall: float
@@ -79,7 +79,7 @@ class Adopt:
 
 @dataclass(frozen=True, slots=True)
 class Wake:
-    """Time passed: `Fencer.deadline` said when to look again."""
+    """The timer set from `Fencer.deadline` has fired."""
 
 
 Input: TypeAlias = (

@@ -1,9 +1,8 @@
-"""The fencer: requests in, calls of fence agents out, an answer for each request.
+"""`Fencer`: turns fencing requests into agent calls and reports each outcome.
 
-Everyday picture: a node is silent and must be off. The fencer asks the devices who
-knows it, walks the levels, waits and tries again as configured, believes a switch
-only if its status agrees, and says once, for everybody who asked, how it ended. It
-runs on the coordinator; agents are called wherever a healthy node is.
+It queries which devices can fence the target, tries the levels in order with the
+configured delays and retries, and verifies `off` with `status`. It runs on the
+coordinator; agents can run on any healthy node.
 """
 
 from dataclasses import replace
@@ -37,9 +36,9 @@ from clusterd.model.random_source import RandomSource
 
 
 class Fencer:
-    """Fences; `now` is boot-time seconds of the coordinator.
+    """The fencing state machine. `now` is the coordinator's boot time in seconds.
 
-    `name` makes the ids of its calls unique: the coordinator's term.
+    `name`, the coordinator's term, makes the run IDs unique.
     """
 
     def __init__(self, name: str, rng: RandomSource) -> None:
@@ -54,17 +53,17 @@ class Fencer:
 
     @property
     def registry(self) -> DeviceRegistry:
-        """What is configured and known: for views."""
+        """The configured devices, for status views."""
         return self._registry
 
     def deadline(self) -> float | None:
-        """Return when `Wake` is wanted; None: not before something else happens."""
+        """Return when the next `Wake` is due, or None."""
         times = [self._calls.deadline()]
         times += [each.resume_at for each in self._queues.all()]
         return min((each for each in times if each is not None), default=None)
 
     def handle(self, event: Input, now: float) -> list[Effect]:
-        """Take one input in; return what is to be done, in this order."""
+        """Process one input and return the effects to perform, in order."""
         self._effects = []
         self._dispatch(event, now)
         self._run_due_work(now)
@@ -83,11 +82,11 @@ class Fencer:
             case Confirm(target=target, by=by):
                 self._confirm(target, by, now)
             case Wake():
-                pass  # `_look` does it.
+                pass  # Handled by `_run_due_work`.
             case _:
                 assert_never(event)
 
-    # What is known.
+    # Configuration and peers.
 
     def _update(self, event: Configure | Peers | Adopt, now: float) -> None:
         match event:
@@ -109,7 +108,7 @@ class Fencer:
         self._peers = peers
         for running in self._calls.running_calls():
             if running.node not in peers.alive:
-                error = f"{running.node} was lost while it called the agent"
+                error = f"{running.node} was lost while it was running the agent"
                 self._on_agent_result(running.job.run, Answer(error=error), now)
 
     # Requests.
@@ -153,13 +152,15 @@ class Fencer:
                 late = Answer(timed_out=True, duration=now - running.began)
                 self._on_agent_result(running.job.run, late, now)
         for job in self._calls.pop_expired(now):
-            waited = f"busy too long with {self._calls.busy_with(job.device.name)}"
+            waited = (
+                f"timed out, device busy with {self._calls.busy_with(job.device.name)}"
+            )
             self._on_call_impossible(job, waited, now)
         while self._make_progress(now):
             pass
 
     def _make_progress(self, now: float) -> bool:
-        """Do everything that is due; tell whether there was anything."""
+        """Run everything that is due; return whether there was anything."""
         moved = False
         while (operation := self._queues.next_to_begin()) is not None:
             self._begin(operation, now)
@@ -186,7 +187,9 @@ class Fencer:
                 job.device, job.action, job.target, self._peers, job.attempt
             )
             if node is None:
-                self._on_call_impossible(job, "no node is there to call its agent", now)
+                self._on_call_impossible(
+                    job, "no node is available to run the agent", now
+                )
                 continue
             grace = self._registry.settings.answer_grace
             running = RunningCall(job, node, now, now + job.timeout + grace)
@@ -252,7 +255,7 @@ class Fencer:
         self._advance(operation, None, now)
 
     def _advance(self, operation: Operation, reply: Reply | None, now: float) -> None:
-        """Send a reply into the walk and carry out what it wishes next."""
+        """Resume the execution with a reply and perform its next action."""
         assert operation.steps is not None
         try:
             action_request = (
@@ -286,12 +289,12 @@ class Fencer:
             self._log("not-switched-on", Level.WARNING, text)
         self._remove(operation)
 
-    # Answers.
+    # Agent results.
 
     def _on_agent_result(self, run: str, answer: Answer, now: float) -> None:
         running = self._calls.finish(run)
         if running is None:
-            return  # Given up before; or from another coordinator's time.
+            return  # Abandoned, or started by an earlier coordinator.
         job = running.job
         if job.owner is None:
             self._on_query_result(job, answer, now)
@@ -325,13 +328,13 @@ class Fencer:
             self._execute_if_ready(operation, now)
 
     def _fall_back_to_status(self, operation: Operation, name: str, now: float) -> None:
-        """Ask for the status where the list failed."""
+        """Query `status` on a device whose `list` failed."""
         for query in self._registry.needed_queries(operation.request, now):
             if query[0] == name and query[1] is FenceAction.STATUS:
                 operation.queries.add(query)
                 self._enqueue_query(query, now)
 
-    # Ends.
+    # Completion.
 
     def _fail(self, operation: Operation, why: str, now: float) -> None:
         operation.detail = why
@@ -355,7 +358,7 @@ class Fencer:
         self._effects.append(Finished(entry=entry, requests=numbers))
 
     def _remove(self, operation: Operation) -> None:
-        """End it: what it called is killed, what it wanted is forgotten."""
+        """Remove a fencing, killing its running calls and dropping its queued ones."""
         self._effects += self._calls.abandon(operation.number)
         self._queues.remove(operation)
 

@@ -1,4 +1,4 @@
-"""One fencing under way: who asked, how far it is, what it waits for."""
+"""The state of a fencing in progress, and the per-target queues of fencings."""
 
 from dataclasses import dataclass, field
 from enum import Enum
@@ -11,19 +11,19 @@ from clusterd.model.names import NodeName, ResourceName
 
 
 class Phase(Enum):
-    """Where it stands."""
+    """The progress of a fencing."""
 
     QUEUED = "queued"
     """Another fencing of the same node comes first."""
-    BACKING_OFF = "held back"
-    QUERYING = "asking devices"
-    EXECUTING = "under way"
-    POWERING_ON = "done, tidying up"
+    BACKING_OFF = "backing off"
+    QUERYING = "querying devices"
+    EXECUTING = "executing"
+    POWERING_ON = "fenced, powering on"
 
 
 @dataclass(slots=True)
 class Operation:
-    """Mutable; owned by the fencer alone."""
+    """One fencing and the requests merged into it; only the fencer mutates it."""
 
     number: int
     request: Request
@@ -40,21 +40,21 @@ class Operation:
 
     @property
     def target(self) -> NodeName:
-        """Whom it is about."""
+        """The node to fence."""
         return self.request.target
 
     @property
     def action(self) -> FenceAction:
-        """What is to be done."""
+        """The requested action."""
         return self.request.action
 
     @property
     def is_urgent(self) -> bool:
-        """Tell whether an operator asked for it too."""
+        """Whether an operator requested it, which skips the backoff."""
         return any(each.origin is Origin.OPERATOR for each in self.requests)
 
     def can_merge(self, request: Request) -> bool:
-        """Tell whether an equal request may join: nothing is decided yet."""
+        """Return whether the request is equivalent and the outcome is still open."""
         return (
             self.phase is not Phase.POWERING_ON
             and request.action is self.request.action
@@ -62,7 +62,7 @@ class Operation:
         )
 
     def entry(self, state: FencingState = FencingState.PENDING) -> Entry:
-        """Return it as the history tells it."""
+        """Return the history entry for this fencing."""
         return Entry(
             number=self.number,
             target=self.target,
@@ -79,25 +79,25 @@ class Operation:
 
 
 class OperationQueues:
-    """Per target: the first is under way, the rest waits."""
+    """The fencings of each target: the first is active and the others wait."""
 
     def __init__(self) -> None:
         self._queues: dict[NodeName, list[Operation]] = {}
 
     def all(self) -> tuple[Operation, ...]:
-        """Return every fencing wanted or under way."""
+        """Return all queued and active fencings."""
         return tuple(each for queue in self._queues.values() for each in queue)
 
     def of(self, target: NodeName) -> tuple[Operation, ...]:
-        """Return those of one node, in order."""
+        """Return the fencings of one target, in order."""
         return tuple(self._queues.get(target, ()))
 
     def by_number(self, number: int | None) -> Operation | None:
-        """Return the fencing of that number; None: it is over."""
+        """Return the fencing with this number, or None if it has ended."""
         return next((each for each in self.all() if each.number == number), None)
 
     def join(self, request: Request) -> Operation | None:
-        """Add a request to an equal one; None: there is none."""
+        """Merge a request into an equivalent fencing and return that, or None."""
         for operation in self._queues.get(request.target, ()):
             if operation.can_merge(request):
                 operation.requests.append(request)
@@ -105,11 +105,11 @@ class OperationQueues:
         return None
 
     def add(self, operation: Operation) -> None:
-        """Let it wait for its turn."""
+        """Queue a fencing behind the others of its target."""
         self._queues.setdefault(operation.target, []).append(operation)
 
     def remove(self, operation: Operation) -> None:
-        """Forget one that has come to its end."""
+        """Remove a finished fencing."""
         queue = self._queues.get(operation.target, [])
         if operation in queue:
             queue.remove(operation)
@@ -117,7 +117,7 @@ class OperationQueues:
             self._queues.pop(operation.target, None)
 
     def next_to_begin(self) -> Operation | None:
-        """Return a fencing whose turn has come."""
+        """Return a queued fencing that is first in line, or None."""
         for queue in self._queues.values():
             if queue[0].phase is Phase.QUEUED:
                 return queue[0]

@@ -1,4 +1,4 @@
-"""Configured parameters of a fence resource to a `Device`, under Pacemaker's names."""
+"""Parse the `pcmk_*` parameters of a fence resource into a `Device`."""
 
 import re
 from collections.abc import Mapping
@@ -24,7 +24,7 @@ _NO_AGENT = AgentTraits()
 
 
 class DeviceParameterError(ValueError):
-    """A parameter of a fence device cannot be used; `hint` may be empty."""
+    """A fence device has an invalid parameter; `hint` may be empty."""
 
     def __init__(self, device: str, parameter: str, message: str, hint: str) -> None:
         more = f" ({hint})" if hint else ""
@@ -44,15 +44,17 @@ def read_device(
     priority: int = 0,
     provides: str = "",
 ) -> Device:
-    """Return the device. Raises DeviceFault.
+    """Build a device from its parameters. Raises DeviceParameterError.
 
-    `priority` and `provides` are meta attributes of the resource. What is no
-    `pcmk_` parameter goes to the agent as it is.
+    `priority` and `provides` are meta attributes of the resource. Parameters without
+    the `pcmk_` prefix are passed to the agent unchanged.
     """
     reader = _Reader(name, params)
     if agent == _WATCHDOG:
         hint = "start clusterd with --watchdog, and leave this device out"
-        raise DeviceParameterError(name, "agent", "a watchdog needs no device", hint)
+        raise DeviceParameterError(
+            name, "agent", "a watchdog is not a fence device", hint
+        )
     reader.refuse_unknown()
     hosts = parse_host_list(params.get("pcmk_host_list", ""))
     host_map = reader.host_map()
@@ -79,23 +81,21 @@ def read_device(
 
 
 class _Reader:
-    """Reads the parameters of one device; every fault names its parameter."""
+    """Parses the parameters of one device; each error names its parameter."""
 
     def __init__(self, device: ResourceName, params: Mapping[str, str]) -> None:
         self._device = device
         self._params = params
 
     def refuse_unknown(self) -> None:
-        """Raise for a misspelt name: else it is found out when both nodes shoot."""
+        """Reject unknown `pcmk_` names, so that a typo shows before a fencing does."""
         for name in self._params:
             word = name.removeprefix(_PREFIX)
             if word == name or word in _PLAIN or _OF_ACTION.fullmatch(word):
                 continue
             near = get_close_matches(word, _PLAIN, n=1)
             hint = f"did you mean `{_PREFIX}{near[0]}`?" if near else ""
-            raise DeviceParameterError(
-                self._device, name, "there is no such parameter", hint
-            )
+            raise DeviceParameterError(self._device, name, "unknown parameter", hint)
 
     def host_map(self) -> Mapping[str, str]:
         """Read the map from nodes to ports."""
@@ -108,7 +108,7 @@ class _Reader:
             ) from None
 
     def check(self, actions: frozenset[str], *, has_list: bool) -> HostCheck:
-        """Return how hosts are found: as configured, else what the agent can."""
+        """Return the configured host check, or the best one the agent supports."""
         text = self._params.get("pcmk_host_check")
         if text is not None:
             try:
@@ -116,7 +116,7 @@ class _Reader:
             except ValueError:
                 words = ", ".join(each.value for each in HostCheck)
                 raise DeviceParameterError(
-                    self._device, "pcmk_host_check", f"`{text}` is none of them", words
+                    self._device, "pcmk_host_check", f"invalid value `{text}`", words
                 ) from None
         if has_list:
             return HostCheck.STATIC_LIST
@@ -144,24 +144,24 @@ class _Reader:
         return Delay(maximum=longest, per_node=per_node)
 
     def timeouts(self) -> Mapping[FenceAction, float]:
-        """Read the limits of single actions."""
+        """Read the `pcmk_*_timeout` parameters."""
         found = self._of_actions("timeout")
         return {a: self._seconds(name, text) for a, (name, text) in found.items()}
 
     def tries(self) -> Mapping[FenceAction, int]:
-        """Read how often actions may be tried."""
+        """Read the `pcmk_*_retries` parameters."""
         found: dict[FenceAction, int] = {}
         for action, (name, text) in self._of_actions("retries").items():
             if not (text.isascii() and text.isdigit() and 0 < len(text) < 4):
                 hint = "a number of tries from 1 to 999"
                 raise DeviceParameterError(
-                    self._device, name, f"`{text}` is no number", hint
+                    self._device, name, f"`{text}` is not a valid number", hint
                 )
             found[action] = int(text)
         return found
 
     def action_overrides(self) -> Mapping[FenceAction, str]:
-        """Read what the agent is told instead."""
+        """Read the `pcmk_*_action` parameters."""
         return {a: text.lower() for a, (_, text) in self._of_actions("action").items()}
 
     def _of_actions(self, what: str) -> Mapping[FenceAction, tuple[str, str]]:
@@ -177,8 +177,10 @@ class _Reader:
             return 0.0
         found = _TIME.fullmatch(text.strip().lower())
         if found is None:
-            hint = "a time such as 30s"
-            raise DeviceParameterError(self._device, name, f"`{text}` is no time", hint)
+            hint = "for example 30s"
+            raise DeviceParameterError(
+                self._device, name, f"`{text}` is not a duration", hint
+            )
         return float(found[1]) * _UNITS.get(found[2] or "s", 1.0)
 
 

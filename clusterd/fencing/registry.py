@@ -1,4 +1,4 @@
-"""Who can be asked to fence a node: configuration and what devices told."""
+"""The configured fence devices, and the selection of devices for a request."""
 
 from collections.abc import Sequence
 
@@ -13,7 +13,7 @@ from clusterd.model.names import NodeName, ResourceName
 
 
 class DeviceRegistry:
-    """Devices, topology and settings in force, and what devices know."""
+    """The current devices, topology and settings, with the cached target lists."""
 
     def __init__(self, wanted: Configure | None = None) -> None:
         self._config = Configure()
@@ -24,7 +24,7 @@ class DeviceRegistry:
 
     @property
     def settings(self) -> Settings:
-        """The limits in force."""
+        """The current fencing settings."""
         return self._config.settings
 
     @property
@@ -34,7 +34,7 @@ class DeviceRegistry:
 
     @property
     def topology(self) -> Topology:
-        """The levels in force."""
+        """The current fencing topology."""
         return self._config.topology
 
     @property
@@ -47,7 +47,7 @@ class DeviceRegistry:
         return self._devices.get(name)
 
     def configure(self, event: Configure) -> bool:
-        """Take in a configuration; tell whether it changes who can fence."""
+        """Set the configuration; return whether devices or topology changed."""
         before, old = self._config, self._devices
         self._config = event
         self._devices = {each.name: each for each in event.devices}
@@ -57,7 +57,7 @@ class DeviceRegistry:
         return self._devices != old or event.topology != before.topology
 
     def check_request(self, request: Request) -> str | None:
-        """Return why the request can have no success, with a hint, or None."""
+        """Return why the request cannot succeed, with a hint, or None."""
         if request.target not in self._config.nodes:
             return (
                 f"unknown node `{request.target}`; the cluster has "
@@ -67,13 +67,13 @@ class DeviceRegistry:
             return "fencing is disabled (property fencing)"
         if request.only is not None and request.only not in self._devices:
             return (
-                f"no fence device is named `{request.only}`; there are "
+                f"unknown fence device `{request.only}`; configured devices: "
                 f"{', '.join(sorted(self._devices)) or 'none'}"
             )
         return None
 
     def needed_queries(self, request: Request, now: float) -> list[Query]:
-        """Return what devices must be asked before the levels are known."""
+        """Return the `list` and `status` queries needed to choose devices."""
         found = []
         for device in self._relevant(request):
             query = self.target_cache.needed_query(
@@ -84,7 +84,7 @@ class DeviceRegistry:
         return found
 
     def chain(self, request: Request, statuses: frozenset[ResourceName]) -> Chain:
-        """Return what to try, with every limit; empty if nobody can."""
+        """Return the levels to try with their timeouts; none if no device can."""
         return derive_chain(
             request.target,
             request.action,
@@ -94,7 +94,7 @@ class DeviceRegistry:
         )
 
     def preview_chain(self, request: Request) -> Chain:
-        """Return what would be tried if every device not yet asked knew the node."""
+        """Like `chain`, but assume that unqueried devices can fence the target."""
         found = tiers(
             request.target,
             request.action,
@@ -111,28 +111,28 @@ class DeviceRegistry:
         )
 
     def requires_unfencing(self, target: NodeName) -> bool:
-        """Tell whether a device has to let the node in before it is of use."""
+        """Return whether a device must unfence the node before it can join."""
         return any(
             each.unfences and self._may_fence(each, target) for each in self.devices
         )
 
     def explain_no_device(self, request: Request) -> str:
-        """Say why no device can do it, and what would help."""
+        """Explain why no device can perform the request, with a hint."""
         target = request.target
         if not self._devices:
             return (
-                f"no fence device is configured; if {target} is certainly off: "
-                f"`clusterctl node confirm-off {target}`"
+                f"no fence device is configured; if {target} is certainly off, "
+                f"run `clusterctl node confirm-off {target}`"
             )
         if levels := self.topology.levels_of(target):
             named = ", ".join(f"{e.index} ({', '.join(e.devices)})" for e in levels)
             return (
-                f"no fencing level of {target} can do `{request.action.value}`: level "
+                f"no fencing level of {target} can perform `{request.action.value}`: level "
                 f"{named}; check the host lists of these devices"
             )
         return (
-            f"none of {', '.join(sorted(self._devices))} can do "
-            f"`{request.action.value}` to {target}; check their pcmk_host_list and "
+            f"no fence device ({', '.join(sorted(self._devices))}) can perform "
+            f"`{request.action.value}` on {target}; check their pcmk_host_list and "
             "pcmk_host_map"
         )
 
@@ -149,7 +149,7 @@ class DeviceRegistry:
         )
 
     def _relevant(self, request: Request) -> list[Device]:
-        """Return the devices that could have a part in it."""
+        """Return the devices that could take part in the request."""
         if request.only is not None:
             return [each for each in self.devices if each.name == request.only]
         levels = self.topology.levels_of(request.target)

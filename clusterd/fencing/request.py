@@ -1,4 +1,4 @@
-"""What is asked of the fencer, and what came of it."""
+"""A fencing request and the history entry for its outcome."""
 
 from dataclasses import dataclass
 from enum import Enum
@@ -8,7 +8,7 @@ from clusterd.model.names import NodeName
 
 
 class Origin(Enum):
-    """Who wants it: the operator is never held back, the cluster may be."""
+    """The source of a request; the backoff applies only to the cluster's."""
 
     CLUSTER = "cluster"
     OPERATOR = "operator"
@@ -16,12 +16,12 @@ class Origin(Enum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Request:
-    """Make sure of `action` on `target`.
+    """A request to perform `action` on `target`.
 
-    `number` comes back with the result. `requested_by`: the coordinator's name or
-    the operator's; `reason`: why, for people, never empty. `delay` in seconds, for
-    the first device (`delays.priority_delay`). `only`: this device and no other,
-    for a test; it is then asked whatever the topology says.
+    `number` is returned with the result. `requested_by` is the coordinator or operator,
+    and `reason` a non-empty explanation. `delay` is extra seconds before the first
+    device (`delays.priority_delay`). `only` restricts a test to one device, ignoring
+    the topology.
     """
 
     number: str
@@ -34,32 +34,32 @@ class Request:
     only: str | None = None
 
     def __post_init__(self) -> None:
-        """Refuse what the fencer could not explain later."""
+        """Validate the action and the reason."""
         if self.action not in (FenceAction.OFF, FenceAction.REBOOT, FenceAction.ON):
-            raise ValueError(f"`{self.action.value}` is no fencing")
+            raise ValueError(f"`{self.action.value}` is not a fencing action")
         if not self.reason:
             raise ValueError("a fencing needs a reason")
 
 
 def confirmation(target: NodeName, by: str) -> Request:
-    """Return what an operator's word stands for where nobody had asked before."""
+    """Return the request recorded for a manual confirmation without a fencing."""
     return Request(
         number="",
         target=target,
         action=FenceAction.OFF,
         requested_by=by,
-        reason="an operator vouched that it is off",
+        reason="an operator confirmed that the node is off",
         origin=Origin.OPERATOR,
     )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Entry:
-    """One fencing, as the history tells it. Times on the fencer's clock.
+    """The history record of a fencing. Times are on the fencer's clock.
 
-    `delegate`: who did it: node and device, or a human; empty if nobody
-    did. `detail`: what stands in the way, or why it failed, with a hint.
-    `calls`: how many agents were called that act.
+    `delegate` is the node and device, or the operator, that performed it; empty if none
+    did. `detail` explains a delay or failure, with a hint. `calls` counts the agent
+    calls other than queries.
     """
 
     number: int

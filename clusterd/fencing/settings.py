@@ -1,18 +1,19 @@
-"""What the cluster says about fencing in general. Times in seconds."""
+"""Cluster-wide fencing settings: timeouts, retry pause and backoff."""
 
 from dataclasses import dataclass
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Settings:
-    """Limits of the fencer.
+    """The fencer's settings, in seconds.
 
-    timeout: of one level, delays included (the property fencing-timeout). status:
-    of a question (status, list) whose device sets none. shortest: below this no
-    derived limit is worth trying. pause: between two tries. cache: how long a
-    device's list is believed. backoff_first doubles with each further fencing of one
-    node within backoff_window, up to backoff_longest.
-    head_start: between two nodes that race (the property priority-fencing-delay).
+    `timeout` (`fencing-timeout`) limits one level, including delays. `status` is the
+    default timeout of `status` and `list`, and `shortest` the minimum derived timeout.
+    `pause` separates two tries. `cache` is the lifetime of a `list` result.
+    `answer_grace` is the extra wait for the result of a call that timed out.
+    `priority_delay` is `priority-fencing-delay`. The backoff starts at `backoff_first`
+    and doubles with each fencing of a node within `backoff_window`, up to
+    `backoff_longest`.
     """
 
     enabled: bool = True

@@ -1,8 +1,7 @@
-"""Which device can fence which node, as far as it has been asked.
+"""Cache which nodes each fence device can fence, from its `list` output.
 
-`list` is believed for a while. A device whose very first list fails is asked for
-the status of each target instead, for good; a later failure leaves the old list in
-force: it is better than nothing while the device is down.
+If a device's first `list` fails, it is queried with `status` per target from then on,
+unless `pcmk_host_check` is set. After a later failure the old list stays in use.
 """
 
 from dataclasses import dataclass
@@ -15,7 +14,7 @@ from clusterd.model.fencing import FenceAction
 from clusterd.model.names import NodeName, ResourceName
 
 Query: TypeAlias = tuple[ResourceName, FenceAction, NodeName | None]
-"""Device, list or status, and for status the target."""
+"""A device, the action (`list` or `status`), and the target of a `status`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -25,21 +24,21 @@ class _Listing:
 
 
 class TargetCache:
-    """What devices said of themselves."""
+    """The target lists reported by devices."""
 
     def __init__(self) -> None:
         self._listings: dict[ResourceName, _Listing] = {}
         self._by_status: set[ResourceName] = set()
 
     def forget(self, device: ResourceName) -> None:
-        """Ask a device anew: it was changed."""
+        """Drop the cached data of a device whose configuration has changed."""
         self._listings.pop(device, None)
         self._by_status.discard(device)
 
     def needed_query(
         self, device: Device, target: NodeName, now: float, cache: float
     ) -> Query | None:
-        """Return what has to be asked before `can_fence` may be; None: nothing."""
+        """Return the query that must run before `can_fence`, or None."""
         if self._is_by_status(device):
             return device.name, FenceAction.STATUS, target
         if device.check is not HostCheck.DYNAMIC_LIST:
@@ -50,14 +49,14 @@ class TargetCache:
         return device.name, FenceAction.LIST, None
 
     def needs_query(self, device: Device) -> bool:
-        """Tell whether only an answer of the device itself could say more."""
+        """Return whether the device's targets are unknown without a query."""
         is_unlisted = (
             device.check is HostCheck.DYNAMIC_LIST and device.name not in self._listings
         )
         return is_unlisted or self._is_by_status(device)
 
     def record_list(self, device: Device, answer: Answer, now: float) -> None:
-        """Take in the answer to `list`."""
+        """Record the result of a `list` call."""
         known = self._listings.get(device.name)
         if has_succeeded(FenceAction.LIST, answer):
             names = parse_listing(answer.stdout)
@@ -70,9 +69,9 @@ class TargetCache:
     def can_fence(
         self, device: Device, target: NodeName, statuses: frozenset[ResourceName]
     ) -> bool:
-        """Tell whether the device knows the target.
+        """Return whether the device can fence the target.
 
-        `statuses`: the devices that answered a status question for it.
+        `statuses` are the devices whose `status` query for the target succeeded.
         """
         if self._is_by_status(device):
             return device.name in statuses

@@ -1,9 +1,9 @@
-"""The chain of timeouts: which limit every step of a fencing has, and their sum.
+"""Expand fencing levels into agent calls and derive the timeout of each call.
 
-Everyday picture: the cluster grants one minute for a level. What the user fixed
-(delays, timeouts of devices) is taken off; what is left is shared equally by the
-calls without a limit of their own. If nothing is left, the chain does not fit, and
-one learns it when configuring, not in the night of the failure.
+`fencing-timeout` is the budget of one level. Configured delays and device timeouts are
+subtracted, and the rest is shared equally among the calls without their own timeout.
+The resulting list of steps is the timeout chain. A chain that exceeds the budget is
+reported when it is configured.
 """
 
 from collections.abc import Sequence
@@ -21,9 +21,9 @@ from clusterd.model.names import NodeName, ResourceName
 class Step:
     """One action on one device.
 
-    `decides`: the node counts as fenced only if this succeeds. Steps that do not
-    decide follow when it does: switching on again what was switched off.
-    `verify`: the device is asked afterwards whether the target is off.
+    The node counts as fenced only if all steps with `is_required` succeed. The other
+    steps power it on again afterwards. With `verify`, a status call must confirm that
+    the target is off.
     """
 
     device: Device
@@ -33,12 +33,11 @@ class Step:
 
 
 def steps_of(tier: Tier, action: FenceAction) -> tuple[Step, ...]:
-    """Return the calls for a level, in order.
+    """Return the steps of a level, in order.
 
-    A reboot by several devices is emulated: a machine with two power supplies
-    would survive one reboot after the other. All are switched off, and only then
-    on again, except those that unfence (the node asks for that itself) and those
-    that are meant to stay off.
+    A reboot with several devices is emulated, because a machine with two power supplies
+    would survive two successive reboots. All devices are switched off and then on
+    again, except unfencing devices and those configured to stay off.
     """
     if action is not FenceAction.REBOOT or len(tier.devices) == 1:
         return tuple(
@@ -74,7 +73,7 @@ _ROUNDING = 1e-6
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ChainItem:
-    """One step and its seconds. `source`: who set them, for people."""
+    """One row of the timeout chain; `source` names the setting behind `seconds`."""
 
     level: int
     device: ResourceName | None
@@ -82,12 +81,12 @@ class ChainItem:
     seconds: float
     source: str
     counts: bool = True
-    """It is part of the time until the node counts as fenced."""
+    """Whether this is part of the time until the node counts as fenced."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StepTimeouts:
-    """The limits of one step: of the action and of the question after it."""
+    """The delay and timeout of a step, and the timeout of its status check."""
 
     step: Step
     delay: float
@@ -97,7 +96,7 @@ class StepTimeouts:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TierChain:
-    """One level: its steps with their limits, and whether it fits."""
+    """The steps and timeouts of one level; `overrun` is set if it is too long."""
 
     tier: Tier
     limits: tuple[StepTimeouts, ...]
@@ -108,10 +107,10 @@ class TierChain:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Chain:
-    """The whole fencing of one node: every level after the other.
+    """The timeout chain for fencing one node: all levels in order.
 
-    `total`: seconds until the last level has failed, retries included, at most;
-    time in the queue of a device that fences another node comes on top.
+    `total` is the worst case in seconds until the last level has failed, including
+    retries but not the wait for a device that is busy with another node.
     """
 
     target: NodeName
@@ -123,7 +122,7 @@ class Chain:
 
     @property
     def overrun(self) -> str | None:
-        """Return why it does not fit the cluster's timeout, with a hint, or None."""
+        """An error with a hint if a level exceeds `fencing-timeout`, or None."""
         return next((each.overrun for each in self.tiers if each.overrun), None)
 
 
@@ -135,7 +134,7 @@ def derive_chain(
     *,
     delay: float = 0.0,
 ) -> Chain:
-    """Derive every limit; `delay` is the longest the request may ask for."""
+    """Derive all timeouts; `delay` is the request's maximum delay."""
     chains: list[TierChain] = []
     links = list(_query_items(found, settings))
     total = max((each.seconds for each in links), default=0.0)
@@ -155,13 +154,13 @@ def derive_chain(
 
 
 def query_timeout(device: Device, action: FenceAction, settings: Settings) -> float:
-    """Return the limit of `status`, `list` or `monitor`."""
+    """Return the timeout of `status`, `list` or `monitor`."""
     own = device.timeout_of(action)
     return own if own is not None else min(settings.status, settings.timeout)
 
 
 def _query_items(found: Sequence[Tier], settings: Settings) -> Sequence[ChainItem]:
-    """Return what is asked first, all at once: whether a device knows the node."""
+    """Return the initial parallel queries of whether devices know the target."""
     links = []
     for device in {each.name: each for tier in found for each in tier.devices}.values():
         if device.check is HostCheck.DYNAMIC_LIST:
@@ -174,9 +173,9 @@ def _query_items(found: Sequence[Tier], settings: Settings) -> Sequence[ChainIte
             ChainItem(
                 level=0,
                 device=device.name,
-                what=f"ask whether it knows the node ({action.value})",
+                what=f"check that it can fence the node ({action.value})",
                 seconds=query_timeout(device, action, settings),
-                source=_source(device, action, "default of a question"),
+                source=_source(device, action, "default query timeout"),
             )
         )
     return links
@@ -243,7 +242,7 @@ def _step_items(
             )
         )
     if check:
-        source = _source(device, FenceAction.STATUS, "default of a question")
+        source = _source(device, FenceAction.STATUS, "default query timeout")
         links.append(_item(tier, name, "verify that it is off (status)", check, source))
     return links
 

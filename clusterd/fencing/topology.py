@@ -1,4 +1,4 @@
-"""Which devices fence a node, in which order."""
+"""Fencing topology: which devices fence a node, and in which order."""
 
 import re
 from collections.abc import Callable, Mapping, Sequence
@@ -13,10 +13,10 @@ LEVEL_MIN, LEVEL_MAX = 1, 9
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Level:
-    """Devices that must all succeed; the next level counts if one does not.
+    """A fencing level: all its devices must succeed, or the next level is tried.
 
-    For `node`, for names that match `pattern` (searched, as in Pacemaker), or for
-    nodes whose `attribute` is `value`: exactly one of the three is set.
+    It applies to `node`, to names that match `pattern` (unanchored, as in Pacemaker),
+    or to nodes whose `attribute` is `value`. Exactly one of the three is set.
     """
 
     index: int
@@ -27,27 +27,29 @@ class Level:
     value: str | None = None
 
     def __post_init__(self) -> None:
-        """Refuse a level that could never be walked."""
+        """Validate the index, the devices and the target."""
         if not LEVEL_MIN <= self.index <= LEVEL_MAX:
             raise ValueError(f"level {self.index} is not in {LEVEL_MIN}..{LEVEL_MAX}")
         if not self.devices:
             raise ValueError(f"level {self.index} names no device")
         if sum(each is not None for each in (self.node, self.pattern, self.value)) != 1:
-            raise ValueError("a level is for one of: node, pattern, attribute value")
+            raise ValueError(
+                "a level needs exactly one of: node, pattern, attribute value"
+            )
 
 
 @dataclass(frozen=True, slots=True)
 class Topology:
-    """All levels of the cluster, and the node attributes they look at."""
+    """All fencing levels, and the node attributes that they match on."""
 
     levels: tuple[Level, ...] = ()
     attributes: Mapping[NodeName, Mapping[str, str]] = field(default_factory=dict)
 
     def levels_of(self, target: NodeName) -> tuple[Level, ...]:
-        """Return the levels of a node in order.
+        """Return the levels of a node, sorted by index.
 
-        The exact name wins over patterns, these over attributes: the kinds are
-        never mixed. Levels of one kind under one index count as one, in order.
+        Levels for the exact name take precedence over patterns, and patterns over
+        attributes. The three kinds are never mixed.
         """
         for concerns in (_by_name, _by_pattern, self._by_attribute):
             found = [each for each in self.levels if concerns(each, target)]
@@ -70,13 +72,13 @@ def _by_pattern(level: Level, target: NodeName) -> bool:
         return False
     try:
         return re.search(level.pattern, target) is not None
-    except re.error:  # The configuration is checked before; a bad one matches nobody.
+    except re.error:  # Validated earlier; an invalid pattern never matches.
         return False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Tier:
-    """What is tried together: `index` is the level, 0 without topology."""
+    """Devices that must all succeed; `index` is the level, 0 without topology."""
 
     index: int
     devices: tuple[Device, ...]
@@ -89,12 +91,11 @@ def tiers(
     topology: Topology,
     can_fence: Callable[[Device], bool],
 ) -> tuple[Tier, ...]:
-    """Return what to try for the target, in order; empty: nobody can.
+    """Return the tiers to try for the target, in order; empty if no device can.
 
-    A level counts only if every device of it exists, can fence the target and
-    knows the action. Without topology each capable device is an alternative:
-    higher priority first. To unfence, every device that does
-    so must.
+    A level is used only if all its devices exist, can fence the target and support the
+    action. Without topology, each capable device is an alternative, by descending
+    priority. Unfencing needs all unfencing devices to succeed.
     """
     able = {
         each.name: each

@@ -1,4 +1,4 @@
-"""What an agent's metadata means for the fencer."""
+"""Extract a fence agent's capabilities from its metadata."""
 
 from dataclasses import dataclass
 
@@ -7,7 +7,10 @@ from clusterd.model.agent import AgentMetadata
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AgentTraits:
-    """`unfences`, `on_target`: attributes of the action `on` in the metadata."""
+    """The capabilities of a fence agent.
+
+    `unfences` and `on_target` come from the attributes of its `on` action.
+    """
 
     actions: frozenset[str] = frozenset({"on", "off", "reboot", "status", "monitor"})
     host_argument: str | None = "plug"
@@ -16,10 +19,10 @@ class AgentTraits:
 
 
 def traits_of(metadata: AgentMetadata) -> AgentTraits:
-    """Read the metadata of a fence agent.
+    """Read the capabilities from an agent's metadata.
 
-    `enable` and `disable` are other words for on and off. The name of the target
-    goes into `plug`, else `port`, else nowhere.
+    `enable` and `disable` are aliases of `on` and `off`. The target is passed as
+    `plug`, or else `port`, if the agent has such a parameter.
     """
     words = {"enable": "on", "disable": "off"}
     actions = {words.get(e.name.lower(), e.name.lower()) for e in metadata.operations}

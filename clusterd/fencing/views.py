@@ -1,4 +1,4 @@
-"""What `clusterctl fencing status` and `fencing test` show: values and lines."""
+"""Preview fencing for `fencing status` and dry runs; validate its configuration."""
 
 from dataclasses import dataclass
 
@@ -22,7 +22,7 @@ class TargetView:
 def preview_all_targets(
     registry: DeviceRegistry, action: FenceAction
 ) -> tuple[TargetView, ...]:
-    """Return for every node how it would be fenced."""
+    """Return how each node would be fenced."""
     return tuple(
         preview_target(registry, target, action) for target in sorted(registry.nodes)
     )
@@ -41,7 +41,7 @@ def preview_target(
         target=target,
         action=action,
         requested_by="",
-        reason="a look ahead",
+        reason="dry run",
         origin=Origin.OPERATOR,
         delay=registry.settings.priority_delay,
         only=only,
@@ -54,13 +54,13 @@ def preview_target(
 
 
 def configuration_errors(configure: Configure, action: FenceAction) -> tuple[str, ...]:
-    """Return why a configuration is not to be accepted: for validate and apply.
+    """Return the errors for which `validate` and `apply` reject a configuration.
 
-    Chains that do not fit, and levels that name no device.
+    These are levels with an unknown device and chains that exceed `fencing-timeout`.
     """
     registry = DeviceRegistry(configure)
     found = [
-        f"fencing level {level.index} names `{name}`, which is no fence device"
+        f"fencing level {level.index} names `{name}`, which is not a fence device"
         for level in configure.topology.levels
         for name in level.devices
         if registry.device(name) is None
@@ -72,15 +72,15 @@ def configuration_errors(configure: Configure, action: FenceAction) -> tuple[str
             kind = overrun.replace(view.target, "")
             alike.setdefault(kind, []).append(overrun)
     for misfits in alike.values():
-        more = f" ({len(misfits) - 1} more nodes alike)" if len(misfits) > 1 else ""
+        more = f" ({len(misfits) - 1} more nodes affected)" if len(misfits) > 1 else ""
         found.append(misfits[0] + more)
     return tuple(dict.fromkeys(found))
 
 
 def configuration_warnings(registry: DeviceRegistry) -> tuple[str, ...]:
-    """Return what is allowed but unwise."""
+    """Return warnings about settings that are valid but risky."""
     found = [
-        f"{each.name}: `{node}` in its hosts is no node of the cluster"
+        f"{each.name}: `{node}` in its host list or map is not a cluster node"
         for each in registry.devices
         for node in sorted({*each.hosts, *each.host_map})
         if node not in {name.lower() for name in registry.nodes}
@@ -91,7 +91,7 @@ def configuration_warnings(registry: DeviceRegistry) -> tuple[str, ...]:
     )
     if len(registry.nodes) == 2 and registry.devices and not is_delayed:
         found.append(
-            "two nodes and no delay: when they lose each other both shoot at once; "
+            "two nodes without a fencing delay can fence each other at the same time; "
             "set priority-fencing-delay, or pcmk_delay_base on one device"
         )
     return tuple(found)

@@ -1,1 +1,1 @@
-"""Who is there? Renewals, silence, sessions."""
+"""Heartbeats, lease renewals and failure detection between cluster members."""

@@ -1,9 +1,9 @@
-"""What nodes say to each other several times a second.
+"""Heartbeat messages: lease renewals and their acknowledgements.
 
-A renewal is heartbeat and lease renewal in one: each node sends it to every
-voter, and each voter answers. Times named `sent_at` are the sender's boot-time
-clock in seconds and mean nothing to anybody else; ages are differences and do.
-Source: CONSENSUS 2.2 and 2.4 (see docs/explanation/leases.md).
+A renewal is both a heartbeat and a lease request. Each node sends one to every other
+member several times a second. `sent_at` is the sender's boot-time clock in seconds and
+is meaningless on other nodes; ages are durations and can be compared. See
+`docs/explanation/leases.md`.
 """
 
 from collections.abc import Mapping
@@ -15,11 +15,11 @@ from clusterd.model.names import NodeName
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Refusal:
-    """A voter no longer acknowledges this session of `node`.
+    """A voter's report that it no longer acknowledges this session of `node`.
 
-    `index`: the log entry of the eviction: it tells this one from an earlier
-    attempt that was never committed. `ack_age`: seconds since it last did; a voter
-    that restarted counts from its own start, because it cannot know better.
+    `index` is the log index of the eviction, which distinguishes it from an earlier
+    uncommitted one. `ack_age` is the seconds since the voter's last acknowledgement, or
+    since its own start if it has restarted.
     """
 
     node: NodeName
@@ -30,7 +30,7 @@ class Refusal:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Saved:
-    """How far a voter's disk was when it said so: its last vote and its last entry."""
+    """A voter's durable Raft position: its term, vote and last entry."""
 
     raft_id: int
     term: int
@@ -39,11 +39,11 @@ class Saved:
     last_index: int
 
     def is_older_than(self, other: "Saved") -> bool:
-        """Tell whether this disk has forgotten what it was `other` for.
+        """Return whether this position is a rollback from `other`.
 
-        Terms never go back, nor does a vote in its term, nor what the leader of a term
-        has added in it. What is left of earlier terms may: a new leader replaces what
-        was never committed, also by entries that are older.
+        The term never decreases. Within a term, the vote and the entries of that term's
+        leader are never lost. Entries of earlier terms may be: a new leader can
+        overwrite uncommitted ones, even with older entries.
         """
         if self.raft_id != other.raft_id or self.term > other.term:
             return False
@@ -58,23 +58,23 @@ class Saved:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Renew:
-    """A node asks a voter to acknowledge that it lives."""
+    """A heartbeat that asks a voter to renew the sender's lease."""
 
     sender: NodeName
     session: int
     sequence: int
     sent_at: float
     boot: str
-    """Changes when the machine (its runner) started anew."""
+    """Changes when the machine or its runner restarts."""
     instance: str = ""
-    """Changes when the daemon started anew; a second live one is refused."""
+    """Changes when the daemon restarts; a second live daemon is refused."""
     heard: Mapping[NodeName, float] = field(default_factory=dict)
     """Seconds since the sender last heard a renewal of each other member."""
     refusals: tuple[Refusal, ...] = ()
     forfeited: int = 0
-    """The newest session in which the sender begins nothing exclusive any more."""
+    """The newest session in which the sender starts no more exclusive resources."""
     released: int = 0
-    """The newest session of which the sender holds nothing exclusive any more."""
+    """The newest session in which the sender holds no more exclusive resources."""
     has_filter: bool = False
     """Its guard can filter addresses to the millisecond (`safety.timing`)."""
     watchdog: float = 0.0
@@ -82,15 +82,17 @@ class Renew:
     version: str = ""
     saved: Saved | None = None
     raft_id: int = 0
-    """The sender's number in the log: a machine that was replaced has the same name.
-    0: its version does not tell."""
+    """The sender's Raft ID; 0 from older versions.
+
+    It distinguishes the sender from a replaced machine of the same name.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RenewAck:
-    """A voter's answer; `sent_at` and `sequence` are echoed.
+    """A voter's response to `Renew`, echoing `sent_at` and `sequence`.
 
-    `granted` False: the session was evicted (or is not known yet).
+    `granted` is false if the session is evicted or not yet known.
     """
 
     sender: NodeName
@@ -99,7 +101,7 @@ class RenewAck:
     sent_at: float
     granted: bool
     remembered: Saved | None = None
-    """What the asker has forgotten: its disk was further once."""
+    """The requester's earlier, further position, if its log was rolled back."""
     raft_id: int = 0
     """As in `Renew`."""
 

@@ -1,7 +1,7 @@
-"""MembershipMachine: renewals out and in, acknowledgements, the own lease.
+"""`MembershipMachine`: sends, acknowledges and tracks lease renewals.
 
-It runs on every node and needs no leader: a lease is worth what a majority of
-the voters acknowledged, whoever coordinates.
+It runs on every node and needs no leader: a lease rests on the acknowledgements of a
+majority of the voters.
 """
 
 from collections.abc import Iterable, Mapping
@@ -21,7 +21,7 @@ from clusterd.model.names import NodeName
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Identity:
-    """Who this node is. `instance` is new at every start of the daemon."""
+    """This node's identity; `instance` is unique to each daemon start."""
 
     name: NodeName
     raft_id: int
@@ -38,25 +38,25 @@ class Outgoing:
 
 
 MAX_TRACKED_RENEWALS = 100
-"""Renewals whose answers still count: those of a lease, and far more."""
+"""Recent renewals whose acknowledgements are accepted; far more than one lease."""
 
 
 class MembershipMachine:
-    """Heartbeats, acknowledgements and the facts for loss detection.
+    """Exchanges heartbeats and collects the data for failure detection.
 
-    `view` gives it the members as the log has them; `refuse` the sessions whose
-    eviction this node has appended (though perhaps not applied).
+    `set_members` supplies the applied members, and `refuse` the evictions that are
+    appended but not yet applied.
     """
 
     def __init__(self, identity: Identity, heartbeat: float, loss: float, now: float):
-        """Begin at `now`; `heartbeat` and `loss` in seconds as in safety.timing."""
+        """`heartbeat` and `loss` are in seconds, as in `safety.timing`."""
         self._identity = identity
         self._heartbeat = heartbeat
         self._started_at = now
         self._next_at = now
         self._sequence = 0
         self._sent: dict[int, float] = {}
-        """When the last renewals were sent, by their numbers."""
+        """The send times of recent renewals by sequence number."""
         self._members: dict[NodeName, Member] = {}
         self._refused: Mapping[tuple[NodeName, int], int] = {}
         self._saved_to = float("inf")
@@ -70,9 +70,9 @@ class MembershipMachine:
         self.watchdog = 0.0
         self.saved: Saved | None = None
         self.rollback_reports: dict[NodeName, Saved | None] = {}
-        """Who has answered since the start, and what this node has forgotten."""
+        """Per peer that has responded: the position it saw if we were rolled back."""
         self.newest_id = 0
-        """The highest number in the log that anybody who was heard has."""
+        """The highest Raft ID seen in any message."""
 
     @property
     def version(self) -> str:
@@ -81,7 +81,7 @@ class MembershipMachine:
 
     @property
     def session(self) -> int:
-        """This node's session as far as its own log says; 0 if not a member."""
+        """This node's session according to its own log; 0 if it is not a member."""
         member = self._members.get(self._identity.name)
         return member.session if member is not None else 0
 
@@ -91,18 +91,18 @@ class MembershipMachine:
         return self._acked
 
     def raft_id(self, name: NodeName) -> int:
-        """Return the number of a member in the log; 0 for none."""
+        """Return a member's Raft ID; 0 for a non-member."""
         member = self._members.get(name)
         return member.raft_id if member is not None else 0
 
     def set_members(self, members: Iterable[Member]) -> None:
-        """Take in the members as the log has them now."""
+        """Update the members from the replicated state."""
         before, self._members = self._members, {each.name: each for each in members}
         for name, member in self._members.items():
             if name not in before or before[name].raft_id != member.raft_id:
                 self.peers.reset_if_replaced(name, member.raft_id)
         if self.session != self._acked_session:
-            # Acknowledgements of an old session are worth nothing for a new one.
+            # Acknowledgements do not carry over to a new session.
             self._acked = {}
             self._acked_session = self.session
 
@@ -111,17 +111,16 @@ class MembershipMachine:
         sessions: Mapping[tuple[NodeName, int], int],
         saved_to: float = float("inf"),
     ) -> None:
-        """Take in the evictions that are appended and not yet applied.
+        """Set the appended but unapplied evictions, with their log indexes.
 
-        Each session with the index of its entry. One beyond `saved_to` is not yet on
-        disk: it is refused at once, but others hear of it only when a crash cannot
-        undo it any more.
+        An eviction beyond `saved_to` is not yet durable. Its session is refused at
+        once, but the refusal is reported only when a crash can no longer undo it.
         """
         self._refused = sessions
         self._saved_to = saved_to
 
     def deadline(self) -> float | None:
-        """Return when the next renewals are due; None: not before a boot is known."""
+        """Return when the next renewals are due; None until the boot ID is known."""
         return self._next_at if self.boot else None
 
     def tick(self, now: float) -> list[Outgoing]:
@@ -129,7 +128,7 @@ class MembershipMachine:
         if not self.boot or now < self._next_at:
             return []
         self._next_at += self._heartbeat
-        if self._next_at <= now:  # After a stall; missed ones are worth nothing.
+        if self._next_at <= now:  # After a stall, skip the missed renewals.
             self._next_at = now + self._heartbeat
         self._sequence += 1
         self._sent[self._sequence] = now
@@ -144,21 +143,21 @@ class MembershipMachine:
     def receive(
         self, sender: NodeName, message: LinkMessage, now: float
     ) -> list[Outgoing]:
-        """Take in a renewal or an answer to one of ours."""
+        """Process a renewal or an acknowledgement."""
         if message.sender != sender:
-            return []  # The certificate says who speaks; nobody speaks for others.
+            return []  # The claimed sender must match the certificate.
         self.newest_id = max(self.newest_id, message.raft_id)
         known = self.raft_id(sender)
         if 0 < message.raft_id < known:
-            return []  # It had this name before the one that has it now.
-        # One that our log does not tell of yet has taken the place of who we know.
+            return []  # From a removed member that had the same name.
+        # The sender replaced a known member, and our log does not show that yet.
         is_successor = message.raft_id > known > 0
         match message:
             case Renew():
                 return [] if is_successor else self._acknowledge(message, now)
             case RenewAck():
-                # One to an earlier life of this node names an instant of another clock:
-                # whoever stood still meanwhile may send it now.
+                # A delayed acknowledgement may date from before our reboot, when the
+                # clock had a different origin.
                 if self._sent.get(message.sequence) == message.sent_at:
                     self.rollback_reports[sender] = message.remembered
                     if not is_successor:
@@ -166,7 +165,7 @@ class MembershipMachine:
                 return []
 
     def silence(self, subject: NodeName, now: float) -> dict[NodeName, float]:
-        """Return for how long each witness (this node too) has not heard `subject`."""
+        """Return how long each observer, this node included, has missed `subject`."""
         found = {self._identity.name: now - self.peers.get(subject).heard_at}
         for observer in self._others():
             seen = self.peers.silence_seen_by(observer, subject, now)
@@ -175,11 +174,10 @@ class MembershipMachine:
         return found
 
     def last_acks(self, subject: Member, now: float) -> dict[NodeName, float]:
-        """Return, per voter that refuses the evicted `subject`, its last moment.
+        """Return when each voter that refuses `subject` can last have acknowledged it.
 
-        That is when it can last have acknowledged a renewal, on this node's clock.
-        The subject counts as well, for it renews to itself: of two voters, no majority
-        is without it.
+        Times are on this node's clock. The evicted node counts too, because it
+        acknowledges its own renewals, and with two voters every majority includes it.
         """
         name, index = subject.name, subject.evicted_at
         found: dict[NodeName, float] = {}
@@ -253,7 +251,7 @@ class MembershipMachine:
         self._acked[ack.sender] = newest
 
     def _grants(self, name: NodeName, session: int) -> bool:
-        """Tell whether this voter acknowledges that session of `name`."""
+        """Return whether this voter acknowledges that session of `name`."""
         member = self._members.get(name)
         return (
             member is not None

@@ -1,4 +1,4 @@
-"""What one voter knows of the other members: when heard, what they report."""
+"""The latest heartbeat data received from each other member."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
@@ -9,13 +9,13 @@ from clusterd.model.names import NodeName
 
 @dataclass(slots=True)
 class Peer:
-    """One other member, as heard by this node. Instants: this node's clock."""
+    """The last known state of another member. Times are on this node's clock."""
 
     heard_at: float
-    """When its last renewal came; this node's start if none ever did."""
+    """When its last renewal arrived; this node's start if none has."""
     ever_heard: bool = False
     heard_since: float = 0.0
-    """When the present unbroken series of renewals began."""
+    """When the current uninterrupted series of renewals began."""
     acked_at: float = 0.0
     """When this node last acknowledged one of its renewals (or started)."""
     boot: str = ""
@@ -28,12 +28,12 @@ class Peer:
     heard: Mapping[NodeName, float] = field(default_factory=dict)
     refusals: tuple[Refusal, ...] = ()
     saved: Saved | None = None
-    """The furthest its disk has been."""
+    """The furthest durable Raft position it has reported."""
     raft_id: int = 0
-    """Its number in the log, as it says."""
+    """The Raft ID it reports."""
 
     def check_rollback(self, saved: Saved | None) -> Saved | None:
-        """Take in how far its disk is; return how far it was, if that was further."""
+        """Record a reported position; return the previous one if this is a rollback."""
         if saved is None:
             return None
         if self.saved is not None and saved.is_older_than(self.saved):
@@ -43,22 +43,22 @@ class Peer:
 
 
 class Peers:
-    """All other members. `start` is this node's own start (its clock)."""
+    """The state of all other members; `start` is this node's start time."""
 
     def __init__(self, start: float, gap: float) -> None:
-        """Begin; a silence longer than `gap` seconds breaks a series."""
+        """Treat a silence over `gap` seconds as the end of a series of renewals."""
         self._start = start
         self._gap = gap
         self._peers: dict[NodeName, Peer] = {}
 
     def get(self, name: NodeName) -> Peer:
-        """Return what is known of `name`; nothing heard yet at first."""
+        """Return the state of a peer, creating an empty one if needed."""
         if name not in self._peers:
             self._peers[name] = Peer(heard_at=self._start, acked_at=self._start)
         return self._peers[name]
 
     def record_renewal(self, renew: Renew, now: float) -> Peer:
-        """Take in a renewal."""
+        """Update the sender's state from a renewal."""
         peer = self.get(renew.sender)
         if not peer.ever_heard or now - peer.heard_at > self._gap:
             peer.heard_since = now
@@ -77,15 +77,12 @@ class Peers:
         return peer
 
     def reset_if_replaced(self, name: NodeName, raft_id: int) -> None:
-        """Forget what an earlier member of that name has said."""
+        """Discard the state if it came from an earlier member of the same name."""
         if self.get(name).raft_id not in (0, raft_id):
             del self._peers[name]
 
     def mark_fenced(self, name: NodeName) -> None:
-        """Let what was heard of `name` until now count for nothing: it was fenced.
-
-        Else it would be let in again on the strength of its last words.
-        """
+        """Treat a fenced node as never heard, so old heartbeats cannot readmit it."""
         self.get(name).ever_heard = False
 
     def ages(self, names: Iterable[NodeName], now: float) -> dict[NodeName, float]:
@@ -95,11 +92,11 @@ class Peers:
     def silence_seen_by(
         self, observer: NodeName, subject: NodeName, now: float
     ) -> float | None:
-        """Return how long `witness` had not heard `subject` when it last said so.
+        """Return how long `observer` had missed `subject` in its last report.
 
-        None: not known, or said longer ago than the gap. Its word is not aged by
-        the time since: it may have heard `subject` meanwhile, and a node that is
-        cut off itself would take everybody's last words for silence.
+        Returns None if there is no report newer than the gap. The time since the report
+        is not added: the observer may have heard the subject meanwhile, and an isolated
+        node would otherwise conclude that everyone is silent.
         """
         peer = self.get(observer)
         if not peer.ever_heard or now - peer.heard_at > self._gap:
@@ -109,10 +106,10 @@ class Peers:
     def refusal_by(
         self, observer: NodeName, subject: NodeName, index: int
     ) -> float | None:
-        """Return the latest moment `witness` can have acknowledged `subject`.
+        """Return the latest time at which `observer` can have acknowledged `subject`.
 
-        On this node's clock; None while it has not reported to refuse it because
-        of the eviction at `index`.
+        The time is on this node's clock. Returns None until the observer reports a
+        refusal for the eviction at `index`.
         """
         peer = self.get(observer)
         for refusal in peer.refusals:

@@ -1,1 +1,1 @@
-"""One node as one machine, without IO: inputs in, effects out."""
+"""The I/O-free state machine of one node: inputs in, effects out."""

@@ -1,4 +1,4 @@
-"""How the node's values become bytes: a contract that `wire` fulfils."""
+"""The codec interface for log entries and snapshots, implemented by `wire`."""
 
 from typing import Protocol
 
@@ -7,20 +7,20 @@ from clusterd.state.replicated import Replicated
 
 
 class Codec(Protocol):
-    """Bytes for the log and its snapshots. Decoding raises ValueError."""
+    """Serializes proposals and the replicated state. Decoding raises ValueError."""
 
     def proposal_to_bytes(self, proposal: Proposal) -> bytes:
-        """Return the entry's data."""
+        """Encode a proposal as the data of a log entry."""
         ...
 
     def proposal_from_bytes(self, data: bytes) -> Proposal:
-        """Return what `proposal_to_bytes` was given."""
+        """Decode the data of a log entry."""
         ...
 
     def state_to_bytes(self, state: Replicated) -> bytes:
-        """Return a snapshot's data."""
+        """Encode the state as the data of a snapshot."""
         ...
 
     def state_from_bytes(self, data: bytes) -> Replicated:
-        """Return what `state_to_bytes` was given."""
+        """Decode the data of a snapshot."""
         ...

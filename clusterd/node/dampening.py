@@ -1,7 +1,7 @@
-"""Attributes that shall be at rest before the cluster hears of them.
+"""Dampen node attribute changes: commit a value only once it is stable.
 
-A connection that is lost and found again, or a load that trembles, would otherwise
-have everything planned anew each time.
+Without dampening, a flapping link or a fluctuating load would trigger a scheduler run
+on every change.
 """
 
 from clusterd.model.attribute import AttributeChange
@@ -13,22 +13,21 @@ Key = tuple[str, str, str]
 
 
 class Dampening:
-    """Holds changes back until their values have rested."""
+    """Delays attribute changes until the value has not changed for the set time."""
 
     def __init__(self) -> None:
-        """Begin: nothing waits, no delay is known."""
         self._delays: dict[Key, float] = {}
         self._waiting: dict[Key, tuple[float, AttributeChange, SetAttributes]] = {}
 
     @property
     def waiting(self) -> tuple[AttributeChange, ...]:
-        """Return what is wanted and not yet in the log, by node and name."""
+        """The delayed changes, sorted by node and name."""
         return tuple(self._waiting[key][1] for key in sorted(self._waiting))
 
     def submit(
         self, command: SetAttributes, state: Replicated, now: float
     ) -> SetAttributes | None:
-        """Return what shall go into the log at once; None: nothing of it."""
+        """Delay the dampened changes; return a command with the others, if any."""
         at_once: list[AttributeChange] = []
         for change in command.changes:
             key = (change.node, change.name, change.kind.value)
@@ -43,7 +42,7 @@ class Dampening:
         return _with_changes(command, at_once) if at_once else None
 
     def pop_due(self, now: float) -> list[SetAttributes]:
-        """Return, and let go, what has rested long enough."""
+        """Remove and return the changes whose delay has expired."""
         ready = sorted(k for k, (at, _, _) in self._waiting.items() if at <= now)
         found: dict[tuple[str, str], list[AttributeChange]] = {}
         commands: dict[tuple[str, str], SetAttributes] = {}
@@ -57,7 +56,7 @@ class Dampening:
         ]
 
     def deadline(self) -> float | None:
-        """Return when something has rested long enough, or None."""
+        """Return when the next delay expires, or None."""
         return min(at for at, _, _ in self._waiting.values()) if self._waiting else None
 
     def _hold(
@@ -68,7 +67,7 @@ class Dampening:
         state: Replicated,
         until: float,
     ) -> None:
-        """Hold a change; only another value than before begins the rest anew."""
+        """Delay a change; only a different value restarts the delay."""
         held = self._waiting.get(key)
         before = held[1].value if held is not None else _committed(state, key)
         value = None if change.value is None else expand_increment(before, change.value)

@@ -1,4 +1,4 @@
-"""The closed list of what a node can want."""
+"""Effects: the I/O that `NodeMachine` asks the daemon or simulator to perform."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -20,9 +20,9 @@ from clusterd.state.reply import Reply
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Persist:
-    """Write all of this durably, in one transaction; then `Persisted(ticket)`.
+    """Write this durably in one transaction, then report `Persisted`.
 
-    Entries replace everything in the log from the first one's index on.
+    The entries overwrite the log from the first one's index on.
     """
 
     correlation_id: int
@@ -35,7 +35,7 @@ class Persist:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SendRaft:
-    """Send this consensus message; it may be lost, never altered."""
+    """Send a Raft message; it may be lost but not altered."""
 
     to: NodeName
     message: Message
@@ -43,7 +43,7 @@ class SendRaft:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SendLink:
-    """Send this renewal or answer on the heartbeat channel."""
+    """Send a lease renewal or its acknowledgement on the heartbeat channel."""
 
     to: NodeName
     message: LinkMessage
@@ -51,9 +51,9 @@ class SendLink:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Connect:
-    """These are the members now, with their addresses as in `Member`.
+    """Set the peers to connect to, with addresses as in `Member`.
 
-    This node is among them: there it listens.
+    The mapping includes this node, with the address to listen on.
     """
 
     peers: Mapping[NodeName, str]
@@ -63,12 +63,13 @@ class Connect:
 class HoldLease:
     """Tell the guard that the lease is valid until `until` (boot-time seconds).
 
-    `session`: whose lease it is. `exclusive`: the resources to be released at
-    its end, each with the value of its `GuardRule`. `stops`: their order and
-    timeouts. An `until` in the past releases at once.
-    `asked`: not 0 when this node begins nothing more in this session and wants to
-    hear that all of it is gone; `GuardReleased` says it again. An instant of the
-    boot-time clock, so that it is new in each life of a daemon.
+    An `until` in the past releases at once. `session` owns the lease. `exclusive` maps
+    the instances to release at expiry to their `GuardRule` values, and `stops` gives
+    their stop order and timeouts.
+
+    A nonzero `asked` makes this a release query: the node starts nothing more in this
+    session and wants confirmation that everything is released. `GuardReleased` echoes
+    the value. It is a boot-time timestamp, so it is unique across daemon restarts.
     """
 
     until: float
@@ -80,9 +81,9 @@ class HoldLease:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RequestPlan:
-    """Plan this state in the planner process; `Planned(ticket)` is the answer.
+    """Run the scheduler on `state` in the planner process, then report `Planned`.
 
-    `transition`: the id history will know the plan by.
+    `transition` is the ID of the plan in the history.
     """
 
     correlation_id: int
@@ -96,14 +97,14 @@ KillFenceAgent = fencing.KillAgent
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DescribeFenceAgents:
-    """Ask these agents what they can do; `FenceAgentsDescribed` is the answer."""
+    """Read these agents' metadata, then report `FenceAgentsDescribed`."""
 
     agents: frozenset[AgentName]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Respond:
-    """The reply to `Asked` with this ticket."""
+    """Send the reply to the `ClientRequest` with this correlation ID."""
 
     correlation_id: int
     reply: Reply
@@ -111,14 +112,14 @@ class Respond:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LogNote:
-    """A fact for the journal (and for tests)."""
+    """Write a line to the daemon's log."""
 
     note: Note
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Stop:
-    """This node cannot go on: end the process, for this reason."""
+    """Exit the daemon because the node cannot continue."""
 
     reason: str
     restart: bool = True
@@ -145,5 +146,5 @@ Effect: TypeAlias = (
 
 
 def link_effects(outgoing: list[Outgoing]) -> list[Effect]:
-    """Return the effects that send what the membership has to say."""
+    """Convert outgoing membership messages to effects."""
     return [SendLink(to=each.to, message=each.message) for each in outgoing]

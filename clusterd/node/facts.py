@@ -1,4 +1,4 @@
-"""What only this node knows, beside the log: a read-only view of one moment."""
+"""Node-local status that is not in the replicated state: leader, lease, peers."""
 
 from dataclasses import dataclass
 
@@ -7,15 +7,15 @@ from clusterd.model.names import NodeName
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Facts:
-    """What only this node knows, for its users.
+    """A read-only snapshot of the node-local status.
 
-    `heard_ages`: seconds since each other member was heard. `leader_age`:
+    `heard_ages`: seconds since the last heartbeat of each other member. `leader_age`:
     seconds since this node last knew a leader; 0 while it knows one.
     """
 
     is_leader: bool
     is_raft_member: bool
-    """This node votes, or is about to."""
+    """This node is a Raft voter or learner."""
     leader: NodeName | None
     leader_age: float
     is_coordinator: bool

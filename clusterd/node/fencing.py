@@ -1,8 +1,8 @@
-"""The coordinator's fencer, joined to the log.
+"""Connect the coordinator's `Fencer` to the replicated log.
 
-What is wanted stands in the log (`StartFencing`), so a successor goes on with it.
-The fencer says which agent is to be called where; how it ended goes back into the
-log (`EndFencing`), and success releases the node there.
+Fencing requests are log entries (`StartFencing`), so a new coordinator resumes them.
+The fencer chooses the agents to call. The outcome is committed as `EndFencing`, and a
+success releases the target's resources.
 """
 
 from collections.abc import Iterator, Mapping
@@ -38,23 +38,22 @@ from clusterd.state.protection import is_in_maintenance
 from clusterd.state.replicated import Replicated
 
 REPROPOSE_INTERVAL = 1.0
-"""Seconds after which what is still to be proposed is proposed again."""
+"""Seconds before a command that is still needed is proposed again."""
 UNFENCE_RETRY_INTERVAL = 10.0
-"""Seconds after which a device that did not let a node in is asked again."""
+"""Seconds before a failed unfencing is retried."""
 _MAX_NAMED_RESOURCES = 3
-"""Resources named in a reason; the others are counted."""
+"""Resources listed by name in a fencing reason; the rest are counted."""
 
 FencingOutput: TypeAlias = Command | effects.CallAgent | effects.KillAgent | Note
 
 
 class FencingDriver:
-    """Works while its node is in charge; knows nothing a successor could not find."""
+    """Runs fencing while this node coordinates; a successor can rebuild its state."""
 
     def __init__(self, rng: RandomSource, *, is_racing: bool = False) -> None:
-        """Begin without a fencer: `look` makes one for each term.
+        """`is_racing`: the target may be fencing this node at the same time.
 
-        `is_racing`: the target may fence this node at the same time. Only without
-        power it cannot: devices that take its access to something do not count.
+        Only cutting its power prevents that, so fabric devices are then ignored.
         """
         self._is_racing = is_racing
         self._rng = rng
@@ -65,36 +64,36 @@ class FencingDriver:
         self._nodes: frozenset[NodeName] = frozenset()
         self._peers: inputs.Peers | None = None
         self._submitted: dict[int, Fencing] = {}
-        """What the fencer was told of and the log still wants."""
+        """The pending fencings that were submitted to the fencer."""
         self._ended: set[int] = set()
-        """Those whose end is on its way into the log."""
+        """The fencings whose `EndFencing` is proposed but not yet applied."""
         self._proposed: dict[tuple[str, NodeName], float] = {}
         self._lost: dict[tuple[NodeName, int], float] = {}
-        """Since when each session is known to be lost."""
+        """When each session was first seen as lost."""
 
     def set_traits(self, traits: Mapping[AgentName, AgentTraits]) -> None:
-        """Take in what the fence agents say of themselves."""
+        """Store the capabilities read from the fence agents' metadata."""
         self._traits = traits
-        self._configuration = None  # To be read again.
+        self._configuration = None  # Force a reload.
 
     def step_down(self) -> None:
-        """Stop: another node coordinates. Agents under way end by themselves."""
+        """Discard the fencer after losing leadership; running agents finish alone."""
         self._fencer = None
 
     def deadline(self) -> float | None:
-        """Return when `look` has something to do that no input announces."""
+        """Return when `reconcile` must be called next, or None."""
         return self._fencer.deadline() if self._fencer is not None else None
 
     def on_agent_result(
         self, run: str, answer: Answer, situation: Context
     ) -> Iterator[FencingOutput]:
-        """Take in how the call `run` of an agent ended."""
+        """Process the result of the agent call `run`."""
         yield from self._feed_fencer(
             inputs.AgentFinished(run=run, answer=answer), situation
         )
 
     def reconcile(self, situation: Context, term: int) -> Iterator[FencingOutput]:
-        """Compare the log with what is under way; yield what is to be done."""
+        """Compare the log with the running fencings and yield the needed actions."""
         if self._fencer is None or term != self._term:
             self._start_term(situation, term)
         yield from self._update_fencer(situation)
@@ -115,7 +114,7 @@ class FencingDriver:
         )
 
     def _update_fencer(self, situation: Context) -> Iterator[FencingOutput]:
-        """Tell the fencer what is configured and who is there, if that is news."""
+        """Pass configuration and membership changes to the fencer."""
         nodes = frozenset(each.name for each in situation.state.members)
         configuration = situation.state.configuration
         if configuration is not self._configuration or nodes != self._nodes:
@@ -135,7 +134,7 @@ class FencingDriver:
             yield from self._feed_fencer(peers, situation)
 
     def _sync_requests(self, situation: Context) -> Iterator[FencingOutput]:
-        """Ask for what the log wants; end what it does not want any more."""
+        """Submit new fencings from the log and end those no longer pending."""
         wanted = {each.number: each for each in situation.state.fencings}
         for number in tuple(self._submitted):
             fencing = wanted.get(number)
@@ -152,12 +151,12 @@ class FencingDriver:
                 )
         pending = [each for each in wanted.values() if each.is_pending]
         others = [each for each in pending if each.target != situation.node]
-        for fencing in others or pending:  # The own end comes last.
+        for fencing in others or pending:  # This node is fenced last.
             if fencing.number not in self._submitted:
                 yield from self._submit(fencing, situation)
 
     def _submit(self, fencing: Fencing, situation: Context) -> Iterator[FencingOutput]:
-        """Hand a fencing over; a target that is online loses its session first."""
+        """Submit a fencing to the fencer; an online target is evicted first."""
         member = situation.state.member(fencing.target)
         if fencing.stops_resources and member is not None and _is_online(member):
             why = self._reason_not_to_fence(fencing, situation.state)
@@ -169,7 +168,7 @@ class FencingDriver:
                 yield Evict(
                     node=member.name,
                     session=member.session,
-                    reason=f"it is to be fenced: {fencing.reason}",
+                    reason=f"fencing requested: {fencing.reason}",
                     wall=situation.wall,
                 )
             return
@@ -192,11 +191,11 @@ class FencingDriver:
         return priority_delay(target, node_priorities(state), seconds)
 
     def _reason_not_to_fence(self, fencing: Fencing, state: Replicated) -> str:
-        """Return why a node that answers is left alone; empty: it is not."""
+        """Return why an online node must not be fenced, or "" if it may be."""
         if not self.can_fence(fencing.target, state.configuration):
-            return "no fence device can do it: clusterctl fencing status"
+            return "no fence device can fence the node; see `clusterctl fencing status`"
         if not fencing.by_operator and not state.can_lose_one:
-            return f"without {fencing.target} no majority is left"
+            return f"fencing {fencing.target} would lose quorum"
         return ""
 
     def _fail(
@@ -215,7 +214,7 @@ class FencingDriver:
     def _withdraw_if_unneeded(
         self, fencing: Fencing, situation: Context
     ) -> Iterator[FencingOutput]:
-        """Let go of a node that has let go of everything itself, or is back with it."""
+        """Withdraw a fencing whose target has released everything or is back."""
         member = situation.state.member(fencing.target)
         if (
             fencing.by_operator
@@ -224,9 +223,9 @@ class FencingDriver:
         ):
             return
         if member is None or member.state is MemberState.OFFLINE:
-            why = "it holds nothing any more"
+            why = "the node has released all its resources"
         elif member.evicted_at < fencing.number and _is_back(member, situation):
-            why = "it is back, with all that it ran"
+            why = "the node is back with its resources intact"
         else:
             return
         yield from self._feed_fencer(
@@ -234,9 +233,9 @@ class FencingDriver:
         )
 
     def _fence_lost_nodes(self, situation: Context) -> Iterator[FencingOutput]:
-        """Want every lost node fenced that may hold something, where it can be.
+        """Request fencing of each lost node that may hold a resource, if possible.
 
-        One that speaks gets the time to let go by itself.
+        A node that still sends heartbeats gets time to release by itself.
         """
         configuration = situation.state.configuration
         for member in situation.state.members:
@@ -258,7 +257,7 @@ class FencingDriver:
                     situation.state, member.name
                 ).items()
                 if release not in member.cleared
-                # Nobody would start it elsewhere, so fencing would only end it.
+                # It is in maintenance and would not be recovered elsewhere.
                 and not _is_suspended(situation.state, member, name)
             ]
             if not held or not self.can_fence(member.name, configuration):
@@ -273,7 +272,7 @@ class FencingDriver:
                 )
 
     def _unfence_nodes(self, situation: Context) -> Iterator[FencingOutput]:
-        """Have nodes given access by the devices that guard it (unfencing)."""
+        """Request unfencing for the nodes that need it to join."""
         if self._traits is None or not situation.state.configuration.has_fencing:
             return
         for member in situation.state.members:
@@ -288,23 +287,23 @@ class FencingDriver:
                 yield StartFencing(
                     target=name,
                     action=FenceAction.ON,
-                    reason=f"{name} joins and needs what a device guards",
+                    reason=f"{name} must be unfenced before it joins",
                     author=situation.node,
                     wall=situation.wall,
                 )
 
     def awaiting_unfencing(self, state: Replicated) -> frozenset[NodeName]:
-        """Return who must be given access before it is admitted."""
+        """Return the nodes that must be unfenced before they are admitted."""
         outside = [each for each in state.members if not _is_online(each)]
         if not outside or not state.configuration.has_fencing:
             return frozenset()
         return frozenset(e.name for e in outside if self._needs_unfencing(e, state))
 
     def _needs_unfencing(self, member: Member, state: Replicated) -> bool:
-        """Tell whether a device that guards something has yet to let a node in.
+        """Return whether a fabric device has yet to unfence the node.
 
-        Once for each session, and again after each fencing. As long as the agents
-        have not said what they do, any of them may be such a device.
+        Unfencing is needed once per session and after each fencing. Until the agents'
+        metadata is known, any device may be a fabric device.
         """
         if member.is_witness:
             return False
@@ -322,7 +321,7 @@ class FencingDriver:
         return not _is_online(member) and ended[-1].session != member.session
 
     def can_fence(self, target: NodeName, configuration: Configuration) -> bool:
-        """Tell whether a device may be able to fence the node."""
+        """Return whether some device may be able to fence the node."""
         if self._fencer is None or configuration.properties.fencing is False:
             return False
         action = configuration.properties.default_fence_action
@@ -330,7 +329,7 @@ class FencingDriver:
         return bool(view.chain.tiers)
 
     def _may_propose(self, what: str, node: NodeName, now: float) -> bool:
-        """Tell whether this was not proposed a moment ago."""
+        """Rate-limit a kind of proposal per node; return whether it is due."""
         last = self._proposed.get((what, node))
         if last is not None and now - last < REPROPOSE_INTERVAL:
             return False
@@ -360,7 +359,7 @@ class FencingDriver:
             number = int(each)
             fencing = self._submitted.get(number)
             if fencing is None:
-                continue  # The log has had its end already.
+                continue  # Already ended in the log.
             self._ended.add(number)
             yield EndFencing(
                 number=number,
@@ -374,7 +373,7 @@ class FencingDriver:
 
 
 def _is_unfencing_recent(node: NodeName, situation: Context) -> bool:
-    """Tell whether devices are letting `node` in, or just refused to."""
+    """Return whether unfencing of `node` is pending or has just failed."""
     return any(
         each.is_pending
         or (
@@ -387,9 +386,9 @@ def _is_unfencing_recent(node: NodeName, situation: Context) -> bool:
 
 
 def _may_join(member: Member, situation: Context) -> bool:
-    """Tell whether nothing but a device keeps a node out.
+    """Return whether only unfencing keeps the node from joining.
 
-    One that was cut off may still hold what it held: only a boot ends that.
+    A node fenced by a fabric device may still run its resources until it reboots.
     """
     if _is_online(member):
         return True
@@ -409,7 +408,7 @@ def _may_join(member: Member, situation: Context) -> bool:
 
 
 def _is_back(member: Member, situation: Context) -> bool:
-    """Tell whether a lost node would be let in again if nobody had it fenced."""
+    """Return whether a lost node would be readmitted but for its fencing."""
     spared = replace(situation, state=replace(situation.state, fencings=()))
     return isinstance(check_release(spared, member), Admit)
 
@@ -430,7 +429,7 @@ def _is_heard(member: Member, situation: Context) -> bool:
 
 
 def _peers(situation: Context) -> inputs.Peers:
-    """Return who can call agents: who is heard and not lost; and the verified ones."""
+    """Return the nodes that can call agents, and where each device is active."""
     alive = {
         each.name
         for each in situation.state.members

@@ -1,4 +1,4 @@
-"""The closed list of what can happen to a node."""
+"""Inputs: the events that the daemon or simulator passes to `NodeMachine`."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -17,12 +17,12 @@ from clusterd.state.command import Command
 
 @dataclass(frozen=True, slots=True)
 class Tick:
-    """Time passed; `NodeMachine.deadline` said when to look again."""
+    """The timer set from `NodeMachine.deadline` has fired."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RaftReceived:
-    """A consensus message from another voter (already authenticated)."""
+    """A Raft message from an authenticated peer."""
 
     sender: NodeName
     message: Message
@@ -30,7 +30,7 @@ class RaftReceived:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LinkReceived:
-    """A renewal or its answer from another node (already authenticated)."""
+    """A lease renewal or acknowledgement from an authenticated peer."""
 
     sender: NodeName
     message: LinkMessage
@@ -38,26 +38,25 @@ class LinkReceived:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Persisted:
-    """The `Persist` effect with this ticket, and all before it, is on disk (synced)."""
+    """The `Persist` with this correlation ID and all earlier ones are synced."""
 
     correlation_id: int
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PersistFailed:
-    """The disk refused: full, broken or corrupted. The node must stop."""
+    """A log write failed (disk full, broken or corrupt). The node must stop."""
 
     reason: str
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GuardReleased:
-    """The guard took away everything exclusive: the lease had ended.
+    """The guard released all exclusive resources after the lease ended.
 
-    From now on it grants nothing to this session any more, also to a daemon
-    started later: a node that said "released" must keep that word.
-    `asked`: which question of `HoldLease` this answers, 0 for none: then something
-    may have been begun that the guard had not heard of when it looked.
+    It grants nothing more to this session, even after a daemon restart, because other
+    nodes act on a reported release. `asked` echoes the release query of `HoldLease`. If
+    it is 0, a start that the guard had not yet seen may still have taken effect.
     """
 
     at: float
@@ -67,16 +66,17 @@ class GuardReleased:
 
 @dataclass(frozen=True, slots=True)
 class GuardStalled:
-    """The guard has not answered for a whole lease: what it held is gone, or alone."""
+    """The guard has not responded for a whole lease period."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GuardAttached:
-    """(Again) connected to the guard, which says how it enforces.
+    """The daemon has (re)connected to the guard, which reports its capabilities.
 
-    `has_filter`: by nftables to the millisecond, not only by address lifetime.
-    `forfeited`: the newest session that gets nothing any more; something of it may
-    still be there. `watchdog`: the timeout of the one it feeds, in seconds; 0: none.
+    `has_filter`: addresses are cut off by nftables to the millisecond, not only by
+    their lifetime. `forfeited`: the newest session that gets no more leases; some of
+    its resources may still run. `watchdog`: the watchdog timeout in seconds, 0 for
+    none.
     """
 
     has_filter: bool
@@ -86,7 +86,7 @@ class GuardAttached:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Planned:
-    """The planner's answer to `RequestPlan` with this ticket."""
+    """The result of the `RequestPlan` with this correlation ID."""
 
     correlation_id: int
     transition: Transition
@@ -94,7 +94,7 @@ class Planned:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PlanFailed:
-    """The planner could not answer `RequestPlan` with this ticket."""
+    """The planner failed on the `RequestPlan` with this correlation ID."""
 
     correlation_id: int
     error: str
@@ -105,17 +105,16 @@ FenceAgentAnswered = fencing.AgentFinished
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FenceAgentsDescribed:
-    """The answer to `DescribeFenceAgents`; who told nothing is missing."""
+    """The result of `DescribeFenceAgents`, without the agents that failed."""
 
     traits: Mapping[AgentName, AgentTraits]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClientRequest:
-    """A user (through the API) wants these commands in the log.
+    """An API client submits a command; the reply is a `Respond` effect.
 
-    The answer is an `Answer` effect with the same ticket. `request`: its id, if the
-    user may ask again and must then get the same answer.
+    `request` is an optional idempotency key: a retry gets the same reply.
     """
 
     correlation_id: int
@@ -125,14 +124,14 @@ class ClientRequest:
 
 @dataclass(frozen=True, slots=True)
 class LeadershipRequested:
-    """This node shall lead: whoever does is asked to hand over."""
+    """Ask the current leader to transfer leadership to this node."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RecoveryRequested:
-    """All other members are gone for good, says a person: go on without them.
+    """An operator declares all other members permanently lost.
 
-    The answer is an `Answer` effect with the same ticket.
+    The reply is a `Respond` effect.
     """
 
     correlation_id: int
@@ -141,12 +140,12 @@ class RecoveryRequested:
 
 @dataclass(frozen=True, slots=True)
 class ReleaseRequested:
-    """This node shall give up everything exclusive: it is about to stop."""
+    """Release all exclusive resources because this node is about to stop."""
 
 
 @dataclass(frozen=True, slots=True)
 class Batch:
-    """What came at once, in its order: what it leads to is saved and sent together."""
+    """Inputs that arrived together; their writes and messages are combined."""
 
     inputs: "tuple[Input, ...]"
 

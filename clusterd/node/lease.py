@@ -1,4 +1,4 @@
-"""This node's own lease: how long it may hold what must exist only once."""
+"""This node's lease: the time until which it may run exclusive resources."""
 
 from collections.abc import Mapping
 from dataclasses import replace
@@ -63,10 +63,10 @@ def _as_recorded(step: StopStep, protection: Protection) -> StopStep:
 def _instances(
     state: Replicated, node: NodeName, name: ResourceName
 ) -> tuple[InstanceName, ...]:
-    """Return what processes of `name` may be called.
+    """Return all instance names under which a resource may be running.
 
-    A copy of a clone may have been started under another number than it has by now, or
-    before it was taken out of the configuration.
+    A clone instance may have been started under another number than its current one, or
+    before it was removed from the configuration.
     """
     history = state.status.of(node, name)
     names = [] if history is None else [history.instance]
@@ -84,27 +84,25 @@ _CLOSED = frozenset({MemberState.LOST, MemberState.OFFLINE})
 
 
 class LeaseHolder:
-    """Follows the own lease, tells the guard, and sees each session to its end.
+    """Computes the lease, sends it to the guard, and releases ended sessions.
 
-    `forfeited`: the newest session in which this node begins nothing exclusive any
-    more. `released`: the newest of which certainly nothing is left. Between the two
-    lies a question to the guard: what it took away by itself may have been less than
-    there was, for an order may have been on its way to the runner.
+    `forfeited` is the newest session in which this node starts no more exclusive
+    resources. `released` is the newest session known to hold none. A session goes from
+    one to the other through a release query to the guard: the guard's own release at
+    expiry may have missed a start that was still on its way to the runner.
 
-    `until` is on the boot-time clock; before the first lease it is minus infinity,
-    so that nothing exclusive can begin.
+    `until` is on the boot-time clock, and minus infinity while there is no lease.
     """
 
     def __init__(self, node: NodeName, timing: Timing, now: float) -> None:
-        """Begin without a lease."""
         self._node = node
         self._timing = timing
         self._session = 0
         self.forfeited = 0
         self.released = 0
         self.is_guarded = False
-        """The guard has said what it forfeited: before, it may know better than we
-        that the session is over."""
+        """The guard has reported its forfeited session. Until then there is no
+        lease, because the guard may already have ended this session."""
         self._sent_exclusive: Mapping[InstanceName, str] = {}
         self._exclusive: Mapping[InstanceName, str] = {}
         self._stops: Mapping[ResourceName, StopStep] = {}
@@ -114,45 +112,44 @@ class LeaseHolder:
         self._own: list[NodeHistory] = []
         self._boot = ""
         self._is_boot_known = False
-        """To the log: it has admitted this machine since it was started."""
+        """Whether the log has admitted this machine since its last boot."""
         self.until = float("-inf")
         self._start_deadline = now + timing.lease
-        """From then on the runner begins nothing exclusive that it was told to; at
-        first what an earlier daemon may have told it."""
+        """After this time the runner rejects every exclusive start sent so far.
+        The initial value covers starts sent by a previous daemon."""
         self._first_query_at = 0.0
-        """When the guard was first asked about the end of this session; 0: not yet."""
+        """When this session's first release query was sent; 0 if none was."""
         self._next_query_at = 0.0
 
     def is_over(self, now: float) -> bool:
-        """Tell whether the present session can never hold anything again.
+        """Return whether the current session can never hold a resource again.
 
-        From the very end of its lease on: the guard is as punctual, and what vanishes
-        then was taken by it.
+        This includes the exact moment of expiry, when the guard starts to release.
         """
         has_ended = float("-inf") < self.until <= now
         return has_ended or 0 < self._session <= self.forfeited
 
     def is_valid(self, now: float) -> bool:
-        """Tell whether the lease is in force."""
+        """Return whether the lease is valid."""
         return now < self.until
 
     def may_start(self, now: float) -> bool:
-        """Tell whether something exclusive may begin.
+        """Return whether an exclusive resource may start.
 
-        Not after a reboot that the log has yet to hear of: others take it for proof
-        that nothing of this session runs here any more.
+        It may not after a reboot that is not yet in the log: other nodes treat the
+        reboot as proof that nothing of this session runs here.
         """
         return self._is_boot_known and self.is_valid(now)
 
     def forfeit(self, session: int) -> None:
-        """Begin nothing exclusive any more in this session, nor in earlier ones."""
+        """Start no more exclusive resources in this session or any earlier one."""
         self.forfeited = max(self.forfeited, session)
 
     def on_guard_attached(self, guard: GuardAttached, own: Member | None) -> None:
-        """Take in what the guard knows and can do.
+        """Record the guard's state; forfeit the session if the guard became weaker.
 
-        The others wait for what the guard of this session could do (`own`, as the log
-        has this node): one that can do less must not serve it.
+        Other nodes compute their wait from the capabilities in the log (`own`), so a
+        guard with fewer capabilities must not serve this session.
         """
         self.is_guarded = True
         self.forfeit(guard.forfeited)
@@ -163,7 +160,7 @@ class LeaseHolder:
             self.forfeit(own.session)
 
     def reserve_start_deadline(self) -> float:
-        """Return when an order that is given now must have been begun at the latest."""
+        """Return and record the latest time at which a start sent now may begin."""
         self._start_deadline = max(self._start_deadline, self.until)
         return self.until
 
@@ -174,9 +171,9 @@ class LeaseHolder:
         state: Replicated,
         now: float,
     ) -> list[HoldLease]:
-        """Prolong the lease by what the voters have acknowledged by now.
+        """Extend the lease from the voters' acknowledgements.
 
-        One that has ended stays ended: the guard keeps to that, so do we.
+        An expired lease is never extended; the guard enforces the same rule.
         """
         self._refresh(state, membership.boot)
         if membership.session != self._session:
@@ -197,8 +194,8 @@ class LeaseHolder:
         until = base + self._timing.lease
         exclusive = self._exclusive
         if self._boot and not self._is_boot_known:
-            # The reboot has ended these, and none begins yet. Told of them, the guard
-            # would have the machine reset at the end of this session, for nothing.
+            # The reboot stopped these and none can start yet. If the guard knew of
+            # them, it would needlessly reset the machine when the session ends.
             exclusive = {n: r for n, r in exclusive.items() if r != GuardRule.FENCE}
         is_same = exclusive == self._sent_exclusive and self._stops is self._sent_stops
         if until <= self.until and is_same:
@@ -216,34 +213,35 @@ class LeaseHolder:
 
     @property
     def is_releasing(self) -> bool:
-        """Whether the session has ended, and the guard is not done with it yet."""
+        """Whether the session has ended and the guard has not finished releasing."""
         return self.released < self._session <= self.forfeited
 
     def is_leased(self, instance: InstanceName) -> bool:
-        """Tell whether this instance ends with the lease."""
+        """Return whether this instance is released when the lease ends."""
         return self._exclusive.get(instance) not in (None, GuardRule.SUSPENDED)
 
     def is_suspended(self, instance: InstanceName) -> bool:
-        """Tell whether maintenance has taken this instance out of the lease."""
+        """Return whether maintenance has taken this instance out of the lease."""
         return self._exclusive.get(instance) == GuardRule.SUSPENDED
 
     def on_guard_released(self, session: int, asked: float) -> None:
-        """Take in the guard's word that everything of `session` is gone."""
+        """Record the guard's report that it has released `session`."""
         self.forfeit(session)
         if 0 < self._first_query_at <= asked:
             self.released = max(self.released, session)
 
     def _is_closed(self, state: Replicated) -> bool:
-        """Tell whether the log says that this session is over."""
+        """Return whether the log has ended this session."""
         member = state.member(self._node)
         return member is not None and member.state in _CLOSED
 
     def _release_session(
         self, state: Replicated, boot: str, now: float
     ) -> list[HoldLease]:
-        """Let the guard end all of a session in which this node begins nothing more.
+        """Tell the guard to release a forfeited session.
 
-        At once; and again, as a question, when no order can be on its way any more.
+        This is sent at once, and again as a release query when no start can still be on
+        its way to the runner.
         """
         if (
             self._session <= self.released
@@ -252,14 +250,14 @@ class LeaseHolder:
         ):
             return []
         member = state.member(self._node)
-        # A runner that began anew has forgotten what the earlier one was told.
+        # A restarted runner has lost the requests sent to its predecessor.
         is_same_runner = member is not None and member.boot == boot
         is_last = now >= self._start_deadline or not is_same_runner
         if is_last:
             self._first_query_at = self._first_query_at or now
             self._next_query_at = (
                 now + self._timing.loss
-            )  # It may stand still, and not read.
+            )  # Retry: the guard may be frozen.
         else:
             self._next_query_at = self._start_deadline
         return [
@@ -273,7 +271,7 @@ class LeaseHolder:
         ]
 
     def _refresh(self, state: Replicated, boot: str) -> None:
-        """Note what a new state means: most renewals come while nothing changes."""
+        """Update the values derived from the state; most renewals change nothing."""
         seen = self._seen
         if seen is state and boot == self._boot:
             return
@@ -285,7 +283,7 @@ class LeaseHolder:
         )
         if seen is None or seen.members is not state.members:
             self._ids = {each.name: each.raft_id for each in state.members}
-        # What other nodes do is most of what happens, and changes nothing here.
+        # Most state changes concern other nodes and need no recomputation.
         histories = state.status.history.values()
         own = [each for each in histories if each.node == self._node]
         if (

@@ -1,7 +1,7 @@
-"""NodeMachine: one whole node without IO. It routes; the machines decide.
+"""`NodeMachine`: routes events between the state machines of one node.
 
-The same code runs in the daemon and in the simulator. Doors: `start`, `handle`,
-`deadline`; views: `state`, `facts`.
+It connects Raft, membership, the executor, the coordinator and fencing, and performs no
+I/O. The daemon and the simulator both run it through `start`, `handle` and `deadline`.
 """
 
 from collections.abc import Iterator
@@ -93,12 +93,15 @@ from clusterd.state.reply import Accepted
 from clusterd.state.results import NOTICED
 
 MAX_INFLIGHT_APPENDS = 16
-"""Messages with entries that a follower may have to answer yet. Of what comes meanwhile
-one message is made; and what is lost on the way costs no more than these."""
+"""Unacknowledged append messages per follower.
+
+Later entries are combined into one message, and the limit bounds what must be resent
+after a loss.
+"""
 
 
 class NodeMachine:
-    """One node. Every door takes `now` (boot-time clock) and `wall`, in seconds."""
+    """One cluster node. `now` (boot-time clock) and `wall` are in seconds."""
 
     def __init__(
         self,
@@ -108,7 +111,7 @@ class NodeMachine:
         rng: RandomSource,
         now: float,
     ) -> None:
-        """Restore from what the disk had; call `start` before anything else."""
+        """Restore the node from its saved log; call `start` before anything else."""
         timing = settings.timing
         self.settings = settings
         begun = Replicated()
@@ -168,12 +171,12 @@ class NodeMachine:
 
     @property
     def state(self) -> Replicated:
-        """The replicated state as this node has it."""
+        """This node's copy of the replicated state."""
         return self._state_machine.state
 
     @property
     def voters(self) -> frozenset[int]:
-        """The raft ids of everybody whose vote counts now."""
+        """The Raft IDs of all current voters."""
         return frozenset().union(*self._driver.voters)
 
     @property
@@ -183,20 +186,20 @@ class NodeMachine:
 
     @property
     def has_single_voter_set(self) -> bool:
-        """Tell whether one voter set decides, and not two that are being exchanged."""
+        """Whether Raft is not in a joint configuration."""
         return len(self._driver.voters) == 1
 
     @property
     def is_log_verified(self) -> bool:
-        """Tell whether this voter surely has forgotten nothing (`recollection`)."""
+        """Whether this node's log has passed the check in `rollback_check`."""
         return self._driver.is_log_verified
 
     def saved_position_of(self, node: NodeName) -> Saved | None:
-        """Return how far this node knows the disk of another voter to have been."""
+        """Return the furthest durable log position that a peer has reported."""
         return self._membership.peers.get(node).saved
 
     def facts(self, now: float) -> Facts:
-        """Return what only this node knows, as of `now`."""
+        """Return the node-local status as of `now`."""
         leader = self._address_book.name(self._driver.leader)
         others = [m.name for m in self.state.members if m.name != self.settings.name]
         return Facts(
@@ -216,11 +219,11 @@ class NodeMachine:
 
     @property
     def dampened(self) -> tuple[AttributeChange, ...]:
-        """What this node was told of attributes and holds back for a while."""
+        """The attribute changes that this node is still delaying."""
         return self._dampening.waiting
 
     def start(self, now: float, wall: float) -> list[Effect]:
-        """Replay the log and say whom to connect to."""
+        """Replay the log and return the initial effects."""
         self._now, self._wall = now, wall
         effects = self._on_state_changed()
         effects.extend(self._process_raft_output(self._driver.drain()))
@@ -242,13 +245,13 @@ class NodeMachine:
         return due
 
     def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
-        """Take in one thing that happened; return all that must be done, in order."""
+        """Process one input and return the effects to perform, in order."""
         self._now, self._wall = now, wall
         self._ticker.run_quiet_ticks(now)
         effects = self._dispatch(event)
         is_done = False
         while not is_done:
-            if self._driver.has_ready:  # First: who was deposed asks for nothing.
+            if self._driver.has_ready:  # First, so a deposed leader proposes nothing.
                 effects.extend(self._process_raft_output(self._driver.drain()))
             effects.extend(self._proposer.flush(now))
             is_done = not self._driver.has_ready
@@ -258,15 +261,14 @@ class NodeMachine:
         return effects
 
     def _dispatch(self, event: Input) -> list[Effect]:
-        # The routing table: one line an input, no opinions.
         match event:
             case Tick():
                 return self._tick()
             case Batch(inputs):
                 return [effect for each in inputs for effect in self._dispatch(each)]
             case RaftReceived(sender=sender, message=message):
-                # Nobody speaks for others; and what is for a member of this name
-                # that was removed is not for the one that came in its place.
+                # Drop messages with a false sender ID, and those addressed to a removed
+                # member that had this node's name.
                 is_for_us = message.to == self.settings.raft_id
                 if is_for_us and self._address_book.verify_sender(
                     message.sender, sender
@@ -288,7 +290,7 @@ class NodeMachine:
                 self._membership.boot = boot
                 return self._feed_executor(event)
             case Noticed() if self._lease.is_over(self._now):
-                return []  # The guard took it: a new session comes, not a recovery.
+                return []  # The guard stopped it; this is not a resource failure.
             case AgentExited():
                 return self._feed_executor(self._operations.with_corrected_time(event))
             case Noticed() | RunnerLost():
@@ -301,7 +303,8 @@ class NodeMachine:
                 )
                 return self._renew_lease()
             case GuardStalled():
-                # Nobody winds up the kernel's clocks: another node shall have it all.
+                # Kernel lease timers are no longer renewed: give up the session so that
+                # another node takes over.
                 self._lease.forfeit(self._membership.session)
                 return self._renew_lease()
             case GuardReleased(session=session, asked=asked):
@@ -340,7 +343,7 @@ class NodeMachine:
         self._ticker.run_due_ticks(self._now)
         effects = [*self._check_slow_disk(), *self._driver.save_commit()]
         if self.settings.is_witness and self._driver.is_leader:
-            # It may have to lead for a moment: when only it has the newest entries.
+            # A witness leads only briefly, when it alone has the newest entries.
             self._driver.transfer_leadership()
         self._membership.saved = self._driver.saved
         effects.extend(link_effects(self._membership.tick(self._now)))
@@ -363,7 +366,7 @@ class NodeMachine:
         return effects
 
     def _handle_client_request(self, asked: ClientRequest) -> list[Effect]:
-        """Propose what a user wants; attributes that shall rest first are held."""
+        """Validate and propose a client's command; dampened attributes are delayed."""
         command, correlation_id = asked.command, asked.correlation_id
         if refused := check_quorum_after(command, self._situation()):
             return [Respond(correlation_id=correlation_id, reply=refused)]
@@ -386,17 +389,17 @@ class NodeMachine:
         return self._proposer.submit_request(replace(asked, command=command), self._now)
 
     def _check_slow_disk(self) -> list[Effect]:
-        """Say that our disk is slow; one that has saved more shall lead."""
+        """Log a slow write, and transfer leadership to a node that is further ahead."""
         takes = self._write_timer.poll_slow_write(self._now)
         if takes is None:
             return []
-        text = f"a save has been under way for {takes:.1f} s"
+        text = f"Raft log write pending for {takes:.1f} s"
         if self._driver.transfer_leadership(beyond=self._driver.saved_to):
-            text += ": somebody with a faster disk shall lead"
+            text += "; transferring leadership"
         return [LogNote(note=Note(name="disk-slow", level=Level.WARNING, text=text))]
 
     def _process_raft_output(self, step: RaftOutput) -> list[Effect]:
-        """Take the consequences of what was committed, and of who leads now."""
+        """React to applied commands and leadership changes."""
         self._membership.refuse(self._state_machine.evicted(), self._driver.saved_to)
         effects = list(step.effects)
         if self.state is not self._seen_state:  # By entries, or by a snapshot.
@@ -410,7 +413,7 @@ class NodeMachine:
                 continue
             self._operations.on_command(applied.command)
             if isinstance(applied.command, EndFencing) and applied.command.proves:
-                # It was switched off just now: its last words count for nothing.
+                # Heartbeats from before the fencing must not readmit the node.
                 self._membership.peers.mark_fenced(applied.command.target)
             wanted = self._coordinator.applied(applied.command, self._situation())
             effects.extend(self._route_coordinator_effects(wanted))
@@ -422,7 +425,7 @@ class NodeMachine:
         return effects
 
     def _on_state_changed(self) -> list[Effect]:
-        """Let everybody see the new state."""
+        """Pass the new replicated state to the components that depend on it."""
         self._seen_state = self.state
         self._membership.set_members(self.state.members)
         self._address_book.update(self.state.members)
@@ -433,7 +436,7 @@ class NodeMachine:
         ]
 
     def _describe_fence_agents(self) -> list[Effect]:
-        """Have the fence agents asked what they can do before it matters."""
+        """Request the fence agents' metadata ahead of any fencing."""
         devices = self.state.configuration.devices
         agents = frozenset(each.agent for each in devices)
         if agents == self._fence_agents:
@@ -452,7 +455,7 @@ class NodeMachine:
         return [Connect(peers=peers)]
 
     def _dispatch_operations(self) -> list[Effect]:
-        """Give the executor what the log ordered for this node and still stands."""
+        """Pass this node's scheduled operations to the executor."""
         lease = self._lease.may_start(self._now)
         ready = self._operations.take_ready(self.state, lease_valid=lease)
         return [effect for each in ready for effect in self._feed_executor(each)]
@@ -472,7 +475,7 @@ class NodeMachine:
         return self._route_coordinator_effects(self._coordinator.lead(term, self._wall))
 
     def _renew_lease(self) -> list[Effect]:
-        """Renew the own lease by what was acknowledged; start what waited for it."""
+        """Extend the lease from the acknowledgements; run operations waiting for it."""
         effects: list[Effect] = []
         effects.extend(verify_log(self._driver, self._membership, self.state))
         effects.extend(
@@ -489,7 +492,7 @@ class NodeMachine:
     def _handle_local_request(
         self, event: RecoveryRequested | LeadershipRequested | ReleaseRequested
     ) -> list[Effect]:
-        """Do what a person wants of this node and not of the log."""
+        """Handle an operator request that does not go through the log."""
         if isinstance(event, RecoveryRequested):
             return self._recover_alone(event)
         if isinstance(event, LeadershipRequested):
@@ -503,7 +506,7 @@ class NodeMachine:
         return self._route_executor_effects(self._executor.handle(event, self._now))
 
     def _route_executor_effects(self, done: list[deeds.Effect]) -> list[Effect]:
-        """Translate what the executor wants; it has just been heard."""
+        """Translate the executor's effects and submit its results to the log."""
         self._executor_at = self._executor.deadline()
         effects: list[Effect] = []
         for each in done:
@@ -511,7 +514,7 @@ class NodeMachine:
                 case deeds.Report(result=result) if self._is_caused_by_release(result):
                     pass  # The next session begins with a probe.
                 case deeds.Report(result=result):
-                    # Without a run of an agent nobody has looked at the wall clock.
+                    # A result without an agent run has no timestamp yet.
                     at = result.finished_wall or self._operations.correct_wall_time(
                         self._wall
                     )
@@ -531,7 +534,7 @@ class NodeMachine:
         return effects
 
     def _is_caused_by_release(self, result: OperationResult) -> bool:
-        """Tell whether a monitor failed because this node ended the resource itself."""
+        """Return whether a monitor failed only because the lease ended."""
         return (
             result.operation == "monitor"
             and (bool(result.interval) or result.operation_id.endswith(f"@{NOTICED}"))
@@ -571,18 +574,18 @@ class NodeMachine:
         return effects
 
     def _run_fencing(self) -> list[Effect]:
-        """Go on with the fencings the log wants, if this node coordinates."""
+        """Advance the pending fencings if this node is the coordinator."""
         if not self._coordinator.is_in_charge:
             return []
         doomed = [m.name for m in self.state.members if self.state.fencing_of(m.name)]
         if doomed == [self.settings.name]:
-            self._driver.transfer_leadership()  # Nobody is the judge of his own end.
+            self._driver.transfer_leadership()  # Let another node fence this one.
         return self._route_fencing_effects(
             self._fencing.reconcile(self._situation(), self._leader_term)
         )
 
     def _run_two_node_takeover(self) -> list[Effect]:
-        """Of two nodes: fence the one that is gone, and go on without it."""
+        """In a two-node cluster, fence the lost partner and continue alone."""
         effects = self._route_fencing_effects(
             self._takeover.reconcile(self._situation())
         )
@@ -594,7 +597,7 @@ class NodeMachine:
         return effects
 
     def _recover_alone(self, asked: RecoveryRequested) -> list[Effect]:
-        """Be the whole cluster, with all that this node has of the log."""
+        """Become a single-node cluster, based on this node's whole log."""
         if self._driver.leader:
             return [Respond(correlation_id=asked.correlation_id, reply=HAS_QUORUM)]
         newest, name = self._driver.preview_log(), self.settings.name

@@ -1,7 +1,7 @@
-"""What the log orders this node to do, until the executor has it.
+"""Pass the operations scheduled for this node from the log to the executor.
 
-The log is the channel for orders: an operation is known to every possible
-successor of the coordinator before anybody begins it. See docs/decisions.
+Operations travel through the log, so every future coordinator knows of an operation
+before it starts. See `docs/decisions/node-log-carries-orders.md`.
 """
 
 from dataclasses import replace
@@ -18,37 +18,36 @@ from clusterd.state.replicated import Replicated
 _LEASED_ACTIONS = frozenset({"start", "promote", "migrate_from"})
 
 MAX_CLOCK_SKEW = 1.0
-"""Seconds by which wall clocks may differ, and by which orders may be late."""
+"""Tolerance in seconds for wall clock skew plus the delivery time of an operation."""
 
 ExecutorCommand = Begin | Cancel | Recorded | Adopt
 
 
 class OperationInbox:
-    """Collects orders while entries are applied; hands out those that stand."""
+    """Collects this node's operations from applied entries until they can run."""
 
     def __init__(self, node: NodeName) -> None:
-        """Begin: the first call of `ready` adopts what the log says of the node."""
         self._node = node
         self._adopted = False
         self._new: list[Operation | Cancel | Recorded] = []
         self._waiting: list[Operation] = []
         self._scheduled_wall = 0.0
-        """When the newest order was given, by the coordinator's clock."""
+        """When the latest operation was scheduled, by the coordinator's clock."""
 
     @property
     def is_waiting_for_lease(self) -> bool:
-        """Tell whether something waits for the lease."""
+        """Whether an operation is waiting for a valid lease."""
         return bool(self._waiting)
 
     def resync(self) -> None:
-        """Begin again from the state: it came as a snapshot, whose orders nobody noted.
+        """Reload the operations from the state after a snapshot was installed.
 
-        What the executor has begun already it knows by its id.
+        The executor recognizes operations it has already started by their IDs.
         """
         self._adopted = False
 
     def on_command(self, command: Command) -> None:
-        """Note what a committed command means for this node."""
+        """Collect the parts of a committed command that concern this node."""
         match command:
             case Intend(operations=operations, cancels=cancels):
                 self._scheduled_wall = command.wall
@@ -71,26 +70,26 @@ class OperationInbox:
                 pass
 
     def correct_wall_time(self, wall: float) -> float:
-        """Return when something ended that ends now, and that is `wall` by our clock.
+        """Return the completion time for a result, given the local wall clock.
 
-        The coordinator judges by its own how old a failure is. If ours is behind, what
-        has just failed would be too old to matter, and nobody would mend it.
+        The coordinator computes a failure's age with its own clock. If the local clock
+        is behind, a new failure would look expired and never be recovered.
         """
         is_behind = self._scheduled_wall - wall > MAX_CLOCK_SKEW
         return self._scheduled_wall if is_behind else wall
 
     def with_corrected_time(self, exited: AgentExited) -> AgentExited:
-        """Return it with that date."""
+        """Return the result with `correct_wall_time` applied."""
         return replace(exited, wall=self.correct_wall_time(exited.wall))
 
     def take_ready(
         self, state: Replicated, *, lease_valid: bool
     ) -> list[ExecutorCommand]:
-        """Return what the executor shall take in now, in order.
+        """Remove and return the commands that the executor can take now, in order.
 
-        What was ordered and does not stand in the state any more (dropped,
-        answered, or of an ended session) is forgotten. What needs the lease
-        waits for it.
+        Operations that are no longer in the state (dropped, completed, or from an ended
+        session) are discarded. Those that need a lease wait for it. The first call
+        returns an `Adopt` with this node's operations in the state.
         """
         if not self._adopted:
             self._adopted = True

@@ -1,4 +1,7 @@
-"""Where commands go into the log and their replies come out."""
+"""Propose commands to the Raft log, retry them until applied, and route replies.
+
+Each proposal has a request ID, so applying a duplicate has no effect.
+"""
 
 import math
 from dataclasses import dataclass
@@ -17,16 +20,18 @@ from clusterd.state.command import Admit, Command, Record, StartFencing
 from clusterd.state.reply import Refusal, Refused
 
 RETRY_INTERVAL = 0.5
-"""Seconds after which a proposal that was not applied is made again; then after as long
-as it has waited. It is hardly ever lost, and copies would slow down slow voters."""
+"""Seconds before the first retry; later retries wait as long as the proposal's age.
+
+Proposals are rarely lost, and duplicates add load to voters that are already slow.
+"""
 PROPOSAL_TIMEOUT = 30.0
-"""Seconds after which a petition nobody could carry out is given up."""
+"""Seconds after which a proposal that was not applied is abandoned."""
 MAX_PENDING_PROPOSALS = 1000
 
 
 @dataclass(slots=True)
 class PendingProposal:
-    """One command that somebody here wants in the log."""
+    """A command submitted on this node that has not been applied yet."""
 
     request: str
     command: Command
@@ -34,14 +39,14 @@ class PendingProposal:
     since: float
     next_at: float
     from_coordinator: bool = False
-    """A coordinator's own: worth nothing once it does not lead."""
+    """Issued by the local coordinator; dropped when this node loses leadership."""
 
 
 class PendingProposals:
-    """Makes request ids; says what is due. `instance` makes ids unique."""
+    """Assigns request IDs and schedules the retries of pending proposals."""
 
     def __init__(self, prefix: str) -> None:
-        """Begin; `prefix` is unique for this start of this node."""
+        """`prefix` starts each request ID and must be unique to this daemon start."""
         self._prefix = prefix
         self._serial = 0
         self._proposals: dict[str, PendingProposal] = {}
@@ -55,7 +60,10 @@ class PendingProposals:
         from_coordinator: bool = False,
         request: str = "",
     ) -> PendingProposal | None:
-        """Take in a command; `ticket` says who waits. None: too many are open."""
+        """Add a command; return None if too many are pending.
+
+        `correlation_id` identifies the client that waits for the reply, if any.
+        """
         if len(self._proposals) >= MAX_PENDING_PROPOSALS:
             return None
         self._serial += 1
@@ -72,41 +80,41 @@ class PendingProposals:
         return proposal
 
     def is_pending(self, request: str) -> bool:
-        """Tell whether this request was filed and is not applied yet."""
+        """Return whether this request was submitted and is not yet applied."""
         return request in self._proposals
 
     def commands(self) -> list[Command]:
-        """Return what was filed and is not applied yet."""
+        """Return the commands that are not yet applied."""
         return [each.command for each in self._proposals.values()]
 
     def pop(self, request: str) -> PendingProposal | None:
-        """Close the petition of an applied request; None if it is not ours."""
+        """Remove and return an applied request; None if it is not pending here."""
         return self._proposals.pop(request, None)
 
     def drop_coordinator_commands(self) -> None:
-        """Forget what the coordinator wanted: another one judges by now.
+        """Drop the commands of the local coordinator after a leadership change.
 
-        An eviction that a deposed leader keeps asking for would hit a node that
-        everybody else hears.
+        An eviction retried by a deposed leader could hit a node that all others can
+        reach.
         """
         self._proposals = {
             k: p for k, p in self._proposals.items() if not p.from_coordinator
         }
 
     def take_due(self, now: float) -> list[PendingProposal]:
-        """Return what must be proposed (again) now, and plan the next time."""
+        """Return the proposals to send now, and schedule their next retry."""
         chosen = [each for each in self._proposals.values() if each.next_at <= now]
         for each in chosen:
             each.next_at = now + max(RETRY_INTERVAL, now - each.since)
         return chosen
 
     def resend_all(self, now: float) -> None:
-        """Let everything be due: what a former leader was told may be gone."""
+        """Make all proposals due; the previous leader may have dropped them."""
         for each in self._proposals.values():
             each.next_at = now
 
     def pop_expired(self, now: float) -> list[PendingProposal]:
-        """Close and return what has waited too long."""
+        """Remove and return the proposals that have timed out."""
         late = [p for p in self._proposals.values() if now - p.since > PROPOSAL_TIMEOUT]
         for each in late:
             del self._proposals[each.request]
@@ -120,28 +128,33 @@ class PendingProposals:
 
 
 MAX_BATCH_WAIT = 0.05
-"""Seconds that an answer waits for earlier ones at most: they may have got lost."""
+"""Maximum seconds a result waits for the previous batch, which may have been lost."""
 DELAY_PER_RUNNING_AGENT = 0.004
-"""Seconds that an answer waits for each agent under way: about what that agent costs.
-So nothing is held up for longer than this node is busy anyway."""
+"""Seconds a result waits per running agent, about the cost of one agent call.
+
+A result is thus delayed no longer than the node is busy anyway.
+"""
 MONITOR_RESULT_DELAY = 0.25
-"""Seconds that the good answer of a recurring monitor waits: nothing depends on it."""
+"""Seconds a successful recurring monitor result waits; nothing depends on it."""
 
 
 class ResultBatcher:
-    """Gathers answers and files them as petitions."""
+    """Batches operation results so that many agents need few Raft rounds.
+
+    Results accumulate while other agents run or an earlier batch is pending. A lone
+    result or a failure waits only for an earlier batch.
+    """
 
     def __init__(self, pending: PendingProposals) -> None:
-        """Begin with nothing."""
         self._pending = pending
         self._results: list[OperationResult] = []
         self._submitted: dict[str, list[OperationResult]] = {}
-        """What is on its way, by request; the newest last."""
+        """The pending batches by request ID, oldest first."""
         self._due = math.inf
         self._wait_until = 0.0
 
     def add(self, result: OperationResult, now: float, under_way: int = 0) -> None:
-        """Take in an answer while so many agents run; one that waits is told again."""
+        """Queue a result unless it is pending; `under_way` agents are still running."""
         is_open = self._pending.is_pending
         self._submitted = {r: some for r, some in self._submitted.items() if is_open(r)}
         if any(result in some for some in self._submitted.values()):
@@ -157,14 +170,14 @@ class ResultBatcher:
         self._due = min(self._due, now + wait)
 
     def deadline(self) -> float | None:
-        """Return when `file` has something to do at the latest."""
+        """Return when `flush` must be called next, or None."""
         if not self._results:
             return None
         is_open = any(self._pending.is_pending(each) for each in self._submitted)
         return max(self._due, self._wait_until) if is_open else self._due
 
     def flush(self, now: float) -> None:
-        """File what has come, unless it has to wait for more or for what was filed."""
+        """Submit the queued results as one command if they are due."""
         due = self.deadline()
         if due is None or now < due:
             return
@@ -178,10 +191,10 @@ class ResultBatcher:
 
 
 def _dry_run(state_machine: StateMachine, command: Command) -> str:
-    """Return what would end every daemon if this was committed next; empty: nothing.
+    """Encode, decode and apply a command on a copy; return the error, or "".
 
-    It goes the way of an entry: written, read, applied, and every host looks for what
-    it then has to look after.
+    A committed command that raises an exception would crash every daemon, again after
+    each restart. Trying it first limits such a bug to one failed request.
     """
     try:
         data = state_machine.encode("", command)
@@ -191,13 +204,13 @@ def _dry_run(state_machine: StateMachine, command: Command) -> str:
         if after.configuration != state_machine.state.configuration:
             for host in after.hosts:
                 exclusive_on(after, host.name)
-    except Exception as error:  # noqa: BLE001  # Whatever it is, it is a bug.
+    except Exception as error:  # noqa: BLE001  # Any exception is a bug.
         return f"{type(error).__name__}: {error}"
     return ""
 
 
 MAX_HISTORY_PER_COMMAND = 20
-"""History entries one command can make: those are looked at for the journal."""
+"""How many of the newest history entries are checked for logging after a command."""
 
 _NOTICE_KINDS = frozenset(
     {"node-lost", "node-released", "coordinator", "failed", "configured"}
@@ -205,24 +218,23 @@ _NOTICE_KINDS = frozenset(
 
 
 class Proposer:
-    """Proposes what somebody here wants, again until it is applied.
+    """Submits this node's commands to the log and answers the waiting clients.
 
-    What is filed leaves with the next `press`, all of it in one proposal.
+    `flush` sends all commands that are due in a single Raft proposal.
     """
 
     def __init__(
         self, pending: PendingProposals, driver: RaftDriver, state_machine: StateMachine
     ) -> None:
-        """Begin with nothing filed."""
         self._pending = pending
         self._driver = driver
         self._state_machine = state_machine
         self._results = ResultBatcher(pending)
         self._last_leader = (0, 0)
-        """The leader, and its term, who was last told of what waits here."""
+        """The leader and term to which the pending proposals were last sent."""
 
     def deadline(self) -> float | None:
-        """Return when the next proposal is due; None without a leader to hear it."""
+        """Return when the next proposal is due; None while there is no leader."""
         if not self._driver.leader:
             return None
         proposal, record = self._pending.deadline(), self._results.deadline()
@@ -231,54 +243,64 @@ class Proposer:
         return proposal if record is None else min(proposal, record)
 
     def submit_request(self, asked: ClientRequest, now: float) -> list[Effect]:
-        """Take in what a user wants; whoever has the ticket gets the reply."""
+        """Queue a client's command, or refuse it at once."""
         correlation_id, request = asked.correlation_id, asked.request
         if self._pending.is_pending(request):
             return _refuse(
-                correlation_id, f"{request} is waiting already", Refusal.BUSY
+                correlation_id, f"request {request} is still in progress", Refusal.BUSY
             )
         if defect := _dry_run(self._state_machine, asked.command):
-            text = f"no node could bear this, so it was not committed ({defect})"
+            text = (
+                "internal error while validating the change;"
+                f" nothing was committed ({defect})"
+            )
             note = Note(name="defect", level=Level.ERROR, text=text)
             return [LogNote(note=note), *_refuse(correlation_id, text, Refusal.DEFECT)]
         if (
             self._pending.add(asked.command, correlation_id, now, request=request)
             is None
         ):
-            return _refuse(correlation_id, "too many changes are waiting")
+            return _refuse(
+                correlation_id, "too many changes are waiting to be committed"
+            )
         return []
 
     def submit_report(self, command: Command, now: float) -> None:
-        """Take in what this node has to tell the cluster."""
+        """Queue a command of this node for which no client waits."""
         self._pending.add(command, None, now)
 
     def submit_result(
         self, result: OperationResult, now: float, under_way: int
     ) -> None:
-        """Take in what an agent answered while so many others run."""
+        """Queue an operation result; `under_way` agents are still running."""
         self._results.add(result, now, under_way)
 
     def submit_coordinator_command(self, command: Command, now: float) -> None:
-        """Take in what the coordinator here wants, while it is the coordinator.
+        """Queue a coordinator command unless it conflicts with an uncommitted one.
 
-        It judges by what is committed. So a duty is dropped that contradicts what is
-        on its way there; if it is still due afterwards, it is wanted again.
+        The coordinator sees only committed state. It issues a dropped command again if
+        that is still needed.
         """
-        # A petition that was given up may still be in the log, and be committed.
+        # An abandoned proposal may still be in the log and get committed.
         under_way = self._pending.commands() + self._state_machine.commands()
         if not any(_conflicts(command, e) or _conflicts(e, command) for e in under_way):
             self._pending.add(command, None, now, from_coordinator=True)
 
     def drop_coordinator_commands(self) -> None:
-        """Forget what the coordinator wanted: another one judges by now."""
+        """Drop the commands of the local coordinator after a leadership change."""
         self._pending.drop_coordinator_commands()
 
     def flush(self, now: float) -> list[Effect]:
-        """Propose what is due; give up what has waited too long."""
+        """Send the proposals that are due and fail those that have timed out."""
         self._results.flush(now)
         effects: list[Effect] = []
         for late in self._pending.pop_expired(now):
-            effects.extend(_refuse(late.correlation_id, "nothing was committed"))
+            effects.extend(
+                _refuse(
+                    late.correlation_id,
+                    "timed out waiting for a quorum to commit the change",
+                )
+            )
         if not self._driver.leader:
             return effects
         leader = (self._driver.leader, self._driver.term)
@@ -288,8 +310,8 @@ class Proposer:
         due = self._pending.take_due(now)
         if not due:
             return effects
-        # What our own log has is committed or replaced: while the voters are slow,
-        # copies would only give them more to do.
+        # An entry in the local log will be committed or overwritten. Resending it would
+        # only add load to slow voters.
         is_repeated = any(each.since < now for each in due)
         appended = self._state_machine.requests() if is_repeated else frozenset()
         wanted = [
@@ -302,10 +324,10 @@ class Proposer:
         return effects
 
     def on_applied(self, applied: Applied, *, is_news: bool) -> list[Effect]:
-        """Answer whoever waited for this command; tell the journal what it did.
+        """Reply to the waiting client and log the command's history entries.
 
-        `is_news`: not replayed at a start. The journal has had that already, and
-        would show it with today's time.
+        `is_news` is false during replay at startup: those entries were logged before
+        and would reappear with the current time.
         """
         effects: list[Effect] = []
         proposal = self._pending.pop(applied.request)
@@ -322,7 +344,7 @@ class Proposer:
 
 
 def _conflicts(admission: Command, fencing: Command) -> bool:
-    """Tell whether both together would switch off a node that is back and well."""
+    """Return whether the two commands together would fence a readmitted node."""
     return (
         isinstance(admission, Admit)
         and isinstance(fencing, StartFencing)

@@ -1,8 +1,9 @@
-"""No vote is given up that the others need at this moment.
+"""Refuse to remove a voter if the reachable remaining voters would lack quorum.
 
-The log refuses by who is online (`state.votes`). But a voter that has just died is
-online there, and one that is between two sessions is not, although it votes. So the
-node that is asked also counts whom it hears.
+`state.votes` checks this against the members recorded as online. That is not enough: a
+voter that has just died is still online there, and one between two sessions is offline
+although it votes. The node that receives the request therefore also counts recent
+heartbeats.
 """
 
 from clusterd.coordinator.membership import Context
@@ -12,7 +13,7 @@ from clusterd.state.reply import Refusal, Refused
 
 
 def check_quorum_after(command: Command, situation: Context) -> Refused | None:
-    """Refuse a command after which the voters that answer would be no majority."""
+    """Return a refusal if the command would leave no reachable majority."""
     match command:
         case RemoveMember(node=leaver) | SetVote(node=leaver, has_vote=False):
             pass
@@ -34,6 +35,9 @@ def check_quorum_after(command: Command, situation: Context) -> Refused | None:
         return None
     return Refused(
         why=Refusal.NOT_SAFE,
-        text=f"without {leaver}, {heard} of {len(left)} voters answer: no quorum",
-        hint="bring the others back first, or remove those that are gone for good",
+        text=(
+            f"quorum would be lost: without {leaver},"
+            f" {heard} of {len(left)} voters are reachable"
+        ),
+        hint="first bring back the unreachable voters, or remove them for good",
     )

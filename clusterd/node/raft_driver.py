@@ -1,4 +1,8 @@
-"""The Raft machine with its disk: save first, then speak, then apply."""
+"""Drive the Raft machine: persist the log, send messages, apply entries, tick.
+
+Votes and acknowledgements are sent only after the write they depend on is durable.
+Committed entries are applied only after they are durable on this node too.
+"""
 
 from collections import deque
 from collections.abc import Callable, Iterator
@@ -28,43 +32,48 @@ from clusterd.safety.lease import Voters
 from clusterd.state.replicated import Replicated
 
 SLOW_WRITE_FRACTION = 0.5
-"""Of the loss time: by then the others could have elected somebody else."""
+"""A write is slow after this fraction of the loss timeout."""
 SLOW_WRITE_REPORT_INTERVAL = 10.0
-"""Loss times between two complaints: if all disks are slow, nobody is better."""
+"""Loss timeouts between reports of different slow writes.
+
+This limits leadership transfers when all disks are slow.
+"""
 
 
 class WriteTimer:
-    """Times the saves under way. Instants in seconds, on any one clock."""
+    """Detects slow log writes: a leader with a slow disk delays the whole cluster.
+
+    Times are in seconds; `loss` is the loss timeout of `safety.timing`.
+    """
 
     def __init__(self, loss: float) -> None:
-        """Begin with nothing to time; `loss` in seconds as in safety.timing."""
         self._loss = loss
-        self._running: deque[tuple[int, float]] = deque()  # ticket, since when
+        self._running: deque[tuple[int, float]] = deque()  # ID, start
         self._newest = 0
         self._reported_id = 0
         self._reported_at = float("-inf")
 
     def begin(self, correlation_id: int, now: float) -> None:
-        """Note when a save of a new ticket began; of a known one it is known."""
+        """Record the start of a write, unless it is already known."""
         if correlation_id > self._newest:
             self._newest = correlation_id
             self._running.append((correlation_id, now))
 
     def end(self, correlation_id: int) -> None:
-        """Forget a save that is done, and all before it."""
+        """Record that this write and all earlier ones have completed."""
         while self._running and self._running[0][0] <= correlation_id:
             self._running.popleft()
 
     def is_stuck(self, now: float) -> bool:
-        """Tell whether a save has been under way for too long."""
+        """Return whether the oldest pending write is slow."""
         return bool(self._running) and (
             now - self._running[0][1] > SLOW_WRITE_FRACTION * self._loss
         )
 
     def poll_slow_write(self, now: float) -> float | None:
-        """Return how long the oldest save takes by now if that is worth a complaint.
+        """Return the age of the oldest write if it should be reported now.
 
-        About one that hangs there is a new complaint in each loss time.
+        A write that hangs is reported again after each loss timeout.
         """
         if not self.is_stuck(now):
             return None
@@ -80,7 +89,7 @@ class WriteTimer:
 
 @dataclass(slots=True, kw_only=True)
 class PendingWrite:
-    """One write, and what may be said when it and all before it are on disk."""
+    """A log write in progress, and the responses to send once it is durable."""
 
     correlation_id: int
     hard_state: HardState | None
@@ -89,7 +98,7 @@ class PendingWrite:
     responses: tuple[Message, ...]
 
     def advance(self, saved: Saved) -> Saved:
-        """Return how far the disk is after this, if it was as far as `saved`."""
+        """Return the durable log position after this write, starting from `saved`."""
         last = self.entries[-1] if self.entries else self.snapshot
         if self.hard_state is not None:
             term, vote = self.hard_state.term, self.hard_state.vote
@@ -100,7 +109,7 @@ class PendingWrite:
 
 
 def saved_position(raft_id: int, restored: Restored) -> Saved:
-    """Return how far the disk is that holds this."""
+    """Return the durable log position of a disk that holds `restored`."""
     last = restored.entries[-1] if restored.entries else restored.snapshot
     return Saved(
         raft_id=raft_id,
@@ -112,18 +121,18 @@ def saved_position(raft_id: int, restored: Restored) -> Saved:
 
 
 SNAPSHOT_TIMEOUT = 1.0
-"""Seconds a follower has to confirm a snapshot before it is sent again."""
+"""Minimum seconds to wait for a snapshot's acknowledgement before resending."""
 MAX_PROMOTION_LAG = 100
-"""A learner this close to the commit index becomes a voter."""
+"""A learner within this many entries of the commit index becomes a voter."""
 
 RaftFactory = Callable[[Restored], RaftMachine]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RaftOutput:
-    """What came of one input: effects to perform, commands committed.
+    """The effects to perform and the commands applied after one Raft step.
 
-    `has_restored`: before those commands, the state came as a snapshot.
+    `has_restored`: the state was replaced by a snapshot before those commands.
     """
 
     effects: list[Effect]
@@ -132,9 +141,10 @@ class RaftOutput:
 
 
 class RaftDriver:
-    """Owns the RaftMachine, whose storage threads are the disk and the ledger.
+    """Connects a `RaftMachine` to the disk and to the replicated state machine.
 
-    Several saves may be under way, in order; the machine goes on meanwhile.
+    Several writes may be in progress. They complete in order, and Raft keeps running
+    meanwhile.
     """
 
     def __init__(
@@ -145,7 +155,6 @@ class RaftDriver:
         state_machine: StateMachine,
         address_book: AddressBook,
     ) -> None:
-        """Begin with what the disk had."""
         self._address_book = address_book
         self._settings = settings
         self._create_raft = begin
@@ -154,46 +163,46 @@ class RaftDriver:
         self._last_write_id = 0
         self._pending_writes: deque[PendingWrite] = deque()
         self._unsaved_commit: HardState | None = None
-        """How far is committed, while the disk has not been told."""
+        """A hard state with a new commit index that is not yet written."""
         self._snapshot_at = state_machine.state.index
         self._snapshots: dict[int, float] = {}
         self._voters: tuple[ConfState, Voters] | None = None
         self._has_been_in_sync = False
         self.saved = saved_position(settings.raft_id, restored)
-        """How far this node's disk certainly is."""
-        self._is_new = not self.member_ids  # A leader fills it first.
-        # Who is the whole cluster has nobody to ask.
+        """The term, vote and last entry known to be durable on this node."""
+        self._is_new = not self.member_ids  # A joining node; the leader fills its log.
+        # A single-node cluster has no peer to check with.
         self.is_log_verified = self.member_ids == {settings.raft_id}
-        """Whether the disk has all that this voter ever promised (`recollection`)."""
+        """Whether the log is known not to be rolled back (`recollection`)."""
 
     @property
     def has_peers(self) -> bool:
-        """Whether the log is replicated to anybody."""
+        """Whether the Raft configuration includes any other node."""
         return not self.member_ids <= {self._settings.raft_id}
 
     @property
     def has_ready(self) -> bool:
-        """Tell whether `drain` has something to do."""
+        """Whether `drain` has work to do."""
         return self._raft.has_ready()
 
     @property
     def leader(self) -> int:
-        """The raft id of the leader this node knows of; 0 for none."""
+        """The Raft ID of the known leader; 0 for none."""
         return self._raft.leader
 
     @property
     def is_leader(self) -> bool:
-        """Tell whether this node leads."""
+        """Whether this node is the leader."""
         return self._raft.is_leader
 
     @property
     def term(self) -> int:
-        """The present term."""
+        """The current term."""
         return self._raft.term
 
     @property
     def voters(self) -> Voters:
-        """The voter sets in force: one, or two while they change."""
+        """The current voter set, or both sets of a joint configuration."""
         conf = self._raft.conf_state
         if self._voters is None or self._voters[0] is not conf:
             halves = (frozenset(conf.voters), frozenset(conf.voters_outgoing))
@@ -202,13 +211,13 @@ class RaftDriver:
 
     @property
     def member_ids(self) -> frozenset[int]:
-        """Everybody the log is replicated to: voters, old and new, and learners."""
+        """The Raft IDs of all voters (incoming and outgoing) and learners."""
         conf = self._raft.conf_state
         return frozenset({*conf.voters, *conf.voters_outgoing, *conf.learners})
 
     @property
     def saved_to(self) -> float:
-        """The last index whose entry is certainly on disk; infinite for all."""
+        """The last index known to be durable; infinite if no entry is pending."""
         unsaved = [
             save.entries[0].index for save in self._pending_writes if save.entries
         ]
@@ -216,11 +225,15 @@ class RaftDriver:
 
     @property
     def last_write_id(self) -> int:
-        """The ticket of the newest save that something waits, or waited, for."""
+        """The correlation ID of the latest write that needs an acknowledgement."""
         return self._last_write_id
 
     def transfer_leadership(self, beyond: float = -1.0) -> bool:
-        """Give our lead to an heir (`raft.status`); a witness would give it back."""
+        """Start a transfer to the best host; return whether one was found.
+
+        The transferee must have replicated past index `beyond`. Witnesses are skipped
+        because they would transfer leadership straight back.
+        """
         hosts = {each.raft_id for each in self._state_machine.state.hosts}
         heir = self._raft.status().best_transferee(hosts, beyond)
         if heir is not None:
@@ -228,37 +241,40 @@ class RaftDriver:
         return heir is not None
 
     def request_leadership(self) -> None:
-        """Ask whoever leads to hand over to this node; it may come to nothing."""
+        """Ask the leader to transfer leadership to this node; it may not happen."""
         self._raft.transfer(self._settings.raft_id)
 
     @property
     def quiet_ticks(self) -> int:
-        """How many ticks can pass before one that leads to something."""
+        """The number of upcoming ticks that will have no effect."""
         return self._raft.quiet_ticks
 
     def tick(self) -> None:
-        """Let one Raft tick pass."""
+        """Advance Raft by one tick, once the log is verified."""
         if not self.is_log_verified:
             return
         self._raft.tick()
         self._has_been_in_sync = self._has_been_in_sync or self._raft.is_in_sync
 
     def step(self, message: Message) -> None:
-        """Take in a message from another voter, unless this one may have forgotten."""
+        """Process a peer's message. An unverified node never takes part in elections.
+
+        It ignores all messages, unless it has just joined and needs the leader's log.
+        """
         if self.is_log_verified or (self._is_new and not message.kind.is_for_election):
             self._raft.step(message)
 
     def propose(self, *data: bytes) -> None:
-        """Propose entries here or at the leader, if anybody can take them now."""
+        """Propose entries, via the leader if necessary; they may be dropped."""
         with suppress(ProposalDroppedError):
             self._raft.propose(*data)
 
     def preview_if_complete(self) -> Replicated | None:
-        """Return the state if all that this log has is committed.
+        """Return the state after applying the whole local log, if that is complete.
 
-        None: something may be committed that it has not. It may have been alone at a
-        stop while the others went on, and nobody has led it since; or a snapshot is
-        on its way to the disk, or a voter change has not come to its end.
+        Returns None if the log may lack a committed entry: the node has not been in
+        sync with a leader since it started, a snapshot is still being written, or a
+        configuration change is unfinished.
         """
         first = self._state_machine.state.index + 1
         entries = self._raft.entries(first, self._raft.status().last_index)
@@ -270,9 +286,10 @@ class RaftDriver:
         return self._state_machine.preview(entries)
 
     def preview_log(self) -> Replicated:
-        """Return the state after all that this log has, committed or not.
+        """Return the state after applying the whole local log, committed or not.
 
-        The others may have committed more, and something of this may never have been.
+        Other nodes may have committed more, and some of these entries may never have
+        been committed.
         """
         first = self._state_machine.state.index + 1
         entries = self._raft.entries(first, self._raft.status().last_index)
@@ -282,11 +299,12 @@ class RaftDriver:
         return self._state_machine.preview(tuple(plain))
 
     def force_single_voter(self, state: Replicated) -> RaftOutput:
-        """Be the only voter from now on, with `state` in place of the whole log.
+        """Become the only voter and replace the whole log with `state`.
 
-        Only after the other of two voters was fenced (`node.survival`), or if a person
-        says that all others are gone for good (`node.recovery`). Whatever comes later
-        is saved after this, so nobody waits for it; nor is it told (`saved`) before.
+        Allowed only after the other of two voters was fenced (`node.two_node`), or when
+        an operator declares all others permanently lost (`node.recovery`). Later writes
+        are ordered after this one, so nothing waits for it, and `saved` does not
+        advance until one of them completes.
         """
         index = state.index
         term = self._raft.term + TERM_GAP
@@ -298,7 +316,7 @@ class RaftDriver:
             Restored(hard_state=hard_state, snapshot=snapshot)
         )
         self.is_log_verified = True
-        self._raft.campaign()  # Nobody else can.
+        self._raft.campaign()  # No other node can win.
         self._pending_writes.clear()
         self._unsaved_commit = None
         self._snapshots.clear()
@@ -307,7 +325,7 @@ class RaftDriver:
         return RaftOutput(effects=[persist], applied=[], has_restored=True)
 
     def persisted(self, correlation_id: int) -> RaftOutput:
-        """Go on after a save, and after those before it: say what waited for them."""
+        """Complete all writes up to this one and send the responses they held back."""
         effects: list[Effect] = []
         has_restored = False
         while (
@@ -329,7 +347,7 @@ class RaftDriver:
         )
 
     def drain(self) -> RaftOutput:
-        """Do everything the Raft machine wants now; what must be saved first waits."""
+        """Process all pending Raft work; responses to writes are held back."""
         effects: list[Effect] = []
         applied: list[Applied] = []
         while self._raft.has_ready():
@@ -343,21 +361,21 @@ class RaftDriver:
                     self._deliver(message.responses)
                 else:
                     effects.extend(self._deliver((message,)))
-            # A newcomer takes only a snapshot that knows it as a member.
+            # A new member accepts only a snapshot that lists it.
             if ready.committed_entries or ready.wants_snapshot:
                 at_once = has_changed or ready.wants_snapshot
                 effects.extend(self._compact(at_once=at_once))
         return RaftOutput(effects=effects, applied=applied)
 
     def _save(self, ready: Ready, responses: tuple[Message, ...]) -> list[Effect]:
-        """Save in order; `responses` may be said as soon as all is on disk so far."""
+        """Queue a write; `responses` are sent once all writes so far are durable."""
         if ready.snapshot is not None:
             self._state_machine.truncate_after(ready.snapshot.index)
         self._state_machine.append(ready.entries)
         hard_state = ready.hard_state or self._unsaved_commit
         if not ready.must_sync and ready.snapshot is None:
-            # Only how far is committed: good to know after a restart, but the leader
-            # would tell again. So it waits for the next save, or for a quiet moment.
+            # Only the commit index changed. The leader would resend it after a restart,
+            # so it can wait for the next write or tick.
             self._unsaved_commit = hard_state
             if not self._pending_writes:
                 return self._deliver(responses)
@@ -382,7 +400,7 @@ class RaftDriver:
         return [persist]
 
     def save_commit(self) -> list[Effect]:
-        """Save how far is committed, if no save has said so since."""
+        """Write the commit index if no other write has included it."""
         hard_state, self._unsaved_commit = self._unsaved_commit, None
         return (
             []
@@ -391,7 +409,7 @@ class RaftDriver:
         )
 
     def _apply(self, entries: tuple[Entry, ...], applied: list[Applied]) -> bool:
-        """Apply committed entries; tell whether the electorate has changed."""
+        """Apply committed entries; return whether the configuration changed."""
         has_changed = False
         for entry in entries:
             if entry.kind is not EntryKind.NORMAL:
@@ -402,9 +420,9 @@ class RaftDriver:
         return has_changed
 
     def _apply_change(self, entry: Entry) -> bool:
-        """Apply a committed voter change; tell whether it had an effect.
+        """Apply a committed configuration change; return whether it took effect.
 
-        One that makes no sense has none, on every node alike.
+        An invalid change is ignored, identically on every node.
         """
         try:
             self._raft.apply_change(entry)
@@ -413,7 +431,7 @@ class RaftDriver:
         return True
 
     def _deliver(self, messages: tuple[Message, ...]) -> list[Effect]:
-        """Take in what is for ourselves, send the rest to whom we know."""
+        """Step local messages; send the others if the recipient's name is known."""
         effects: list[Effect] = []
         for message in messages:
             if message.to == self._settings.raft_id:
@@ -423,7 +441,7 @@ class RaftDriver:
         return effects
 
     def _compact(self, *, at_once: bool) -> list[Effect]:
-        """Fold the log into a snapshot, at once or when it has grown long."""
+        """Compact the log into a snapshot if it has grown enough, or `at_once`."""
         index = self._state_machine.state.index
         grown = index - self._snapshot_at
         if not grown or (grown < self._settings.snapshot_every and not at_once):
@@ -431,15 +449,15 @@ class RaftDriver:
         self._snapshot_at = index
         tail = self._settings.tail_kept
         snapshot = self._raft.compact(index, self._state_machine.snapshot(), tail)
-        # Ticket 0 is never waited for: a snapshot saved late costs only replay.
+        # Nothing waits for ID 0: losing this snapshot only costs a longer replay.
         compact_to = max(0, index - tail)
         return [Persist(correlation_id=0, snapshot=snapshot, compact_to=compact_to)]
 
     def retry_snapshots(self, now: float) -> None:
-        """Give up on snapshots that nobody confirmed for a while: probe again.
+        """Report unacknowledged snapshots as failed so that Raft resends them.
 
-        The network loses messages without telling; a follower that waits for a
-        lost snapshot would otherwise wait for ever.
+        The transport does not report lost messages, so a follower could otherwise wait
+        forever.
         """
         waiting = self._raft.awaiting_snapshot
         patience = max(SNAPSHOT_TIMEOUT, 2 * self._settings.timing.loss)
@@ -452,22 +470,22 @@ class RaftDriver:
             del self._snapshots[peer]
 
     def reconcile_voters(self) -> None:
-        """Bring the voters in line with the members, one change at a time.
+        """On the leader, move the Raft configuration one step toward the member list.
 
-        Only the leader does it. A new member is a learner until it has caught
-        up, so that it cannot hold up commits; one without a vote stays that.
+        A new member is a learner until it has caught up, so that it cannot delay
+        commits. A member without a vote stays a learner.
         """
         if not self._raft.is_leader or self._raft.conf_state.voters_outgoing:
             return
         own, wanted = self._settings.raft_id, tuple(self._needed_changes())
         change = next((each for each in wanted if each.node != own), None)
         if change is None:
-            if wanted:  # Who votes no more cannot tell the others that it is so.
+            if wanted:  # Let another leader remove or demote this node.
                 self.transfer_leadership()
             return
         try:
-            # In two steps, so that whoever sees the second has all that was committed
-            # by the voters before: of two, one may have to go on alone.
+            # Always use joint consensus: a node that sees its end has all entries
+            # committed by the old voters. Two-node takeover relies on this.
             joint = ConfChange(changes=(change,), transition=Transition.JOINT_IMPLICIT)
             self._raft.propose_change(joint)
         except ProposalDroppedError:
@@ -484,7 +502,7 @@ class RaftDriver:
         if not learners and not gone:
             return
         status = self._raft.status()
-        # The silent ones first: without the others nobody might decide about them.
+        # Remove unreachable nodes first: that may need the votes of the others.
         for old in sorted(
             gone, key=lambda each: (status.is_recently_active(each), each)
         ):
@@ -503,22 +521,24 @@ class RaftDriver:
 TICKS_PER_LOSS = 10
 """The resolution of election timeouts."""
 MAX_SKIPPED_TICKS = 4
-"""Ticks without effect that a node sleeps over: well within a loss time, since who
-wakes later than that takes itself for stalled."""
+"""Idle ticks a node may sleep through.
+
+This must stay well below the loss timeout, because a node that wakes later than that
+assumes it was stalled.
+"""
 
 
 def tick_length(loss: float) -> float:
-    """Return the seconds from one tick to the next."""
+    """Return the length of a Raft tick in seconds."""
     return loss / TICKS_PER_LOSS
 
 
 class Ticker:
-    """The Raft ticks of one node. Instants and `loss` in seconds."""
+    """Schedules Raft ticks without waking the node for idle ones. Times in seconds."""
 
     def __init__(
         self, driver: RaftDriver, write_timer: WriteTimer, loss: float, now: float
     ) -> None:
-        """Begin: the first tick is due now."""
         self._driver = driver
         self._write_timer = write_timer
         self._loss = loss
@@ -526,25 +546,25 @@ class Ticker:
         self._next = now
 
     def deadline(self) -> float:
-        """Return when the next tick is due that leads to something."""
+        """Return when the next tick that may have an effect is due."""
         quiet = min(self._driver.quiet_ticks, MAX_SKIPPED_TICKS)
         return self._next + quiet * self._length
 
     def run_due_ticks(self, now: float) -> None:
-        """Let the consensus have every tick that is due."""
+        """Run all ticks that are due."""
         while self._next <= now:
             self._tick(now)
 
     def run_quiet_ticks(self, now: float) -> None:
-        """Let it have those that came before this input and led to nothing."""
+        """Run the due ticks that have no effect, before an input is handled."""
         while self._next <= now and self._driver.quiet_ticks:
             self._tick(now)
 
     def _tick(self, now: float) -> None:
-        # After a stall one tick is enough: missed ones would only make this
-        # node campaign against a leader it has not had the time to hear.
+        # After a stall, run one tick only. Replaying the missed ones would start an
+        # election before the leader's messages have been read.
         is_behind = now - self._next > self._loss
         self._next = (now if is_behind else self._next) + self._length
-        # With a disk that hangs nobody shall try to lead.
+        # A node whose disk hangs must not start an election.
         if self._driver.is_leader or not self._write_timer.is_stuck(now):
             self._driver.tick()

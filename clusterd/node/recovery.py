@@ -1,4 +1,4 @@
-"""A majority is gone for good: what is left of the cluster is this node."""
+"""Disaster recovery: reduce the cluster to this node after permanent quorum loss."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -11,16 +11,18 @@ from clusterd.state.replicated import Replicated
 from clusterd.state.reply import Refusal, Refused
 
 RAFT_ID_GAP = 100
-"""How many may have joined, and got a number, that this node never heard of."""
+"""Raft IDs to skip: members may have joined without this node's knowledge."""
 TERM_GAP = 1000
-"""How many elections they may have held without it."""
-HAS_QUORUM = Refused(why=Refusal.NOT_SAFE, text="a majority is there, and decides")
+"""Terms to skip: the lost members may have held elections without this node."""
+HAS_QUORUM = Refused(
+    why=Refusal.NOT_SAFE, text="recovery refused: the cluster still has quorum"
+)
 
 
 def without_others(
     state: Replicated, node: NodeName, author: str, wall: float
 ) -> Replicated:
-    """Return the state in which all others were confirmed off, and removed."""
+    """Return the state with all other members confirmed off and removed."""
     # The log may end with a `Destroy` that was never committed. Recovery overrides it.
     state = replace(state, destroyed_by="")
     for member in state.members:
@@ -35,7 +37,9 @@ def without_others(
 def _removal_commands(member: Member, author: str, wall: float) -> Iterator[Command]:
     name, session = member.name, member.session
     if member.state is MemberState.ONLINE:
-        yield Evict(node=name, session=session, reason="gone for good", wall=wall)
+        yield Evict(
+            node=name, session=session, reason="declared permanently lost", wall=wall
+        )
     if member.state in (MemberState.ONLINE, MemberState.LOST):
         proof = Proof.CONFIRMED
         yield Release(node=name, session=session, proof=proof, author=author, wall=wall)

@@ -1,14 +1,13 @@
-"""Whether this node's disk has all that its vote ever promised.
+"""Detect a Raft log that was rolled back, for example by restoring a VM snapshot.
 
-A disk that was put back to an earlier day (a backup, a snapshot of a virtual machine)
-has forgotten votes and entries that others count on: with it, what is committed could
-be lost. So a voter that starts takes no part before so many others have answered its
-renewals that they are a majority with it, and none remembers more of it than it does.
-They remember what they heard since their own start: if all began anew, or if only who
-was cut off is left, nobody can tell.
+Such a voter has lost votes and entries it acknowledged, so committed entries could be
+lost. At startup a node stays out of Raft until a majority, counting itself, has
+acknowledged its renewals without reporting a later log position for it. Peers remember
+positions only since their own start, so the check misses a rollback if all of them
+restarted or were cut off.
 
-A disk from the day when this node was the whole cluster knows nobody to ask, and goes
-on at once. It ends when it hears a member whose number it has yet to give.
+A log from when this node was the only member lists no peers, so the node starts at
+once. It stops when it hears from a member whose Raft ID it has not yet assigned.
 """
 
 from clusterd.membership.heartbeat import Saved
@@ -20,12 +19,12 @@ from clusterd.safety.lease import has_majority
 from clusterd.state.replicated import Replicated
 
 _REJOIN_HINT = (
-    "hint: the others have all of it: on one of them `clusterctl node remove` and"
-    " `clusterctl cluster token`, here delete the data folder, start clusterd,"
-    " `clusterctl cluster join TOKEN`"
+    "hint: on another member run `clusterctl node remove` and"
+    " `clusterctl cluster token`; here delete the data directory, start clusterd"
+    " and run `clusterctl cluster join TOKEN`. The other members have the full log"
 )
 _UNKNOWN_MEMBER_STOP = Stop(
-    reason="this disk knows of no other member, but one that joined later was heard:"
+    reason="the Raft log lists no other member, but one that joined later is running:"
     f" was it restored from a backup? {_REJOIN_HINT}",
     restart=False,
 )
@@ -34,9 +33,9 @@ _UNKNOWN_MEMBER_STOP = Stop(
 def verify_log(
     driver: RaftDriver, membership: MembershipMachine, state: Replicated
 ) -> list[Stop]:
-    """Let this node take part if others say that it has forgotten nothing.
+    """Mark the log as verified once a majority reports no rollback.
 
-    By the first word of another that it has, it stops.
+    Returns a `Stop` as soon as one peer reports a rollback.
     """
     if _is_unassigned_id(membership.newest_id, driver, state):
         return [_UNKNOWN_MEMBER_STOP]
@@ -54,16 +53,16 @@ def verify_log(
 def step_unless_rolled_back(
     driver: RaftDriver, message: Message, state: Replicated
 ) -> list[Effect]:
-    """Take in what another voter says, if it does not show that this disk was further.
+    """Pass a message to Raft, or return a `Stop` if it reveals a rollback.
 
-    A leader names as committed only what this node has said to have saved.
+    A leader's heartbeat commits only entries that this node has acknowledged.
     """
     if _is_unassigned_id(message.sender, driver, state):
         return [_UNKNOWN_MEMBER_STOP]
     end = driver.saved.last_index
     if message.kind is MessageKind.HEARTBEAT and message.commit > end:
         text = (
-            f"this disk ends at entry {end}, but had entry {message.commit} before:"
+            f"the Raft log ends at entry {end}, but had entry {message.commit} before:"
             f" was it restored from a backup? {_REJOIN_HINT}"
         )
         return [Stop(reason=text, restart=False)]
@@ -72,15 +71,16 @@ def step_unless_rolled_back(
 
 
 def _is_unassigned_id(number: int, driver: RaftDriver, state: Replicated) -> bool:
-    """Tell whether this node, which gives all numbers, never gave that one."""
+    """Return whether this node is the only member and never assigned that ID."""
     return number >= state.next_raft_id > 1 and not driver.has_peers
 
 
 def _rollback_stop(saved: Saved, remembered: Saved, witness: str) -> Stop:
     text = (
-        f"this disk ends at entry {saved.last_index} of term {saved.term},"
-        f" but {witness} remembers entry {remembered.last_index}"
+        f"the Raft log ends at entry {saved.last_index} of term {saved.term},"
+        f" but {witness} saw it at entry {remembered.last_index}"
         f" of term {remembered.term}: was it restored from a backup?"
-        f" This node has forgotten what it promised, and must not vote; {_REJOIN_HINT}"
+        " This node has lost acknowledged votes or entries and must not vote;"
+        f" {_REJOIN_HINT}"
     )
     return Stop(reason=text, restart=False)

@@ -1,4 +1,4 @@
-"""What a node must know before it has heard anything."""
+"""Startup settings of a node: identity, timing and log compaction."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -11,12 +11,11 @@ from clusterd.safety.timing import Timing
 class NodeSettings:
     """This node's identity and the cluster's timing.
 
-    `instance` is new at each start of the daemon. `seeds`: raft id, name and
-    address of members to reach before the log tells (from joining).
-    `is_witness`: it votes, and leaves everything else to the others.
-    `snapshot_every` applied entries the log is folded, but for the newest
-    `tail_kept`, so that followers slightly behind need no snapshot. `append_bytes` of
-    entries go in one message.
+    `instance` is unique to each daemon start. `seeds` maps Raft IDs to the names and
+    addresses of the members to contact after joining, until the log lists them. A
+    witness (`is_witness`) only votes. The log is compacted every `snapshot_every`
+    applied entries, keeping the last `tail_kept` so that slightly lagging followers
+    need no snapshot. `append_bytes` limits the entries in one message.
     """
 
     name: NodeName

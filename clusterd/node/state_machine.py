@@ -1,4 +1,4 @@
-"""The replicated state as this node has it, and who waits for which request."""
+"""The replicated state machine: applies committed log entries on this node."""
 
 from dataclasses import dataclass
 
@@ -16,7 +16,7 @@ Session = tuple[NodeName, int]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Applied:
-    """One committed command, what it changed, and the reply to its request."""
+    """A committed command, the states before and after it, and its reply."""
 
     request: str
     command: Command
@@ -24,33 +24,33 @@ class Applied:
     after: Replicated
     reply: Reply
     is_duplicate: bool
-    """An earlier copy of the proposal was applied: this one changed nothing."""
+    """The proposal was applied before, so this entry changed nothing."""
 
 
 class StateMachine:
-    """Applies committed entries in order; knows the evictions still in the tail."""
+    """Applies committed entries in order and tracks the unapplied log tail."""
 
     def __init__(self, codec: Codec, state: Replicated) -> None:
-        """Begin with the state of the newest snapshot (or an empty one)."""
+        """`state` comes from the newest snapshot, or is empty."""
         self._codec = codec
         self.state = state
         self._tail: dict[int, Proposal] = {}
-        """What is appended and not applied, by index."""
+        """The proposals that are appended but not applied, by index."""
 
     def restore(self, data: bytes) -> None:
-        """Replace everything by a snapshot from the leader."""
+        """Replace the state with a snapshot from the leader."""
         self.state = self._codec.state_from_bytes(data)
         self._tail = {i: p for i, p in self._tail.items() if i > self.state.index}
 
     def replace(self, state: Replicated) -> bytes:
-        """Go on from `state`, whatever was appended; return it as a snapshot's data."""
+        """Replace the state, drop the tail, and return the snapshot data."""
         data = self._codec.state_to_bytes(state)
         self.restore(data)
         self._tail = {}
         return data
 
     def preview(self, entries: tuple[Entry, ...]) -> Replicated:
-        """Return what the state would be after these entries, which come next."""
+        """Return the state after these next entries, without changing anything."""
         state = self.state
         for entry in entries:
             if entry.data:
@@ -61,10 +61,10 @@ class StateMachine:
         return state
 
     def append(self, entries: tuple[Entry, ...]) -> None:
-        """Read entries that replace the tail of the log.
+        """Decode entries that overwrite the log tail from their first index on.
 
-        A voter refuses an evicted session from here on, before it acknowledges
-        the append: that is what makes the lease inequality hold.
+        A voter must refuse an evicted session from this point, before it acknowledges
+        the append. The lease safety argument depends on that.
         """
         if not entries:
             return
@@ -75,7 +75,7 @@ class StateMachine:
                 self._tail[entry.index] = self._codec.proposal_from_bytes(entry.data)
 
     def truncate_after(self, index: int) -> None:
-        """Forget what was appended behind `index`: a snapshot takes its place."""
+        """Drop the tail after `index`, because a snapshot replaces the log."""
         self._tail = {i: p for i, p in self._tail.items() if i <= index}
 
     def requests(self) -> frozenset[str]:
@@ -87,10 +87,7 @@ class StateMachine:
         return [each.command for each in self._tail.values()]
 
     def evicted(self) -> dict[Session, int]:
-        """Return the sessions whose eviction is appended but not applied.
-
-        Each with the index of the entry that evicts it.
-        """
+        """Return the log index of each appended but unapplied eviction, by session."""
         return {
             (command.node, command.session): index
             for index, proposal in self._tail.items()
@@ -98,7 +95,7 @@ class StateMachine:
         }
 
     def apply(self, entry: Entry) -> Applied | None:
-        """Apply one committed entry; None if it carries no command, or a late copy."""
+        """Apply a committed entry; None if it has no command or is a stale retry."""
         read = self._tail.pop(entry.index, None)
         before = self.state
         if entry.index <= before.index:
@@ -120,16 +117,16 @@ class StateMachine:
         )
 
     def encode(self, request: str, command: Command) -> bytes:
-        """Return an entry's data for a command."""
+        """Encode a command as the data of a log entry."""
         since = self.state.index if self.state.format else 0
         proposal = Proposal(request=request, command=command, since=since)
         return self._codec.proposal_to_bytes(proposal)
 
     def snapshot(self) -> bytes:
-        """Return the present state as a snapshot's data."""
+        """Encode the current state as the data of a snapshot."""
         return self._codec.state_to_bytes(self.state)
 
 
 def _same_replies(before: Replicated, after: Replicated) -> bool:
-    """Tell whether nothing was answered: each reply is kept, the first time."""
+    """Return whether no reply was recorded, which happens only for duplicates."""
     return before.done is after.done and before.named is after.named

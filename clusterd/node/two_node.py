@@ -1,14 +1,13 @@
-"""Two nodes, and one is gone: make sure of it, then go on alone.
+"""Two-node takeover: fence the lost partner, then continue as the only voter.
 
-Two votes of two are needed for everything, so the survivor can commit nothing. It
-plays the coordinator of a cluster of one on a copy of the state that nobody sees: the
-partner is evicted there, and fenced for real. If that succeeds the copy becomes the
-log; else it is forgotten.
+With two voters the survivor cannot commit anything. It therefore evicts the partner in
+a private copy of the state and runs the real fencing from there. On success the copy
+replaces the log; otherwise it is discarded.
 
-Nothing can be lost by it: what two voters committed is in both logs. Nor can both go
-on: the fenced one starts anew, and whoever has not been led, or led, since it started
-fences nobody (`Consensus.foresee`): the partner may have gone on alone. Corosync calls
-that wait_for_all.
+No committed entry is lost, because both logs contain it. Both nodes cannot continue
+either: the fenced one restarts, and a node that has not been in sync with a leader
+since it started fences nobody (`RaftDriver.preview_if_complete`). This corresponds to
+Corosync's `wait_for_all`.
 """
 
 from collections.abc import Iterator, Mapping
@@ -41,9 +40,9 @@ TakeoverOutput: TypeAlias = CallAgent | KillAgent | Note
 
 
 def lost_partner(situation: Context) -> Member | None:
-    """Return the other one of two voters, if it fell silent after it was heard.
+    """Return the other of two voters if it was seen and has gone silent.
 
-    This node must be one of the two: somebody who was just removed is no survivor.
+    Returns None if this node is not one of the two, for example after its removal.
     """
     members = situation.state.members
     voters = frozenset(each.raft_id for each in members)
@@ -61,10 +60,9 @@ def lost_partner(situation: Context) -> Member | None:
 
 
 class TwoNodeTakeover:
-    """One attempt after the other to outlive the partner."""
+    """Tries to fence the lost partner until that succeeds or the partner returns."""
 
     def __init__(self, driver: RaftDriver, rng: RandomSource) -> None:
-        """Begin with nothing to do."""
         self._driver = driver
         self._fencing = FencingDriver(rng, is_racing=True)
         self._origin: Replicated | None = None
@@ -74,25 +72,25 @@ class TwoNodeTakeover:
 
     @property
     def is_active(self) -> bool:
-        """Tell whether the partner is being fenced: answers of agents are for us."""
+        """Whether a takeover is in progress; fence agent results then belong to it."""
         return self._state is not None
 
     @property
     def outcome(self) -> Replicated | None:
-        """The state to go on with alone; None until the partner was fenced."""
+        """The state to continue with alone; None until the partner is fenced."""
         if self._state is None:
             return None
         is_open = any(m.state is MemberState.LOST for m in self._state.members)
         return None if is_open else self._state
 
     def set_traits(self, traits: Mapping[AgentName, AgentTraits]) -> None:
-        """Take in what the fence agents say of themselves."""
+        """Store the capabilities read from the fence agents' metadata."""
         self._fencing.set_traits(traits)
 
     def on_agent_result(
         self, run: str, answer: Answer, situation: Context
     ) -> Iterator[TakeoverOutput]:
-        """Take in how the call `run` of an agent ended."""
+        """Process the result of the agent call `run`."""
         yield from self._route(
             self._fencing.on_agent_result(
                 run, answer, self._private_situation(situation)
@@ -100,18 +98,18 @@ class TwoNodeTakeover:
         )
 
     def confirm_off(self, released: Release) -> Reply:
-        """Take a person's word that the partner is off."""
+        """Apply an operator's confirmation that the partner is off."""
         if self._state is None:
             return Refused(
                 why=Refusal.NO_QUORUM,
-                text="nobody has led this node since it started: the other one may have"
-                " decided something that it does not know",
-                hint="bring the other one back",
+                text="this node has not seen a leader since it started: the other node"
+                " may have committed changes that are missing here",
+                hint="start the other node",
             )
         return self._apply(released)
 
     def reconcile(self, situation: Context) -> Iterator[TakeoverOutput]:
-        """Begin, go on, or forget the attempt: the partner is back, or a leader."""
+        """Start or advance a takeover; cancel it if the partner or a leader is back."""
         partner = None if self._driver.leader else lost_partner(situation)
         state = self._driver.preview_if_complete() if partner is not None else None
         if partner is None or state is None:
@@ -130,13 +128,13 @@ class TwoNodeTakeover:
             yield from self._request_fencing(situation, partner.name)
         else:
             situation.membership.peers.mark_fenced(partner.name)
-            text = f"{partner.name} is off: this node goes on alone"
+            text = f"{partner.name} is off; this node continues as the only voter"
             yield Note(name="alone", level=Level.NOTICE, text=text)
 
     def _begin(self, situation: Context, partner: Member) -> None:
         self._origin = self._state = situation.state
-        # In the names of the agents' runs: never one that a term or an earlier
-        # attempt had, whose answer would be taken for this one's.
+        # The prefix of agent run IDs. It must differ from every term and earlier
+        # attempt, whose late results would otherwise match.
         self._serial = -round(situation.now * 1000)
         if partner.state is MemberState.ONLINE:
             silence = (
@@ -146,11 +144,11 @@ class TwoNodeTakeover:
                 Evict(
                     node=partner.name,
                     session=partner.session,
-                    reason=f"silent for {silence:.1f} s",
+                    reason=f"no heartbeat for {silence:.1f} s",
                     wall=situation.wall,
                 )
             )
-        # Whatever it let go of: it has a vote as long as it may run.
+        # Even if the partner holds no resources, it can vote until it is fenced.
         members = (
             replace(each, state=MemberState.LOST) if each.name == partner.name else each
             for each in self._state.members
@@ -158,7 +156,7 @@ class TwoNodeTakeover:
         self._state = replace(self._state, members=tuple(members))
 
     def _request_fencing(self, situation: Context, partner: NodeName) -> Iterator[Note]:
-        """Want the partner fenced, unless that is under way."""
+        """Request fencing of the partner unless that is already pending."""
         if self._state is None or self._state.fencing_of(partner) is not None:
             return
         configuration = self._state.configuration
@@ -167,7 +165,7 @@ class TwoNodeTakeover:
                 StartFencing(
                     target=partner,
                     action=configuration.properties.default_fence_action,
-                    reason=f"{situation.node} and {partner} have lost each other",
+                    reason=f"{situation.node} and {partner} lost contact",
                     author=situation.node,
                     wall=situation.wall,
                 )
@@ -175,7 +173,8 @@ class TwoNodeTakeover:
         elif not self._has_warned:
             self._has_warned = True
             text = (
-                f"{partner} is gone and no device can fence it: this node waits for it,"
+                f"{partner} is lost and no device can fence it;"
+                " waiting for it to return"
                 f" or for `clusterctl node confirm-off {partner}`"
             )
             yield Note(name="alone", level=Level.ERROR, text=text)
@@ -195,7 +194,7 @@ class TwoNodeTakeover:
                     self._apply(each)
 
     def _apply(self, command: Command) -> Reply:
-        """Apply a command where nobody sees it."""
+        """Apply a command to the private copy of the state."""
         assert self._state is not None, "an attempt has begun"
         proposal = Proposal(request="", command=command)
         self._state, reply = apply(self._state, self._state.index + 1, proposal)

@@ -1,1 +1,1 @@
-"""One replicated log, kept by voters who elect a leader; no socket, disk or clock."""
+"""The Raft consensus algorithm, modelled on etcd-io/raft and free of I/O."""

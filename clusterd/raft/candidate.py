@@ -1,4 +1,4 @@
-"""How a node becomes leader: pre-vote, vote, and the rules of a candidate."""
+"""Raft leader election: pre-vote, voting, and the candidate's message handlers."""
 
 from collections.abc import Callable, Mapping
 from enum import Enum
@@ -11,10 +11,10 @@ from clusterd.raft.replication import broadcast_append
 
 
 class Campaign(Enum):
-    """Why and how a node asks for votes.
+    """The type of an election.
 
-    PRE_ELECTION asks without disturbing anybody (thesis, 9.6); TRANSFER was
-    asked for by the leader, so that it overrides the leader's lease.
+    PRE_ELECTION polls the voters without increasing the term (thesis, 9.6). TRANSFER is
+    requested by the leader and overrides the leader lease.
     """
 
     PRE_ELECTION = "pre-election"
@@ -23,20 +23,20 @@ class Campaign(Enum):
 
 
 def response_kind(vote: MessageKind) -> MessageKind:
-    """Return the kind that answers a kind of vote."""
+    """Return the response kind for a vote or pre-vote request."""
     if vote is MessageKind.PRE_VOTE:
         return MessageKind.PRE_VOTE_RESP
     return MessageKind.VOTE_RESP
 
 
 def start_election(replica: Replica) -> None:
-    """Campaign because the election timeout has passed."""
+    """Campaign after the election timeout, with pre-vote if it is enabled."""
     pre_vote = replica.config.pre_vote
     try_campaign(replica, Campaign.PRE_ELECTION if pre_vote else Campaign.ELECTION)
 
 
 def try_campaign(replica: Replica, campaign: Campaign) -> None:
-    """Campaign, if this node may: it votes, and its view of who votes is current."""
+    """Campaign if this node is a voter and its configuration is up to date."""
     may_lead = replica.role is not Role.LEADER and replica.is_promotable
     # With an unapplied change it would not know whose votes to count.
     if may_lead and not replica.log.has_unapplied_change():
@@ -53,7 +53,7 @@ def _campaign(replica: Replica, campaign: Campaign) -> None:
     context = TRANSFER_CONTEXT if campaign is Campaign.TRANSFER else b""
     for voter in replica.peers.voters():
         if voter == replica.id:
-            # Counted only when our own disk has it, like everybody's vote.
+            # Like any vote, ours counts only once it is durable.
             replica.send(Message(kind=response_kind(kind), to=voter, term=term))
             continue
         request = Message(
@@ -68,10 +68,9 @@ def _campaign(replica: Replica, campaign: Campaign) -> None:
 
 
 def on_vote(replica: Replica, message: Message) -> None:
-    """Answer a (pre-)vote request, whatever our role is.
+    """Respond to a vote or pre-vote request, in any role.
 
-    Learners answer too: a candidate asks only those it takes for voters, and it
-    may know of their promotion earlier than they do.
+    Learners respond too: the candidate may know of their promotion before they do.
     """
     is_pre_vote = message.kind is MessageKind.PRE_VOTE
     is_free = replica.vote == NOBODY and replica.leader == NOBODY
@@ -82,7 +81,7 @@ def on_vote(replica: Replica, message: Message) -> None:
     )
     kind = response_kind(message.kind)
     if may_vote and replica.log.is_up_to_date(message.log_term, message.index):
-        # The term of the request: a pre-vote is granted for a term to come.
+        # Use the request's term: a pre-vote is granted for a future term.
         replica.send(Message(kind=kind, to=message.sender, term=message.term))
         if not is_pre_vote:
             replica.election_elapsed = 0
@@ -93,21 +92,21 @@ def on_vote(replica: Replica, message: Message) -> None:
 
 
 def on_pre_vote_response(replica: Replica, message: Message) -> None:
-    """Count an answer of the pre-campaign; a majority makes it a real one."""
+    """Count a pre-vote; a majority starts the real election."""
     if replica.role is not Role.PRE_CANDIDATE:
         return
     match replica.peers.count_vote(message.sender, granted=not message.reject):
         case VoteResult.WON:
             _campaign(replica, Campaign.ELECTION)
         case VoteResult.LOST:
-            # In our own term: that of the answer may be one to come.
+            # Keep our term: the response may carry a future one.
             replica.become_follower(replica.term, NOBODY)
         case VoteResult.PENDING:
             pass
 
 
 def on_vote_response(replica: Replica, message: Message) -> None:
-    """Count an answer of the campaign; a majority makes a leader."""
+    """Count a vote; a majority makes this node the leader."""
     if replica.role is not Role.CANDIDATE:
         return
     match replica.peers.count_vote(message.sender, granted=not message.reject):
@@ -123,7 +122,7 @@ def on_vote_response(replica: Replica, message: Message) -> None:
 def on_proposal(_replica: Replica, _message: Message) -> None:
     """Raise ProposalDropped: there is no leader."""
     raise ProposalDroppedError(
-        "an election is under way; try again when there is a leader"
+        "an election is in progress; retry when there is a leader"
     )
 
 

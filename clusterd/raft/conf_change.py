@@ -1,6 +1,6 @@
-"""Changes of who votes: what is asked, and how it stands in the log.
+"""Raft configuration changes and their encoding in log entries.
 
-The rules by which a change is carried out are in `reconfiguration`.
+`reconfiguration` applies them.
 """
 
 import struct
@@ -14,11 +14,11 @@ _CHANGE = struct.Struct("!BQ")  # kind, node
 
 
 class MalformedConfChangeError(ValueError):
-    """The bytes of a log entry are not a voter change we know."""
+    """The data of a log entry is not a valid configuration change."""
 
 
 class ChangeKind(Enum):
-    """What happens to one node; UPDATE_NODE changes nothing in the electorate."""
+    """The change to one node; UPDATE_NODE has no effect on the configuration."""
 
     ADD_NODE = "v"
     REMOVE_NODE = "r"
@@ -27,11 +27,10 @@ class ChangeKind(Enum):
 
 
 class Transition(Enum):
-    """How the group gets from the old to the new voters.
+    """Whether a change uses joint consensus, and how that ends.
 
-    AUTO takes the simple way where one change allows it, else JOINT_IMPLICIT,
-    whose joint configuration the leader ends by itself. JOINT_EXPLICIT waits
-    for an empty change.
+    AUTO uses a simple change if possible, otherwise JOINT_IMPLICIT, which the leader
+    leaves automatically. JOINT_EXPLICIT waits for an empty change.
     """
 
     AUTO = "auto"
@@ -55,7 +54,7 @@ _TRANSITIONS = (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Change:
-    """One step of a change; a node of 0 stands for a step that was called off."""
+    """A change to one node; node 0 marks a cancelled change."""
 
     kind: ChangeKind
     node: int
@@ -63,9 +62,9 @@ class Change:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ConfChange:
-    """A change of the electorate; without changes, the end of a joint one.
+    """A configuration change; an empty one leaves a joint configuration.
 
-    `context` is the proposer's own; the machine does not read it.
+    `context` is opaque data of the proposer.
     """
 
     changes: tuple[Change, ...] = ()
@@ -88,9 +87,9 @@ class ConfChange:
         return self.transition is not Transition.JOINT_EXPLICIT
 
     def to_bytes(self) -> bytes:
-        """Return the data of a log entry; nothing at all if there is nothing to say.
+        """Encode the change as the data of a log entry.
 
-        The empty change costs no bytes, so no limit of size can refuse it.
+        The empty change has no bytes, so no size limit can reject it.
         """
         if self.leaves_joint and not self.context:
             return b""
@@ -101,25 +100,20 @@ class ConfChange:
 
     @classmethod
     def from_bytes(cls, data: bytes) -> Self:
-        """Read what `to_bytes` wrote.
-
-        Raises MalformedChange for anything else.
-        """
+        """Decode the data of a log entry; raises MalformedConfChangeError."""
         if not data:
             return cls()
         try:
             version, transition, count = _HEAD.unpack_from(data)
             if version != _VERSION:
                 raise MalformedConfChangeError(
-                    f"voter change of format {version}; this program knows {_VERSION}"
+                    f"configuration change has format {version}, expected {_VERSION}"
                 )
             end = _HEAD.size + count * _CHANGE.size
             steps = _CHANGE.iter_unpack(data[_HEAD.size : end])
             changes = tuple(Change(kind=_KINDS[kind], node=n) for kind, n in steps)
             if len(changes) != count:
-                raise MalformedConfChangeError(
-                    f"voter change of {count} steps is cut short"
-                )
+                raise MalformedConfChangeError(f"truncated change of {count} steps")
             return cls(
                 changes=changes,
                 transition=_TRANSITIONS[transition],
@@ -127,5 +121,5 @@ class ConfChange:
             )
         except (struct.error, IndexError) as error:
             raise MalformedConfChangeError(
-                f"unreadable voter change: {error}"
+                f"unreadable configuration change: {error}"
             ) from error

@@ -1,16 +1,16 @@
-"""What the log is made of, and what a voter must remember across a crash."""
+"""Raft's persistent types: log entry, hard state, configuration and snapshot."""
 
 from dataclasses import dataclass
 from enum import Enum
 
 NOBODY = 0
-"""The id of no node: no vote cast, no leader known."""
+"""The null node ID: no vote cast, or no leader known."""
 
 _TAG_BYTES = 1  # A protobuf field number below 16 takes one byte.
 
 
 class EntryKind(Enum):
-    """What the data of an entry means."""
+    """The type of an entry's data."""
 
     NORMAL = "Normal"
     CONF_CHANGE = "ConfChange"
@@ -23,9 +23,9 @@ def _varint_bytes(value: int) -> int:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Entry:
-    """One record of the log; (term, index) names it for ever.
+    """A log entry, uniquely identified by (term, index).
 
-    A NORMAL entry without data is the mark a new leader puts down.
+    A NORMAL entry without data is a no-op, such as the first entry of a new leader.
     """
 
     term: int = 0
@@ -35,7 +35,7 @@ class Entry:
 
     @property
     def size_bytes(self) -> int:
-        """The length of the entry as protobuf, by which messages are cut."""
+        """The protobuf size of the entry, used to limit message sizes."""
         kind = _TAG_BYTES + 1
         term = _TAG_BYTES + _varint_bytes(self.term)
         head = kind + term + _TAG_BYTES + _varint_bytes(self.index)
@@ -46,7 +46,7 @@ class Entry:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HardState:
-    """What must be on disk before any message that follows from it is sent.
+    """The state that must be durable before a dependent message is sent.
 
     `vote` is the candidate chosen in `term`, 0 if none; `commit` may lag.
     """
@@ -58,11 +58,11 @@ class HardState:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ConfState:
-    """Who votes and who listens; every tuple is sorted.
+    """The Raft configuration: voters and learners, as sorted tuples.
 
-    `voters_outgoing` is not empty while two majorities are needed (a joint
-    configuration); `learners_next` are outgoing voters that become learners
-    when it ends; `auto_leave` says that the leader ends it by itself.
+    `voters_outgoing` is non-empty in a joint configuration. `learners_next` are
+    outgoing voters that become learners when it ends. With `auto_leave` the leader ends
+    it automatically.
     """
 
     voters: tuple[int, ...] = ()
@@ -72,13 +72,13 @@ class ConfState:
     auto_leave: bool = False
 
     def members(self) -> frozenset[int]:
-        """Return all who get the log."""
+        """Return all voters and learners."""
         return frozenset((*self.voters, *self.learners, *self.voters_outgoing))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Snapshot:
-    """The state after the entry `index`, in place of all entries up to it."""
+    """The application state at `index`, replacing all entries up to it."""
 
     index: int = 0
     term: int = 0

@@ -1,6 +1,6 @@
-"""The rules of a follower: take the leader's log, forward what is for the leader.
+"""Message handlers of a Raft follower: accept the leader's log, forward requests.
 
-A candidate that hears the leader of its term follows the same rules.
+A candidate that hears from the leader of its term uses the same handlers.
 """
 
 from collections.abc import Callable, Mapping
@@ -17,7 +17,7 @@ Rule = Callable[[Replica, Message], None]
 
 
 def on_append(replica: Replica, message: Message) -> None:
-    """Take entries, or say where the logs may agree."""
+    """Append the leader's entries, or reject them with a hint."""
     log = replica.log
     response = Message(kind=MessageKind.APP_RESP, to=message.sender)
     if message.index < log.committed:
@@ -26,7 +26,7 @@ def on_append(replica: Replica, message: Message) -> None:
     if log.maybe_append((message.log_term, message.index), message.entries):
         last = message.index + len(message.entries)
         before = log.committed
-        # Only what this message proved to be the leader's may be committed.
+        # Commit only entries that this message shows to match the leader's log.
         log.commit_to(min(message.commit, last))
         is_news = log.committed > before and not message.entries
         if replica.config.acks_commit_updates or not is_news:
@@ -46,7 +46,7 @@ def on_append(replica: Replica, message: Message) -> None:
 
 
 def on_heartbeat(replica: Replica, message: Message) -> None:
-    """Learn the commit index and answer."""
+    """Update the commit index and respond."""
     replica.log.commit_to(message.commit)
     response = Message(
         kind=MessageKind.HEARTBEAT_RESP, to=message.sender, context=message.context
@@ -55,7 +55,7 @@ def on_heartbeat(replica: Replica, message: Message) -> None:
 
 
 def on_snapshot(replica: Replica, message: Message) -> None:
-    """Take a snapshot in place of the log, if it says more."""
+    """Install the leader's snapshot if it is ahead of the log, and respond."""
     log = replica.log
     is_taken = install_snapshot(replica, message.snapshot or Snapshot())
     index = log.last_index if is_taken else log.committed
@@ -81,12 +81,12 @@ def on_proposal(replica: Replica, message: Message) -> None:
     if replica.leader == NOBODY:
         raise ProposalDroppedError("no leader is known")
     if not replica.config.forward_proposals:
-        raise ProposalDroppedError(f"not the leader; that is {replica.leader}")
+        raise ProposalDroppedError(f"not the leader; the leader is {replica.leader}")
     _forward(replica, message)
 
 
 def forward_to_leader(replica: Replica, message: Message) -> None:
-    """Forward to the leader; without one it is lost, as on the network."""
+    """Forward a message to the leader, or drop it if none is known."""
     if replica.leader != NOBODY:
         _forward(replica, message)
 
@@ -96,23 +96,23 @@ def _forward(replica: Replica, message: Message) -> None:
 
 
 def on_timeout_now(replica: Replica, _message: Message) -> None:
-    """Campaign at once: the leader wants us to.
+    """Campaign immediately for a leadership transfer.
 
-    Without pre-vote, even if it is on: we know that the group is well.
+    Pre-vote is skipped, because this node is not returning from a partition.
     """
     try_campaign(replica, Campaign.TRANSFER)
 
 
 def on_read_index_response(replica: Replica, message: Message) -> None:
-    """Hand the leader's answer to the reader."""
+    """Pass the leader's read index to the application."""
     state = ReadState(index=message.index, context=message.context)
     replica.read_states.append(state)
 
 
 def on_forget_leader(replica: Replica, _message: Message) -> None:
-    """Forget who leads, so that others may be elected before the lease ends.
+    """Forget the leader, so that this node can vote before the leader lease ends.
 
-    Not with leased reads, whose safety is that lease.
+    Ignored with lease-based reads, whose safety depends on that lease.
     """
     if not replica.config.read_only_lease:
         replica.leader = NOBODY
@@ -123,7 +123,7 @@ LEADER_MESSAGE_RULES: Mapping[MessageKind, Rule] = {
     MessageKind.HEARTBEAT: _from_leader(on_heartbeat),
     MessageKind.SNAP: _from_leader(on_snapshot),
 }
-"""What only the leader of the term says; it ends every candidacy."""
+"""Handlers for leader-only messages, which make a candidate a follower."""
 
 RULES: Mapping[MessageKind, Rule] = {
     **LEADER_MESSAGE_RULES,

@@ -1,7 +1,7 @@
-"""What must hold in every group at every moment (raft paper, figure 3).
+"""Check Raft's safety properties (paper, figure 3) across the nodes of a group.
 
-Tests and simulations let an Invariants watch all machines after each step; it
-remembers what it saw, so that a promise once given is held to for ever.
+Tests call `Invariants.observe` after each step. The checker remembers earlier
+observations, so it also finds violations across time and restarts.
 """
 
 from collections.abc import Iterable
@@ -14,19 +14,19 @@ from clusterd.raft.status import Status
 
 
 class RaftInvariantError(AssertionError):
-    """The group did what no group may ever do."""
+    """A Raft safety property was violated."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class _Commit:
-    """An entry that was committed, and the term in which that was first seen."""
+    """A committed entry and the term in which it was first seen as committed."""
 
     entry: Entry
     term: int
 
 
 class Invariants:
-    """Watches one group from its birth on."""
+    """Checks one Raft group; it must observe the group from the start."""
 
     def __init__(self) -> None:
         self._leaders: dict[int, int] = {}  # term -> node
@@ -37,7 +37,7 @@ class Invariants:
         self._checked_commits: dict[int, int] = {}  # node -> index
 
     def observe(self, machines: Iterable[RaftMachine]) -> None:
-        """Look at all machines that run; raises InvariantViolated."""
+        """Check all running machines; raises RaftInvariantError."""
         views = [(machine, machine.status()) for machine in machines]
         for machine, status in views:
             self._one_leader_per_term(status)
@@ -49,7 +49,7 @@ class Invariants:
             self._new_leader_has_all(machine, status)
 
     def restarted(self, node: int) -> None:
-        """Look at a node anew: it lost what it had not saved."""
+        """Check a node from scratch, because it lost its volatile state."""
         self._checked_leaders.pop(node, None)
         self._checked_commits.pop(node, None)
 
@@ -63,10 +63,9 @@ class Invariants:
             )
 
     def _logs_match(self, machine: RaftMachine, status: Status) -> None:
-        """Two logs with the same (term, index) are the same up to there.
+        """Check log matching: an equal (term, index) implies equal prefixes.
 
-        Each entry always has the same predecessor, so it is enough to go back
-        to one that is known.
+        An entry always has the same predecessor, so the scan stops at a known entry.
         """
         for index in range(status.last_index, status.first_index, -1):
             before, entry = machine.entries(index - 1, index)
@@ -81,7 +80,7 @@ class Invariants:
                 return
 
     def _same_commits(self, machine: RaftMachine, status: Status) -> Iterable[_Commit]:
-        """Compare what was newly committed; return what nobody had before."""
+        """Check newly committed entries; yield those not seen on any node before."""
         first = self._checked_commits.get(status.id, 0) + 1
         self._checked_commits[status.id] = status.commit
         for entry in machine.entries(first, status.commit):

@@ -1,4 +1,4 @@
-"""The rules of a leader: proposals, acknowledgements, reads, handing over."""
+"""Message handlers of a Raft leader: proposals, replication, reads, transfer."""
 
 from collections.abc import Callable, Mapping
 
@@ -20,29 +20,29 @@ PeerRule = Callable[[Replica, Message, Progress], None]
 
 
 def on_beat(replica: Replica, _message: Message) -> None:
-    """Time for a heartbeat; it also carries the newest read that waits."""
+    """Broadcast a heartbeat that carries the newest pending read."""
     broadcast_heartbeat(replica, replica.reads.last_context)
 
 
 def on_check_quorum(replica: Replica, _message: Message) -> None:
-    """Step down if a majority was silent since the last check."""
+    """Step down unless a majority was active since the last check."""
     if not replica.peers.is_quorum_active():
         replica.become_follower(replica.term, NOBODY)
     replica.peers.reset_activity(replica.id)
 
 
 def on_proposal(replica: Replica, message: Message) -> None:
-    """Put proposals in the log and send them out.
+    """Append proposals to the log and replicate them.
 
-    Raises ProposalDropped if this leader was removed, is handing over, or holds
-    too much that is not yet committed.
+    Raises ProposalDroppedError if this leader was removed, is transferring leadership,
+    or has too many uncommitted bytes.
     """
-    assert message.entries, "a proposal proposes something"
+    assert message.entries, "empty proposal"
     if replica.peers.get(replica.id) is None:
         raise ProposalDroppedError("this node was removed from the group")
     if replica.transfer_to != NOBODY:
         raise ProposalDroppedError(
-            f"leadership is being handed to {replica.transfer_to}"
+            f"leadership is being transferred to {replica.transfer_to}"
         )
     before = replica.pending_change
     if not replica.append(_filter_conf_changes(replica, message.entries)):
@@ -56,7 +56,7 @@ def on_proposal(replica: Replica, message: Message) -> None:
 def _filter_conf_changes(
     replica: Replica, entries: tuple[Entry, ...]
 ) -> tuple[Entry, ...]:
-    """Empty the voter changes that must not follow now; they keep their place."""
+    """Replace configuration changes that are not allowed now with no-op entries."""
     admitted = []
     for index, entry in enumerate(entries, start=replica.log.last_index + 1):
         if entry.kind is EntryKind.NORMAL:
@@ -80,7 +80,7 @@ def _may_change(replica: Replica, entry: Entry) -> bool:
 
 
 def on_read_index(replica: Replica, message: Message) -> None:
-    """Answer a read at once, after a proof, or when there is a first commit."""
+    """Serve a ReadIndex request, or defer it until this term has a commit."""
     if replica.peers.is_singleton and replica.id in replica.peers.voters():
         _respond_to_read(replica, _reader(replica, message), message.context)
     elif not replica.has_committed_in_term():
@@ -120,7 +120,7 @@ def _respond_to_read(
 
 
 def on_append_response(replica: Replica, message: Message, progress: Progress) -> None:
-    """Take a follower's answer to an append or a snapshot, or our own disk's."""
+    """Process an append response from a follower or from the local disk."""
     progress.recent_active = True
     if message.reject:
         _on_rejection(replica, message, progress)
@@ -135,8 +135,8 @@ def on_append_response(replica: Replica, message: Message, progress: Progress) -
 def _on_rejection(replica: Replica, message: Message, progress: Progress) -> None:
     hint = message.reject_hint
     if message.log_term > 0:
-        # The follower's log has `log_term` at the hint. Where ours has a larger
-        # term they cannot agree, so whole terms are skipped in one round trip.
+        # The follower has `log_term` at the hint. Our entries with a higher term cannot
+        # match, so skip whole terms in one round trip.
         hint, _ = replica.log.find_conflict_by_term(hint, message.log_term)
     if progress.maybe_decrement(message.index, hint):
         if progress.state is ProgressState.REPLICATE:
@@ -149,8 +149,8 @@ def _resume_stream(replica: Replica, index: int, progress: Progress) -> None:
         case ProgressState.PROBE:
             progress.become_replicate()
         case ProgressState.SNAPSHOT:
-            # Any snapshot will do, even another than ours, as soon as our log
-            # has all that comes after it. By way of PROBE, which heeds it.
+            # Any snapshot suffices if our log has all entries after it. Go through
+            # PROBE, which takes the pending snapshot into account.
             if progress.match + 1 >= replica.log.first_index:
                 progress.become_probe()
                 progress.become_replicate()
@@ -171,7 +171,7 @@ def _advance_commit(replica: Replica, sender: int, progress: Progress) -> None:
 
 
 def _begin_early_reads(replica: Replica) -> None:
-    """Begin them as soon as an entry of this term is committed."""
+    """Start the reads that waited for the first commit of this term."""
     waiting, replica.early_reads = replica.early_reads, []
     for message in waiting:
         _begin_read(replica, message)
@@ -185,11 +185,11 @@ def _continue_transfer(replica: Replica, sender: int, progress: Progress) -> Non
 def on_heartbeat_response(
     replica: Replica, message: Message, progress: Progress
 ) -> None:
-    """Try again to bring a living follower up to date; count it for reads."""
+    """Resume replication to a responsive follower and count it for reads."""
     progress.recent_active = True
     progress.is_flow_paused = False
-    # A follower in PROBE gets an append even if it lacks nothing: only its
-    # answer brings it back to REPLICATE.
+    # Send to a follower in PROBE even if it is up to date: only an append response
+    # returns it to REPLICATE.
     lacks_entries = progress.match < replica.log.last_index
     if lacks_entries or progress.state is ProgressState.PROBE:
         send_append(replica, message.sender)
@@ -205,27 +205,27 @@ def _confirm_reads(replica: Replica, message: Message) -> None:
 
 
 def on_snapshot_status(_replica: Replica, message: Message, progress: Progress) -> None:
-    """Go on behind a snapshot that was delivered, or (`reject`) was not."""
+    """Resume probing after a snapshot was delivered or (`reject`) failed."""
     if progress.state is not ProgressState.SNAPSHOT:
         return
     if message.reject:
-        # Before the change of state, which else would probe from behind it.
+        # Clear this first, or probing would start after the failed snapshot.
         progress.pending_snapshot = 0
     progress.become_probe()
-    # Delivered: wait for the follower's answer. Failed: for its next heartbeat.
+    # Wait for the append response, or after a failure for the next heartbeat.
     progress.is_flow_paused = True
 
 
 def on_unreachable(_replica: Replica, _message: Message, progress: Progress) -> None:
-    """Probe a follower whose stream has likely lost more than one message."""
+    """Switch an unreachable follower to PROBE; appends were probably lost."""
     if progress.state is ProgressState.REPLICATE:
         progress.become_probe()
 
 
 def on_transfer(replica: Replica, message: Message, progress: Progress) -> None:
-    """Hand over to the sender as soon as it has all entries.
+    """Transfer leadership to the sender once it has all entries.
 
-    The machine gives up after an election timeout.
+    The transfer is aborted after an election timeout.
     """
     to = message.sender
     if progress.is_learner or to == replica.transfer_to:
@@ -242,13 +242,13 @@ def on_transfer(replica: Replica, message: Message, progress: Progress) -> None:
 
 
 def after_change(replica: Replica) -> None:
-    """Act as the present electorate wants: step down, commit, feed newcomers."""
+    """React to a new configuration: step down, commit, or probe new members."""
     own = replica.peers.get(replica.id)
     if own is None or own.is_learner:
         if replica.config.step_down_on_removal:
             replica.become_follower(replica.term, NOBODY)
         return
-    # A smaller electorate may have what a larger one still lacked.
+    # A smaller quorum may be enough to commit pending entries.
     if replica.commit_by_quorum():
         broadcast_append(replica)
     else:
@@ -258,10 +258,10 @@ def after_change(replica: Replica) -> None:
 
 
 def leave_joint(replica: Replica) -> None:
-    """Propose the end of a joint configuration that ends by itself.
+    """Propose leaving a joint configuration that has `auto_leave` set.
 
-    A hand-over under way drops it; then the next applied entry, or the next
-    leader, tries again.
+    During a leadership transfer this is skipped; the next applied entry or the next
+    leader retries.
     """
     entry = Entry(kind=EntryKind.CONF_CHANGE_V2)
     message = Message(kind=MessageKind.PROP, sender=replica.id, entries=(entry,))

@@ -1,4 +1,4 @@
-"""The door of the room: messages, ticks and wishes in, a Ready out."""
+"""`RaftMachine`, the interface of the package; like etcd's `RawNode`."""
 
 from collections.abc import Callable, Mapping
 from enum import Enum
@@ -54,30 +54,30 @@ _THREADS = frozenset({APPEND_THREAD, APPLY_THREAD})
 
 
 class DropReason(Enum):
-    """Why a message had no effect; nothing need be done about it."""
+    """Why `step` ignored a message; the caller need not react."""
 
-    LOCAL_KIND = "a node says this only to itself"
-    UNKNOWN_PEER = "an answer from a node that is not a member"
-    PROPOSAL_DROPPED = "a proposal for a leader, which this node is not now"
+    LOCAL_KIND = "a local message kind received from the network"
+    UNKNOWN_PEER = "a response from a node that is not a member"
+    PROPOSAL_DROPPED = "a proposal that this node can neither append nor forward"
 
 
 class RaftMachine:
-    """One member of the group.
+    """One Raft node, driven by ticks and messages.
 
-    Time comes as ticks, chance as dice (an int in [0, n)). After each call ask
-    `has_ready`; then take `ready`, obey it, and `advance`. Between the two other
-    calls may be made; what they cause is in the next Ready.
+    `rng(n)` returns an integer in [0, n). After each call check `has_ready`, process
+    `ready()`, then call `advance`. Other calls may come in between; their results
+    appear in the next Ready.
     """
 
     def __init__(
         self, config: RaftConfig, restored: Restored, rng: Callable[[int], int]
     ) -> None:
-        """Start as a follower; raises LostLog if what was saved is not whole."""
+        """Start as a follower; raises CorruptLogError if the log is incomplete."""
         self._replica, self._history = restore_replica(config, restored, rng)
         self._outbox = Outbox.of(self._replica)
 
     def tick(self) -> None:
-        """Let one tick of time pass."""
+        """Advance the logical clock by one tick."""
         if self._replica.role is Role.LEADER:
             self._tick_leader()
         else:
@@ -85,7 +85,7 @@ class RaftMachine:
 
     @property
     def quiet_ticks(self) -> int:
-        """How many ticks can pass before one that leads to something."""
+        """The number of upcoming ticks that will have no effect."""
         replica, config = self._replica, self._replica.config
         if replica.role is Role.LEADER:
             beat = config.heartbeat_ticks - replica.heartbeat_elapsed
@@ -110,7 +110,7 @@ class RaftMachine:
             replica.election_elapsed = 0
             if config.check_quorum:
                 self._step_local(MessageKind.CHECK_QUORUM)
-            # Whoever could not take over by now never will.
+            # Abort a leadership transfer that has not completed in time.
             replica.transfer_to = NOBODY
         is_due = replica.heartbeat_elapsed >= config.heartbeat_ticks
         if replica.role is Role.LEADER and is_due:
@@ -118,9 +118,10 @@ class RaftMachine:
             self._step_local(MessageKind.BEAT)
 
     def step(self, message: Message) -> DropReason | None:
-        """Take a message from another node; None if it was heeded or is outdated.
+        """Process a message; return None if it was handled or is from an old term.
 
-        Also the `responses` of our own storage threads, if they are addressed to us.
+        This also takes the `responses` of the storage threads that are addressed to
+        this node.
         """
         if message.kind in LOCAL_KINDS and message.sender not in _THREADS:
             return DropReason.LOCAL_KIND
@@ -134,21 +135,21 @@ class RaftMachine:
         return None
 
     def propose(self, *data: bytes) -> None:
-        """Propose records for the log, here or by way of the leader.
+        """Propose entries, forwarding them to the leader if necessary.
 
-        Raises ProposalDropped; without it they may still get lost.
+        Raises ProposalDroppedError. A proposal can also be lost without an error.
         """
         self._propose(*(Entry(data=each) for each in data))
 
     def propose_change(
         self, change: ConfChange, kind: EntryKind = EntryKind.CONF_CHANGE_V2
     ) -> None:
-        """Propose a voter change; one that must not follow now becomes empty.
+        """Propose a configuration change; one not allowed now becomes a no-op.
 
         CONF_CHANGE is for a single change with the AUTO transition. Raises
-        ProposalDropped.
+        ProposalDroppedError.
         """
-        assert kind is not EntryKind.NORMAL, "a change is no ordinary record"
+        assert kind is not EntryKind.NORMAL, "not a configuration entry kind"
         is_simple = len(change.changes) == 1 and not change.enters_joint
         if kind is EntryKind.CONF_CHANGE and not is_simple:
             raise ValueError("CONF_CHANGE takes one change and no transition")
@@ -159,11 +160,10 @@ class RaftMachine:
         self._step(Message(kind=kind, sender=own_id, entries=entries))
 
     def apply_change(self, entry: Entry) -> ConfState:
-        """Apply a voter change from `committed_entries`; return the new electorate.
+        """Apply a committed configuration change and return the new configuration.
 
-        To be called once for each, in order, before `advance`. Raises
-        InvalidChange or MalformedChange on every node alike; then the electorate
-        stays.
+        Call this once per change, in order, before `advance`. An invalid or malformed
+        change raises the same error on every node and has no effect.
         """
         replica, change = self._replica, ConfChange.from_bytes(entry.data)
         replica.peers.change(change, replica.log.last_index)
@@ -174,45 +174,45 @@ class RaftMachine:
         return conf_state
 
     def campaign(self) -> None:
-        """Try to become leader now."""
+        """Start an election now."""
         candidate.start_election(self._replica)
 
     def transfer(self, to: int) -> None:
-        """Hand leadership to `to`, here or by way of the leader, if that works out."""
+        """Request a leadership transfer to `to`; it may not happen."""
         self._step(Message(kind=MessageKind.TRANSFER_LEADER, sender=to))
 
     def read_index(self, context: bytes) -> None:
-        """Ask for the index a read must wait for; the answer is a ReadState.
+        """Request the index that a linearizable read must wait for.
 
-        `context` names the read, uniquely in the group. There may be no answer;
-        ask again.
+        The result is a ReadState. `context` must be unique in the group. The request
+        may be lost, so the caller must retry.
         """
         if not context:
-            raise ValueError("a read needs a name: its context is empty")
+            raise ValueError("read_index needs a non-empty context")
         kind, own_id = MessageKind.READ_INDEX, self._replica.id
         self._step(Message(kind=kind, sender=own_id, context=context))
 
     def report_unreachable(self, node: int) -> None:
-        """Say that a message to `node` was not delivered."""
+        """Report that a message to `node` was not delivered."""
         self._step(Message(kind=MessageKind.UNREACHABLE, sender=node))
 
     def report_snapshot(self, node: int, *, ok: bool) -> None:
-        """Say how the delivery of a snapshot to `node` ended."""
+        """Report whether a snapshot was delivered to `node`."""
         kind = MessageKind.SNAP_STATUS
         self._step(Message(kind=kind, sender=node, reject=not ok))
 
     def forget_leader(self) -> None:
-        """Forget who leads, if we follow: we know better than the lease."""
+        """Make a follower forget its leader, so that it can vote at once."""
         self._step_local(MessageKind.FORGET_LEADER)
 
     def has_ready(self) -> bool:
-        """Whether there is anything to do for the caller."""
+        """Return whether there is a Ready to process."""
         return self._outbox.has_ready(self._replica)
 
     def ready(self) -> Ready:
-        """Return all there is to do; `advance` must follow before the next one.
+        """Return the pending work; call `advance` before the next Ready.
 
-        With `async_storage_writes` nothing follows but the answers of the threads.
+        With `async_storage_writes`, the storage threads' responses replace `advance`.
         """
         assert self._outbox.pending is None, "ready before advance"
         ready = self._outbox.take(self._replica)
@@ -222,17 +222,17 @@ class RaftMachine:
         return ready
 
     def advance(self, ready: Ready) -> None:
-        """Take the word that everything in `ready` is saved, sent and applied."""
+        """Acknowledge that everything in `ready` is saved, sent and applied."""
         assert ready is self._outbox.pending, "advance with the latest ready"
         for response in self._outbox.take_local_responses():
             self._step(response)
 
     def compact(self, index: int, data: bytes, keep_tail: int) -> Snapshot:
-        """Make a snapshot of the state `data` after `index` and shorten the log.
+        """Create a snapshot of the state `data` at `index` and compact the log.
 
-        `index` was applied; `keep_tail` entries before it stay, so that those
-        slightly behind need no snapshot. The caller saves it. Raises ValueError
-        for an index that is not applied or is older than the last snapshot.
+        The last `keep_tail` entries up to `index` are kept for slightly lagging
+        followers. The caller saves the snapshot. Raises ValueError if `index` is not
+        applied or is older than the last snapshot.
         """
         log = self._replica.log
         snapshot = make_snapshot(log, self._history, index, data)
@@ -242,33 +242,33 @@ class RaftMachine:
 
     @property
     def leader(self) -> int:
-        """Who leads as far as known; 0 for nobody."""
+        """The ID of the known leader; 0 for none."""
         return self._replica.leader
 
     @property
     def is_leader(self) -> bool:
-        """Whether this node leads."""
+        """Whether this node is the leader."""
         return self._replica.role is Role.LEADER
 
     @property
     def term(self) -> int:
-        """The present term."""
+        """The current term."""
         return self._replica.term
 
     @property
     def is_in_sync(self) -> bool:
-        """Whether somebody leads, and this log has an entry of that very term."""
+        """Whether a leader is known and the log has an entry of its term."""
         replica = self._replica
         return replica.leader != NOBODY and replica.log.last_term == replica.term
 
     @property
     def conf_state(self) -> ConfState:
-        """Who votes and who listens; the same object until that changes."""
+        """The current configuration; the same object until it changes."""
         return self._replica.peers.conf_state
 
     @property
     def awaiting_snapshot(self) -> list[int]:
-        """Who was sent a snapshot by this leader and has not yet confirmed it."""
+        """The followers that have not yet acknowledged a snapshot from this leader."""
         peers = self._replica.peers
         return [
             node
@@ -278,11 +278,11 @@ class RaftMachine:
         ]
 
     def status(self) -> Status:
-        """Return how things stand: a copy of everything, for people and rare looks."""
+        """Return a copy of the node's state; too slow for hot paths."""
         return status_of(self._replica)
 
     def entries(self, first: int, last: int) -> tuple[Entry, ...]:
-        """Return what is left of the log in [first, last], for checks and people."""
+        """Return the entries in [first, last] that are not compacted."""
         log = self._replica.log
         first, end = max(first, log.first_index), min(last, log.last_index) + 1
         return tuple(log.between(first, end)) if first < end else ()
@@ -306,22 +306,22 @@ class RaftMachine:
                 rule(replica, message)
 
     def _enter_term(self, message: Message) -> bool:
-        """Go to the message's higher term, if it calls for it; False: ignore it."""
+        """Handle a message with a higher term; return False to ignore it."""
         replica = self._replica
         if message.kind in _VOTES and _in_leader_lease(replica, message):
             return False
         is_granted = message.kind is MessageKind.PRE_VOTE_RESP and not message.reject
         if message.kind is MessageKind.PRE_VOTE or is_granted:
-            return True  # About a term that nobody has entered yet.
+            return True  # A pre-vote does not advance the term.
         is_leader = message.kind in follower.LEADER_MESSAGE_RULES
         replica.become_follower(message.term, message.sender if is_leader else NOBODY)
         return True
 
 
 def _in_leader_lease(replica: Replica, message: Message) -> bool:
-    """Whether a leader was heard so recently that nobody else may rise (thesis, 4.2.3).
+    """Return whether a recently heard leader blocks this vote (thesis, 4.2.3).
 
-    The leader itself may ask for an election.
+    A leadership transfer overrides the lease.
     """
     return (
         replica.config.check_quorum
@@ -332,12 +332,12 @@ def _in_leader_lease(replica: Replica, message: Message) -> bool:
 
 
 def _respond_to_stale_term(replica: Replica, message: Message) -> None:
-    """Tell those of a former term about ours where silence could last for ever."""
+    """Send our term to a stale sender that might otherwise never learn it."""
     config = replica.config
     if message.kind in {MessageKind.APP, MessageKind.HEARTBEAT}:
-        # We may have raised our term alone. With leases our votes are ignored
-        # and with pre-vote none are asked for, so this answer is the only way
-        # for the leader to learn of our term and bring us back.
+        # Our term may have advanced during a partition. The leader lease makes others
+        # ignore our vote requests, and pre-vote sends none, so only this response lets
+        # the leader learn our term and bring us back.
         if config.check_quorum or config.pre_vote:
             replica.send(Message(kind=MessageKind.APP_RESP, to=message.sender))
     elif message.kind is MessageKind.PRE_VOTE:

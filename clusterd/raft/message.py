@@ -1,4 +1,4 @@
-"""What nodes say to each other, and to themselves."""
+"""Raft message types, both between nodes and node-local."""
 
 from dataclasses import dataclass
 from enum import Enum
@@ -6,16 +6,16 @@ from enum import Enum
 from clusterd.raft.entry import NOBODY, Entry, Snapshot
 
 TRANSFER_CONTEXT = b"CampaignTransfer"
-"""Context of a vote request that the leader itself asked for: leases do not count."""
+"""Marks the vote requests of a leadership transfer, which override the leader lease."""
 
 APPEND_THREAD = 2**64 - 1
-"""The "node" that saves, when storage is told by messages; see `storage`."""
+"""The pseudo node ID of the thread that writes the log; see `storage`."""
 APPLY_THREAD = 2**64 - 2
-"""The "node" that applies."""
+"""The pseudo node ID of the thread that applies entries."""
 
 
 class MessageKind(Enum):
-    """The vocabulary of etcd-io/raft."""
+    """The message types, named as in etcd-io/raft."""
 
     HUP = "Hup"
     BEAT = "Beat"
@@ -44,7 +44,7 @@ class MessageKind(Enum):
 
     @property
     def is_for_election(self) -> bool:
-        """Whether who gets it votes, or stands for election."""
+        """Whether the message makes its receiver vote or campaign."""
         return self in (MessageKind.PRE_VOTE, MessageKind.VOTE, MessageKind.TIMEOUT_NOW)
 
 
@@ -62,18 +62,18 @@ LOCAL_KINDS = frozenset(
         MessageKind.STORAGE_APPLY_RESP,
     }
 )
-"""A node says these only to itself; from the network they are refused."""
+"""Node-local message kinds; they are rejected if they come from the network."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Message:
-    """One message; which fields count depends on its kind. A term of 0 is local.
+    """A Raft message; its kind determines the fields used. Term 0 means local.
 
-    APP carries the entries after (`log_term`, `index`). A rejecting APP_RESP
-    names in `index` the entry that did not fit and in (`log_term`,
-    `reject_hint`) the largest place where the logs may agree. `context` of
-    heartbeats and their answers names a read; of votes, why they are held.
-    `responses` are to be delivered when a storage thread has done its work.
+    APP carries the entries after (`log_term`, `index`). A rejecting APP_RESP has the
+    mismatched index in `index`, and the last position where the logs may match in
+    (`log_term`, `reject_hint`). `context` identifies a read in heartbeats and marks a
+    transfer in vote requests. `responses` are delivered once a storage thread has
+    finished the work.
     """
 
     kind: MessageKind

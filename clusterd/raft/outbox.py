@@ -1,4 +1,4 @@
-"""What the caller was told last, and what is new since."""
+"""Build each Raft `Ready` from the changes since the previous one."""
 
 from dataclasses import dataclass, field, replace
 
@@ -11,7 +11,7 @@ from clusterd.raft.replica import Replica
 
 @dataclass(slots=True, kw_only=True)
 class Outbox:
-    """Makes one Ready after the other; knows which one waits for `advance`."""
+    """Builds successive Readys and tracks the one that awaits `advance`."""
 
     soft_state: SoftState
     hard_state: HardState
@@ -20,11 +20,11 @@ class Outbox:
 
     @classmethod
     def of(cls, replica: Replica) -> "Outbox":
-        """Begin with what the replica was restored from: that is known."""
+        """Create an outbox that treats the restored state as already reported."""
         return cls(soft_state=_soft_state(replica), hard_state=replica.hard_state())
 
     def has_ready(self, replica: Replica) -> bool:
-        """Whether the caller has anything to do, be it only to wait for its disk."""
+        """Return whether the replica has any work for the application."""
         log = replica.log
         return bool(
             replica.messages_after_save
@@ -48,7 +48,7 @@ class Outbox:
         )
 
     def take(self, replica: Replica) -> Ready:
-        """Tell the caller what is new; the same is not told again."""
+        """Return the next Ready and mark its contents as reported."""
         ready = self._compose(replica)
         if replica.config.async_storage_writes:
             messages = (*replica.messages, *storage.requests(replica, ready))
@@ -91,7 +91,7 @@ class Outbox:
         replica.log.accept_applying(ready.committed_entries)
 
     def take_local_responses(self) -> tuple[Message, ...]:
-        """Return what we may tell ourselves now that all of `pending` is done."""
+        """Finish the pending Ready and return the responses addressed to this node."""
         answers, self._local_responses = self._local_responses, ()
         self.pending = None
         return answers

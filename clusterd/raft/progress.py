@@ -1,4 +1,4 @@
-"""What the leader knows of one follower, and how much it may send it."""
+"""A Raft leader's replication progress and flow control for one follower."""
 
 from collections import deque
 from dataclasses import dataclass
@@ -6,11 +6,11 @@ from enum import Enum
 
 
 class ProgressState(Enum):
-    """How the leader feeds a follower.
+    """How the leader replicates to a follower.
 
-    PROBE: one message at a time, until the place where the logs agree is found.
-    REPLICATE: entries stream ahead of their acknowledgement.
-    SNAPSHOT: nothing, until a snapshot under way has arrived or failed.
+    PROBE sends one message at a time until the logs match. REPLICATE streams entries
+    ahead of their acknowledgements. SNAPSHOT sends nothing until the pending snapshot
+    has arrived or failed.
     """
 
     PROBE = "Probe"
@@ -19,7 +19,7 @@ class ProgressState(Enum):
 
 
 class Inflights:
-    """The messages with entries that were sent and not yet acknowledged."""
+    """The sliding window of unacknowledged append messages."""
 
     def __init__(self, max_count: int, max_bytes: int = 0) -> None:
         """Limit messages and their payload; `max_bytes` of 0 is no limit."""
@@ -38,31 +38,31 @@ class Inflights:
         return len(self._sent) >= self._max_count or too_large
 
     def add(self, last_index: int, size_bytes: int) -> None:
-        """Note a message whose last entry is `last_index`."""
-        assert not self.is_full, "a full window takes no message"
+        """Record a sent message whose last entry is `last_index`."""
+        assert not self.is_full, "the inflight window is full"
         self._sent.append((last_index, size_bytes))
         self._bytes += size_bytes
 
     def free_up_to(self, index: int) -> None:
-        """Forget the messages whose entries have all arrived."""
+        """Free the messages acknowledged up to `index`."""
         while self._sent and self._sent[0][0] <= index:
             self._bytes -= self._sent.popleft()[1]
 
     def clear(self) -> None:
-        """Forget all."""
+        """Free all messages."""
         self._sent.clear()
         self._bytes = 0
 
 
 @dataclass(slots=True, kw_only=True)
 class Progress:
-    """One follower as its leader sees it; always match < next.
+    """The leader's view of one follower. Invariant: match < next.
 
-    `match` is known to be on the follower's disk; `next` is sent next. In PROBE
-    and REPLICATE `is_flow_paused` stops the stream until an answer comes.
-    `sent_commit` is the highest commit index the follower was told, as far as
-    the messages were not lost. `recent_active`: heard since the leader last checked
-    its quorum; `was_active`: heard in the time before that.
+    `match` is the last index known to be durable on the follower, and `next` the next
+    one to send. In PROBE and REPLICATE, `is_flow_paused` stops sending until a response
+    arrives. `sent_commit` is the highest commit index sent and not known to be lost.
+    `recent_active` means the follower responded since the last quorum check,
+    `was_active` in the period before.
     """
 
     next: int
@@ -82,7 +82,7 @@ class Progress:
         return self.state is ProgressState.SNAPSHOT or self.is_flow_paused
 
     def become_probe(self) -> None:
-        """Find out where the logs agree; after a snapshot, begin behind it."""
+        """Enter PROBE, starting after the pending snapshot if there is one."""
         first = self.match + 1
         if self.state is ProgressState.SNAPSHOT:
             first = max(first, self.pending_snapshot + 1)
@@ -91,12 +91,12 @@ class Progress:
         self.sent_commit = min(self.sent_commit, self.next - 1)
 
     def become_replicate(self) -> None:
-        """Stream from the place where the logs are known to agree."""
+        """Enter REPLICATE, starting after `match`."""
         self._enter(ProgressState.REPLICATE)
         self.next = self.match + 1
 
     def become_snapshot(self, index: int) -> None:
-        """Wait for the snapshot at `index`, which is being sent."""
+        """Enter SNAPSHOT while the snapshot at `index` is being sent."""
         self._enter(ProgressState.SNAPSHOT)
         self.pending_snapshot = index
         self.next = index + 1
@@ -109,13 +109,13 @@ class Progress:
         self.inflights.clear()
 
     def sent_entries(self, count: int, size_bytes: int) -> None:
-        """Note an append that was just sent; it may have been empty."""
+        """Record a sent append, which may be empty."""
         match self.state:
             case ProgressState.REPLICATE:
                 if count:
                     self.next += count
                     self.inflights.add(self.next - 1, size_bytes)
-                # What overflows the window counts as a probe.
+                # A message sent with a full window acts as a probe.
                 self.is_flow_paused = self.inflights.is_full
             case ProgressState.PROBE:
                 self.is_flow_paused = self.is_flow_paused or count > 0
@@ -123,11 +123,11 @@ class Progress:
                 raise AssertionError("nothing is appended while a snapshot is sent")
 
     def can_bump_commit(self, commit: int) -> bool:
-        """Whether telling `commit` may let the follower commit more."""
+        """Return whether sending `commit` may advance the follower's commit index."""
         return commit > self.sent_commit and self.sent_commit < self.next - 1
 
     def acknowledge(self, index: int) -> bool:
-        """Take an acknowledgement up to `index`; return whether it is news."""
+        """Record an acknowledgement up to `index`; return False if it is stale."""
         if index <= self.match:
             return False
         self.match = index
@@ -136,9 +136,10 @@ class Progress:
         return True
 
     def maybe_decrement(self, rejected: int, hint: int) -> bool:
-        """Take a rejection of the append behind `rejected`; return whether it is news.
+        """Lower `next` after a rejected append; return False if that is stale.
 
-        `hint` is the follower's guess of the last place where the logs agree.
+        `rejected` is the append's previous index, and `hint` the follower's guess of
+        the last matching index.
         """
         if self.state is ProgressState.REPLICATE:
             if rejected <= self.match:
@@ -147,7 +148,7 @@ class Progress:
             self.sent_commit = min(self.sent_commit, self.next - 1)
             return True
         if self.next - 1 != rejected:
-            return False  # An answer to an older probe.
+            return False  # A response to an older probe.
         self.next = max(min(rejected, hint + 1), self.match + 1)
         self.sent_commit = min(self.sent_commit, self.next - 1)
         self.is_flow_paused = False

@@ -1,14 +1,14 @@
-"""The arithmetic of majorities: what is committed, who has won."""
+"""Commit index and vote results for majority and joint Raft quorums."""
 
 from collections.abc import Collection, Mapping
 from enum import Enum
 
 MAX_INDEX = 2**64 - 1
-"""What an empty majority has committed, so that it never holds back its twin."""
+"""The commit index of an empty voter set, so that it never limits a joint quorum."""
 
 
 class VoteResult(Enum):
-    """How a vote stands."""
+    """The outcome of a vote so far."""
 
     PENDING = "Pending"
     LOST = "Lost"
@@ -16,9 +16,9 @@ class VoteResult(Enum):
 
 
 def majority_committed(voters: Collection[int], acked: Mapping[int, int]) -> int:
-    """Return the largest index that a majority of the voters has.
+    """Return the highest index acknowledged by a majority of the voters.
 
-    A voter missing from `acked` has nothing.
+    A voter missing from `acked` counts as 0.
     """
     if not voters:
         return MAX_INDEX
@@ -27,9 +27,9 @@ def majority_committed(voters: Collection[int], acked: Mapping[int, int]) -> int
 
 
 def majority_vote(voters: Collection[int], votes: Mapping[int, bool]) -> VoteResult:
-    """Return how the vote stands; a voter missing from `votes` may still speak.
+    """Return the vote result; a voter missing from `votes` has not yet voted.
 
-    An empty majority has won, again for the sake of its twin.
+    An empty voter set wins, so that it never limits a joint quorum.
     """
     granted = sum(votes.get(voter, False) for voter in voters)
     silent = sum(voter not in votes for voter in voters)
@@ -44,14 +44,14 @@ def majority_vote(voters: Collection[int], votes: Mapping[int, bool]) -> VoteRes
 def joint_committed(
     incoming: Collection[int], outgoing: Collection[int], acked: Mapping[int, int]
 ) -> int:
-    """Return the largest index that both majorities have."""
+    """Return the highest index acknowledged by majorities of both voter sets."""
     return min(majority_committed(incoming, acked), majority_committed(outgoing, acked))
 
 
 def joint_vote(
     incoming: Collection[int], outgoing: Collection[int], votes: Mapping[int, bool]
 ) -> VoteResult:
-    """Return how a vote stands that must be won in both majorities."""
+    """Return the result of a vote that needs majorities of both voter sets."""
     results = {majority_vote(incoming, votes), majority_vote(outgoing, votes)}
     if VoteResult.LOST in results:
         return VoteResult.LOST

@@ -1,8 +1,7 @@
-"""Reads that must see every write before them, without an entry in the log.
+"""Linearizable reads without a log entry (ReadIndex; Raft thesis, 6.4).
 
-The leader notes the commit index, proves by one round of heartbeats that it
-still leads, and answers; the reader waits until it has applied so far (raft
-thesis, section 6.4).
+The leader records its commit index, confirms its leadership with a round of heartbeats,
+and responds. The reader waits until it has applied that index.
 """
 
 from dataclasses import dataclass, field
@@ -10,7 +9,7 @@ from dataclasses import dataclass, field
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReadState:
-    """A read may go ahead as soon as `index` is applied; `context` is the reader's."""
+    """The read identified by `context` may proceed once `index` is applied."""
 
     index: int
     context: bytes
@@ -18,7 +17,7 @@ class ReadState:
 
 @dataclass(slots=True, kw_only=True)
 class PendingRead:
-    """A read that waits for the proof; `reader` is the node that asked."""
+    """A read awaiting leadership confirmation; `reader` is the requesting node."""
 
     reader: int
     context: bytes
@@ -27,22 +26,22 @@ class PendingRead:
 
 
 class ReadQueue:
-    """The reads that wait, in the order in which they came."""
+    """The pending reads in arrival order."""
 
     def __init__(self) -> None:
         self._pending: dict[bytes, PendingRead] = {}
 
     @property
     def last_context(self) -> bytes:
-        """The newest read's name; its proof is a proof for all before it."""
+        """The context of the newest read; confirming it confirms all earlier ones."""
         return next(reversed(self._pending), b"")
 
     def add(self, read: PendingRead) -> None:
-        """Let a read wait; asking again changes nothing."""
+        """Queue a read; a duplicate is ignored."""
         self._pending.setdefault(read.context, read)
 
     def acknowledge(self, node: int, context: bytes) -> dict[int, bool]:
-        """Note that a node confirmed the round named `context`; return all who did."""
+        """Record a heartbeat response for `context` and return all responses to it."""
         read = self._pending.get(context)
         if read is None:
             return {}
@@ -50,7 +49,7 @@ class ReadQueue:
         return read.acks
 
     def release(self, context: bytes) -> list[PendingRead]:
-        """Take the proven read and all before it out of the queue."""
+        """Remove and return the confirmed read and all earlier ones."""
         if context not in self._pending:
             return []
         released = []

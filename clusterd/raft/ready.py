@@ -1,4 +1,4 @@
-"""What a node wants done, in words of duty."""
+"""`Ready`: the writes, messages and entries that Raft passes to the application."""
 
 from dataclasses import dataclass
 
@@ -10,7 +10,7 @@ from clusterd.raft.replica import Role
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SoftState:
-    """Who leads, as far as known, and what we are; good to know, never saved."""
+    """The known leader and this node's role; never persisted."""
 
     leader: int = NOBODY
     role: Role = Role.FOLLOWER
@@ -18,39 +18,45 @@ class SoftState:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Ready:
-    """Everything the caller has to do before it calls `advance`.
+    """The work that the application must do before it calls `advance`.
 
-    In this order: save `snapshot`, `entries` and `hard_state` in one
-    transaction; send `messages`; restore the application from `snapshot`; apply
-    `committed_entries`, giving each voter change to `apply_change`.
+    In this order: save `snapshot`, `entries` and `hard_state` in one transaction; send
+    `messages`; restore the application from `snapshot`; apply `committed_entries`,
+    passing each configuration change to `apply_change`.
 
-    With `async_storage_writes` there is no `advance`, and all that is to be saved or
-    applied is in `messages` too, as work for the two storage threads.
+    With `async_storage_writes` there is no `advance`, and `messages` also contains the
+    work for the two storage threads.
     """
 
     soft_state: SoftState | None = None
-    """None: as before."""
+    """None if unchanged."""
     hard_state: HardState | None = None
-    """To be saved; None: as before."""
+    """To be saved; None if unchanged."""
     entries: tuple[Entry, ...] = ()
-    """To be saved, in place of everything from the first one's index on."""
+    """To be saved, overwriting the log from the first one's index on."""
     snapshot: Snapshot | None = None
     """To be saved in place of the whole log, then given to the application."""
     committed_entries: tuple[Entry, ...] = ()
-    """To be applied. They may be among `entries`: save first."""
+    """To be applied. They may overlap `entries`, so save first."""
     messages: tuple[Message, ...] = ()
-    """To be sent once `entries`, `hard_state` and `snapshot` are on disk. Only APP,
-    HEARTBEAT and SNAP, which a leader sends, may go at once: the followers save
-    while the leader does."""
+    """To be sent once `entries`, `hard_state` and `snapshot` are durable.
+
+    A leader may send APP, HEARTBEAT and SNAP at once, so that followers write in
+    parallel.
+    """
     read_states: tuple[ReadState, ...] = ()
     """Reads that may be answered as soon as their index is applied."""
     must_sync: bool = False
-    """Whether `entries` and `hard_state` must have reached the disk (fsync) before
-    sending: a commit index alone need not. A snapshot must in any case."""
+    """Whether `entries` and `hard_state` need an fsync before sending.
+
+    A commit index alone does not; a snapshot always does.
+    """
 
     wants_snapshot: bool = False
-    """Whether a member that joined lately needs a snapshot newer than the last: call
-    `compact` after `advance`. Sending is tried again with each sign of its life."""
+    """A new member needs a newer snapshot: call `compact` after `advance`.
+
+    The leader retries sending on each response from that member.
+    """
 
     def __bool__(self) -> bool:
         """Whether there is anything to do."""

@@ -1,7 +1,7 @@
-"""The rules by which an electorate changes (raft thesis, chapter 4).
+"""Apply simple and joint configuration changes (Raft thesis, chapter 4).
 
-Nothing here touches its arguments: a change gives a new configuration with a
-new set of progresses, or InvalidChange and nothing has happened.
+The functions never modify their arguments. They return a new configuration with new
+progress records, or raise InvalidConfChangeError.
 """
 
 import copy
@@ -13,23 +13,23 @@ from clusterd.raft.entry import NOBODY, ConfState
 from clusterd.raft.progress import Progress
 
 ProgressFactory = Callable[[bool], Progress]
-"""Makes the progress of a node that was not tracked; the argument: is it a learner."""
+"""Creates the progress of a new member; the argument is `is_learner`."""
 
 
 class InvalidConfChangeError(ValueError):
-    """The change cannot follow on the present configuration, which stays."""
+    """The change is not valid for the current configuration, which is kept."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TrackerConfig:
-    """Who votes and who listens, with what is known of each."""
+    """A Raft configuration with the progress of each member."""
 
     conf_state: ConfState
     progress: Mapping[int, Progress]
 
 
 class _Draft:
-    """An electorate in the making."""
+    """A mutable copy of a configuration that is being changed."""
 
     def __init__(self, config: TrackerConfig, new_progress: ProgressFactory) -> None:
         conf_state = config.conf_state
@@ -79,7 +79,7 @@ class _Draft:
             return
         self._remove(node)
         self.progress[node] = progress
-        # Nobody is voter and learner at once: an outgoing voter has to wait.
+        # Voters and learners are disjoint: an outgoing voter is demoted later.
         if node in self.outgoing:
             self.learners_next.add(node)
         else:
@@ -104,10 +104,10 @@ class _Draft:
 
     def finish(self, *, auto_leave: bool = False) -> TrackerConfig:
         voters = self.incoming | self.outgoing
-        assert not self.learners & voters, "nobody is voter and learner at once"
-        assert self.learners_next <= self.outgoing, "only outgoing voters wait"
-        assert self.outgoing or not auto_leave, "only a joint configuration is left"
-        assert set(self.progress) == voters | self.learners, "each member is tracked"
+        assert not self.learners & voters, "voters and learners overlap"
+        assert self.learners_next <= self.outgoing, "learners_next is not outgoing"
+        assert self.outgoing or not auto_leave, "auto_leave without joint config"
+        assert set(self.progress) == voters | self.learners, "progress mismatch"
         return TrackerConfig(
             conf_state=ConfState(
                 voters=tuple(sorted(self.incoming)),
@@ -145,9 +145,9 @@ def enter_joint(
     *,
     auto_leave: bool,
 ) -> TrackerConfig:
-    """Change any number of voters; until the end both majorities are needed.
+    """Enter a joint configuration, which may change any number of voters.
 
-    Raises InvalidChange.
+    Raises InvalidConfChangeError.
     """
     if config.conf_state.voters_outgoing:
         raise InvalidConfChangeError("config is already joint")
@@ -160,7 +160,7 @@ def enter_joint(
 
 
 def leave_joint(config: TrackerConfig, new_progress: ProgressFactory) -> TrackerConfig:
-    """Drop the old majority.
+    """Leave the joint configuration by dropping the outgoing voters.
 
     Raises InvalidChange if there is none.
     """
@@ -174,9 +174,9 @@ def leave_joint(config: TrackerConfig, new_progress: ProgressFactory) -> Tracker
 def change(
     config: TrackerConfig, wanted: ConfChange, new_progress: ProgressFactory
 ) -> TrackerConfig:
-    """Carry out a change from the log.
+    """Apply a configuration change from the log.
 
-    Raises InvalidChange.
+    Raises InvalidConfChangeError.
     """
     if wanted.leaves_joint:
         return leave_joint(config, new_progress)
@@ -188,7 +188,7 @@ def change(
 
 
 def restore(conf_state: ConfState, new_progress: ProgressFactory) -> TrackerConfig:
-    """Build the electorate that a snapshot names."""
+    """Build the configuration recorded in a snapshot."""
     learners = {*conf_state.learners, *conf_state.learners_next}
     voters = {*conf_state.voters, *conf_state.voters_outgoing}
     members = {node: node in conf_state.learners for node in learners | voters}

@@ -1,7 +1,7 @@
-"""The state of one node of the group, and what the rules of all roles share.
+"""The state of one Raft node, its role transitions and its configuration.
 
-The rules themselves are in `follower`, `candidate` and `leader`; `machine` is
-the door. A replica only collects what it wants to say.
+The message handlers are in `follower`, `candidate` and `leader`. A replica only queues
+outgoing messages; `machine` hands them to the application.
 """
 
 from collections.abc import Callable
@@ -16,7 +16,7 @@ from clusterd.raft.tracker import InflightLimits, ProgressTracker
 
 
 class Role(Enum):
-    """What a node is to the group at the moment."""
+    """The Raft role of a node."""
 
     FOLLOWER = "Follower"
     PRE_CANDIDATE = "PreCandidate"
@@ -25,18 +25,18 @@ class Role(Enum):
 
 
 class ProposalDroppedError(Exception):
-    """Nothing was put in the log: there is no leader, or it cannot take this now."""
+    """The proposal was not appended: there is no leader, or it cannot accept it."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RaftConfig:
-    """How one node behaves. Ticks are the caller's; sizes are bytes, None: no limit.
+    """The settings of one Raft node. Sizes are in bytes; None is unlimited.
 
-    An election timeout is drawn from [election_ticks, 2 * election_ticks - 1];
-    it should be ten heartbeats. `check_quorum`: a leader that does not hear a
-    majority for `election_ticks` steps down, and nobody votes against a leader
-    just heard. `read_only_lease`: reads trust that lease instead of asking a
-    majority; it needs `check_quorum` and clocks that run alike.
+    The election timeout is drawn from [election_ticks, 2 * election_ticks - 1]. With
+    `check_quorum`, a leader steps down if no majority responds for `election_ticks`,
+    and followers ignore vote requests while they hear from a leader. With
+    `read_only_lease`, reads rely on that lease instead of a heartbeat round; this needs
+    `check_quorum` and bounded clock drift.
     """
 
     id: int
@@ -49,24 +49,26 @@ class RaftConfig:
     forward_proposals: bool = True
     validate_changes: bool = True
     acks_commit_updates: bool = True
-    """Whether a follower answers an append that brought nothing but a commit index. Its
-    leader learns nothing by that, unless an earlier answer was lost: then the next
-    heartbeat leads to another append."""
+    """Whether a follower responds to an append that only advances the commit index.
+
+    The response matters only if an earlier one was lost, and then the next heartbeat
+    triggers another append anyway.
+    """
     async_storage_writes: bool = False
-    """Work for the disk and the application leaves as messages; see `storage`."""
+    """Send write and apply work as messages to storage threads; see `storage`."""
     max_entries_bytes: int | None = 1 << 20
-    """Of the entries in one message; a single larger entry still goes."""
+    """Limit for the entries in one message; a single larger entry is still sent."""
     max_committed_bytes: int | None = 1 << 24
-    """Of the committed entries in one Ready."""
+    """Limit for the committed entries in one Ready."""
     max_uncommitted_bytes: int | None = 1 << 26
-    """Of payload that a leader takes before it is applied."""
+    """Limit for the payload that a leader has accepted but not yet applied."""
     max_inflight: int = 256
-    """Messages with entries under way to one follower."""
+    """Limit for the unacknowledged append messages per follower."""
     max_inflight_bytes: int = 0
-    """Of their payload; 0 is no limit."""
+    """Limit for the payload of those messages; 0 is unlimited."""
 
     def __post_init__(self) -> None:
-        """Refuse what cannot work."""
+        """Validate the settings."""
         if self.id <= NOBODY:
             raise ValueError(f"id {self.id} is not positive; 0 means no node")
         if self.heartbeat_ticks < 1:
@@ -74,19 +76,19 @@ class RaftConfig:
         if self.election_ticks <= self.heartbeat_ticks:
             raise ValueError(
                 f"election_ticks {self.election_ticks} is not above heartbeat_ticks"
-                f" {self.heartbeat_ticks}: followers would rise between heartbeats"
+                f" {self.heartbeat_ticks}: followers would campaign between heartbeats"
             )
         if self.max_inflight < 1:
             raise ValueError(f"max_inflight {self.max_inflight} is below 1")
         if self.read_only_lease and not self.check_quorum:
-            raise ValueError("read_only_lease needs check_quorum: it is the lease")
+            raise ValueError("read_only_lease requires check_quorum")
 
 
-# What follows from a write must not leave before the write is on disk.
+# These responses must not be sent before the preceding write is durable.
 _AFTER_SAVE = frozenset(
     {MessageKind.APP_RESP, MessageKind.VOTE_RESP, MessageKind.PRE_VOTE_RESP}
 )
-# The terms of votes are chosen by the sender: a pre-vote speaks of the next one.
+# The caller sets the term of these: a pre-vote uses the next term.
 _OWN_TERM = frozenset(
     {
         MessageKind.VOTE,
@@ -95,12 +97,12 @@ _OWN_TERM = frozenset(
         MessageKind.PRE_VOTE_RESP,
     }
 )
-# These mean the same in every term, and stay local on whatever node they reach.
+# These carry no term, and are treated as local on the node they are forwarded to.
 _WITHOUT_TERM = frozenset({MessageKind.PROP, MessageKind.READ_INDEX})
 
 
 class Replica:
-    """One node's view of the group: its role, term, log and peers."""
+    """One node's Raft state: role, term, log and peers."""
 
     def __init__(
         self, config: RaftConfig, hard: HardState, log: Log, rng: Callable[[int], int]
@@ -121,15 +123,15 @@ class Replica:
         self.heartbeat_elapsed = 0
         self.election_timeout = 0
         self.transfer_to = NOBODY
-        """Whom the leader is handing over to; meanwhile it takes no proposals."""
+        """The target of a leadership transfer, during which proposals are dropped."""
         self.pending_change = 0
-        """No voter change may be proposed before this index is applied."""
+        """No configuration change is accepted until this index is applied."""
         self.uncommitted_bytes = 0
         self.reads = ReadQueue()
         self.early_reads: list[Message] = []
         """Reads that came before the leader committed an entry of its term."""
         self.wants_snapshot = False
-        """Somebody needs a snapshot newer than the one we have."""
+        """A follower needs a newer snapshot than the current one."""
         self.messages: list[Message] = []
         self.messages_after_save: list[Message] = []
         self.read_states: list[ReadState] = []
@@ -146,7 +148,7 @@ class Replica:
         )
 
     def hard_state(self) -> HardState:
-        """Return what a crash must not take away."""
+        """Return the state that must survive a crash."""
         return HardState(term=self.term, vote=self.vote, commit=self.log.committed)
 
     def become_follower(self, term: int, leader: int) -> None:
@@ -156,21 +158,21 @@ class Replica:
         self.role = Role.FOLLOWER
 
     def become_pre_candidate(self) -> None:
-        """Ask whether a campaign would succeed; term and vote stay as they are."""
+        """Become a pre-candidate; term and vote do not change."""
         assert self.role is not Role.LEADER, "a leader does not campaign"
         self.peers.reset_votes()
         self.leader = NOBODY
         self.role = Role.PRE_CANDIDATE
 
     def become_candidate(self) -> None:
-        """Begin a new term with a vote for oneself."""
+        """Start a new term and vote for this node."""
         assert self.role is not Role.LEADER, "a leader does not campaign"
         self._reset(self.term + 1)
         self.vote = self.id
         self.role = Role.CANDIDATE
 
     def become_leader(self) -> None:
-        """Lead the present term; its first entry is empty (paper, section 8)."""
+        """Become leader and append a no-op entry (paper, section 8)."""
         assert self.role is Role.CANDIDATE, "only a candidate is elected"
         self._reset(self.term)
         self.leader = self.id
@@ -179,8 +181,8 @@ class Replica:
         assert own is not None, "only a member is elected"
         own.become_replicate()
         own.recent_active = True
-        # Whether the log holds an unapplied change is not looked up: waiting
-        # until all of it is applied is safe and hardly ever felt.
+        # Assume that the log holds an unapplied configuration change. That is safe,
+        # avoids a scan, and delays the next change only briefly.
         self.pending_change = self.log.last_index
         assert self.append((Entry(),)), "an empty entry has no size"
 
@@ -201,7 +203,7 @@ class Replica:
         self.early_reads = []
 
     def send(self, message: Message) -> None:
-        """Say something, in the present term unless the kind has its own."""
+        """Queue a message, setting the current term unless its kind has its own."""
         term = message.term
         if message.kind in _OWN_TERM:
             assert term > 0, "a vote belongs to a term"
@@ -211,15 +213,15 @@ class Replica:
         if message.kind in _AFTER_SAVE:
             self.messages_after_save.append(message)
         else:
-            assert message.to != self.id, "only answers go to oneself"
+            assert message.to != self.id, "only responses are self-addressed"
             self.messages.append(message)
 
     def append(self, entries: tuple[Entry, ...]) -> bool:
-        """Put proposals in the leader's log; False if it holds too much already."""
+        """Append entries on the leader; return False if the size limit is reached."""
         size = sum(len(entry.data) for entry in entries)
         limit = self.config.max_uncommitted_bytes
         total = self.uncommitted_bytes + size
-        # One entry is always taken, however large, and so is an empty one.
+        # Always accept the first proposal, however large, and empty entries.
         if limit is not None and self.uncommitted_bytes and size and total > limit:
             return False
         self.uncommitted_bytes = total
@@ -230,20 +232,20 @@ class Replica:
                 for position, entry in enumerate(entries)
             ]
         )
-        # The leader counts itself only once its own disk has the entries.
+        # The leader's own copy counts only once it is durable.
         self.send(
             Message(kind=MessageKind.APP_RESP, to=self.id, index=self.log.last_index)
         )
         return True
 
     def release_uncommitted(self, entries: tuple[Entry, ...]) -> None:
-        """Make room for the proposals that were applied."""
+        """Subtract applied entries from the uncommitted size."""
         size = sum(len(entry.data) for entry in entries)
         # Entries of former terms were never counted, hence the floor.
         self.uncommitted_bytes = max(0, self.uncommitted_bytes - size)
 
     def commit_by_quorum(self) -> bool:
-        """Commit what is on enough disks, if of the present term (paper, 5.4.2)."""
+        """Commit the quorum's index if it is of the current term (paper, 5.4.2)."""
         index = self.peers.committed()
         if index <= self.log.committed or not self.log.match_term(self.term, index):
             return False
@@ -251,5 +253,5 @@ class Replica:
         return True
 
     def has_committed_in_term(self) -> bool:
-        """Whether the commit index is known to be the newest: not so at first."""
+        """Return whether an entry of the current term is committed."""
         return self.log.term_at(self.log.committed) == self.term

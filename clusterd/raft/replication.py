@@ -1,4 +1,4 @@
-"""How a leader brings its log to the others: appends, snapshots, heartbeats."""
+"""Raft log replication: the leader sends appends, snapshots and heartbeats."""
 
 from clusterd.raft.message import Message, MessageKind
 from clusterd.raft.progress import Progress, ProgressState
@@ -6,24 +6,21 @@ from clusterd.raft.replica import Replica
 
 
 def broadcast_append(replica: Replica) -> None:
-    """Send everybody what they lack, or at least the commit index."""
+    """Send each peer its missing entries, or at least the commit index."""
     for node in replica.peers.members():
         if node != replica.id:
             send_append(replica, node)
 
 
 def broadcast_new(replica: Replica) -> None:
-    """Send entries to those who lack some, nothing to the others."""
+    """Send each peer its missing entries, if it has any."""
     for node in replica.peers.members():
         if node != replica.id:
             send_append(replica, node, even_if_empty=False)
 
 
 def send_append(replica: Replica, to: int, *, even_if_empty: bool = True) -> bool:
-    """Send one member the entries it lacks, unless its stream is paused.
-
-    Returns whether a message was sent.
-    """
+    """Send a peer its missing entries unless it is paused; return whether sent."""
     progress = _progress(replica, to)
     if progress.is_paused:
         return False
@@ -33,8 +30,8 @@ def send_append(replica: Replica, to: int, *, even_if_empty: bool = True) -> boo
     if prev_term is None:
         return _send_snapshot(replica, to, progress)
 
-    # With a full window only empty appends go out. Without them, if all the
-    # messages of the window were lost, nothing would ever be sent again.
+    # With a full window, send only empty appends. They restart replication if all
+    # inflight messages were lost.
     is_throttled = (
         progress.state is ProgressState.REPLICATE and progress.inflights.is_full
     )
@@ -58,12 +55,12 @@ def send_append(replica: Replica, to: int, *, even_if_empty: bool = True) -> boo
 
 
 def _send_snapshot(replica: Replica, to: int, progress: Progress) -> bool:
-    # A snapshot is large; it is not thrown after a node that may be off.
+    # Do not send a large snapshot to a node that may be down.
     if not progress.recent_active:
         return False
     snapshot = replica.log.snapshot
     if to not in snapshot.conf_state.members():
-        # It joined after this was made and would take it for somebody else's.
+        # The peer joined after this snapshot and would reject it.
         replica.wants_snapshot = True
         return False
     progress.become_snapshot(snapshot.index)
@@ -72,7 +69,7 @@ def _send_snapshot(replica: Replica, to: int, progress: Progress) -> bool:
 
 
 def broadcast_heartbeat(replica: Replica, context: bytes) -> None:
-    """Tell everybody that we still lead; `context` names a read, if any."""
+    """Send a heartbeat to each peer; `context` identifies a pending read."""
     for node in replica.peers.members():
         if node != replica.id:
             _send_heartbeat(replica, node, context)
@@ -80,7 +77,7 @@ def broadcast_heartbeat(replica: Replica, context: bytes) -> None:
 
 def _send_heartbeat(replica: Replica, to: int, context: bytes) -> None:
     progress = _progress(replica, to)
-    # Beyond `match` its log may differ from ours: that must not be committed.
+    # Beyond `match` the follower's log may differ and must not be committed.
     commit = min(progress.match, replica.log.committed)
     replica.send(
         Message(kind=MessageKind.HEARTBEAT, to=to, commit=commit, context=context)

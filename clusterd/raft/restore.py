@@ -1,4 +1,4 @@
-"""What a node finds on its disk when it starts, and how it goes on from there."""
+"""Rebuild a Raft node from its saved hard state, snapshot and entries."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -12,17 +12,17 @@ from clusterd.raft.snapshot import ConfHistory
 
 
 class CorruptLogError(Exception):
-    """The disk does not hold what was once promised: going on could undo commits."""
+    """The saved log is inconsistent; continuing could lose committed entries."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Restored:
-    """What was saved: `entries` follow `snapshot` without a gap.
+    """The saved state of a node; `entries` follow `snapshot` without a gap.
 
-    The first members of a group all begin with the same snapshot, at index 1 and
-    term 1, that names them; a node that joins later begins with nothing. Entries
-    up to `applied` are not handed out again (0: all behind the snapshot are);
-    voter changes among them are applied here.
+    The initial members all start from the same snapshot, at index 1 and term 1, that
+    lists them. A node that joins later starts empty. Entries up to `applied` are not
+    delivered again (0: all after the snapshot are), but their configuration changes are
+    reapplied.
     """
 
     hard_state: HardState = field(default_factory=HardState)
@@ -32,14 +32,11 @@ class Restored:
 
 
 def restore_log(restored: Restored) -> Log:
-    """Build the log.
-
-    Raises LostLog if something is missing.
-    """
+    """Build the log; raises CorruptLogError if entries are missing."""
     snapshot = restored.snapshot or Snapshot()
     if snapshot.conf_state.voters and not snapshot.index:
-        # Else the log would reach back to its very beginning, and one who joins
-        # would get entries only, never the names of the first members.
+        # Otherwise a joining node would receive only entries and never learn the
+        # initial configuration.
         raise CorruptLogError(
             "a snapshot that names voters must be at index 1 or later"
         )
@@ -53,7 +50,7 @@ def restore_log(restored: Restored) -> Log:
     if commit > log.last_index:
         raise CorruptLogError(
             f"saved log ends at {log.last_index}, but {commit} was committed:"
-            " restore the disk, or remove this node and let it join anew"
+            " restore the disk, or remove this node and let it join again"
         )
     log.commit_to(commit)
     if restored.applied > log.committed:
@@ -67,9 +64,9 @@ def restore_log(restored: Restored) -> Log:
 def restore_replica(
     config: RaftConfig, restored: Restored, rng: Callable[[int], int]
 ) -> tuple[Replica, ConfHistory]:
-    """Build a follower that knows the electorate of its last applied entry.
+    """Build a follower with the configuration of its last applied entry.
 
-    Raises LostLog.
+    Raises CorruptLogError.
     """
     log = restore_log(restored)
     replica = Replica(config, restored.hard_state, log, rng)
@@ -85,5 +82,5 @@ def _reapply_change(replica: Replica, history: ConfHistory, entry: Entry) -> Non
         change = ConfChange.from_bytes(entry.data)
         replica.peers.change(change, replica.log.last_index)
     except (InvalidConfChangeError, MalformedConfChangeError):
-        return  # It had no effect then, and has none now.
+        return  # It had no effect the first time either.
     history.add(entry.index, replica.peers.conf_state)

@@ -1,4 +1,4 @@
-"""Taking a snapshot from the leader, and making one for those far behind."""
+"""Install a Raft snapshot from the leader, and create snapshots for compaction."""
 
 from collections import deque
 
@@ -8,15 +8,15 @@ from clusterd.raft.replica import Replica
 
 
 def install_snapshot(replica: Replica, snapshot: Snapshot) -> bool:
-    """Put a snapshot in place of log and electorate; False if it says nothing new."""
+    """Replace log and configuration with a snapshot; False if it is not used."""
     log = replica.log
     if snapshot.index <= log.committed:
         return False
     if replica.id not in snapshot.conf_state.members():
-        # Meant for somebody else: taking it would make us forget the group.
+        # Installing it would remove this node from its own configuration.
         return False
     if log.match_term(snapshot.term, snapshot.index):
-        # The log is longer and agrees: it only did not know it was committed.
+        # The log already contains this entry; only the commit index is new.
         log.commit_to(snapshot.index)
         return False
     log.restore(snapshot)
@@ -25,24 +25,24 @@ def install_snapshot(replica: Replica, snapshot: Snapshot) -> bool:
 
 
 class ConfHistory:
-    """The electorates since the last snapshot, by the index that made them.
+    """The configurations since the last snapshot, by the index that created them.
 
-    A snapshot at an older index names the electorate of that index.
+    A snapshot must record the configuration at its own index, not the newest one.
     """
 
     def __init__(self, index: int, conf_state: ConfState) -> None:
         self._states: deque[tuple[int, ConfState]] = deque([(index, conf_state)])
 
     def add(self, index: int, conf_state: ConfState) -> None:
-        """Note the electorate from `index` on."""
+        """Record the configuration that applies from `index` on."""
         self._states.append((index, conf_state))
 
     def at(self, index: int) -> ConfState:
-        """Return the electorate after the entry `index`."""
+        """Return the configuration after the entry at `index`."""
         return next(state for since, state in reversed(self._states) if since <= index)
 
     def forget_before(self, index: int) -> None:
-        """Drop what no snapshot at or after `index` can need."""
+        """Drop the configurations that no snapshot at or after `index` can need."""
         while len(self._states) > 1 and self._states[1][0] <= index:
             self._states.popleft()
 

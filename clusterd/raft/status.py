@@ -1,4 +1,4 @@
-"""A look at a machine from outside, for people, metrics and tests."""
+"""A read-only copy of a Raft node's state, for status output and tests."""
 
 from collections.abc import Container, Mapping
 from dataclasses import dataclass
@@ -11,7 +11,7 @@ from clusterd.raft.replica import Replica, Role
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PeerStatus:
-    """What a leader knows of one member; see Progress."""
+    """A copy of one member's `Progress`."""
 
     match: int
     next: int
@@ -27,7 +27,7 @@ class PeerStatus:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Status:
-    """One node at one moment; `progress` (sorted by id) is empty unless it leads."""
+    """The state of a node; `progress`, sorted by ID, is filled only on a leader."""
 
     id: int
     role: Role
@@ -43,17 +43,17 @@ class Status:
     progress: Mapping[int, PeerStatus]
 
     def is_recently_active(self, peer: int) -> bool:
-        """Tell whether a leader has heard that member lately."""
+        """Return whether the peer responded in this or the previous check period."""
         known = self.progress.get(peer)
         return known is not None and (known.recent_active or known.was_active)
 
     def best_transferee(
         self, among: Container[int], beyond: float = -1.0
     ) -> int | None:
-        """Return the voter `among` these that a leader should make way for.
+        """Return the best target for a leadership transfer `among` these nodes.
 
-        It was heard lately, and has most of the log: more than up to the index
-        `beyond`. None: there is none, or this node does not lead.
+        That is the recently active voter with the longest log, which must extend past
+        index `beyond`. Returns None if there is none or this node is not the leader.
         """
         others = {
             peer: progress.match
@@ -68,7 +68,7 @@ class Status:
 
 
 def status_of(replica: Replica) -> Status:
-    """Return a copy of what matters."""
+    """Return a copy of a replica's state."""
     progress = {}
     if replica.role is Role.LEADER:
         for node in replica.peers.members():
@@ -92,7 +92,7 @@ def status_of(replica: Replica) -> Status:
 
 
 def peer_status_of(peer: Progress) -> PeerStatus:
-    """Return a copy of what is known of a member."""
+    """Return a copy of a member's progress."""
     return PeerStatus(
         match=peer.match,
         next=peer.next,

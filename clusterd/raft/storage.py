@@ -1,9 +1,9 @@
-"""What the storage is told to do, and what a node learns when it has done it.
+"""Messages to and from Raft's append and apply threads.
 
-With `RaftConfig.async_storage_writes` these messages leave in each Ready, for two
-"threads" of the caller that save and apply while the machine goes on. Without, the
-machine keeps the answers and gives them to itself in `advance`. The rules are the
-same: nothing counts, not even our own vote, before the answer is there.
+With `RaftConfig.async_storage_writes`, each Ready carries requests for two threads of
+the application, which work while Raft continues. Otherwise the machine keeps the
+responses and steps them itself in `advance`. Either way a write, including this node's
+own vote, counts only after its response.
 """
 
 from collections.abc import Iterator
@@ -16,14 +16,14 @@ from clusterd.raft.replica import Replica, Role
 
 
 def responses(replica: Replica, ready: Ready) -> tuple[Message, ...]:
-    """Return what may be said, to others and to oneself, once `ready` is done."""
+    """Return the local and remote responses to deliver once `ready` is done."""
     if not ready.committed_entries:
         return _after_save(replica, ready)
     return (*_after_save(replica, ready), _after_apply(replica, ready))
 
 
 def requests(replica: Replica, ready: Ready) -> Iterator[Message]:
-    """Tell the two threads what to do for `ready`, each in one message."""
+    """Yield at most one request per storage thread for `ready`."""
     state = ready.hard_state or HardState()
     if (
         ready.hard_state
@@ -79,10 +79,11 @@ def _after_apply(replica: Replica, ready: Ready) -> Message:
 
 
 def on_saved(replica: Replica, message: Message) -> None:
-    """Take the word of the append thread, which may be of a former term.
+    """Process a response of the append thread.
 
-    Then its entries do not count: one of them may have been replaced and put back
-    since, while the disk is about to write what stood there between.
+    Entries acknowledged in an earlier term are not marked stable. One of them may have
+    been overwritten and then restored, with the overwriting write still pending (the
+    ABA problem).
     """
     if message.index and message.term == replica.term:
         replica.log.stable_to(message.log_term, message.index)
@@ -92,7 +93,7 @@ def on_saved(replica: Replica, message: Message) -> None:
 
 
 def on_applied(replica: Replica, message: Message) -> None:
-    """Take the word of the apply thread."""
+    """Process a response of the apply thread."""
     replica.log.applying_bytes -= sum(entry.size_bytes for entry in message.entries)
     _applied_to(replica, message.entries[-1].index)
     replica.release_uncommitted(message.entries)

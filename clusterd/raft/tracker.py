@@ -1,4 +1,4 @@
-"""The members of the group as one of them sees them: voters, progress, votes."""
+"""Track the Raft configuration, each peer's progress and the election votes."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -18,14 +18,14 @@ from clusterd.raft.reconfiguration import (
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class InflightLimits:
-    """How many messages, and bytes of payload (0: any), may be under way to a peer."""
+    """Per-peer limits on unacknowledged appends; `size_bytes` 0 is unlimited."""
 
     count: int
     size_bytes: int = 0
 
 
 class ProgressTracker:
-    """The present electorate and the votes of the present campaign."""
+    """The current configuration, its progress records and the votes received."""
 
     def __init__(
         self, window: InflightLimits, conf_state: ConfState, last_index: int
@@ -36,45 +36,45 @@ class ProgressTracker:
 
     @property
     def conf_state(self) -> ConfState:
-        """Who votes and who listens."""
+        """The current voters and learners."""
         return self._config.conf_state
 
     @property
     def is_joint(self) -> bool:
-        """Whether two majorities are needed."""
+        """Whether this is a joint configuration."""
         return bool(self.conf_state.voters_outgoing)
 
     @property
     def is_singleton(self) -> bool:
-        """Whether one voter decides alone."""
+        """Whether there is exactly one voter."""
         return len(self.conf_state.voters) == 1 and not self.is_joint
 
     def voters(self) -> list[int]:
-        """Return all who vote, in either majority, in order."""
+        """Return the incoming and outgoing voters, sorted."""
         state = self.conf_state
         return sorted({*state.voters, *state.voters_outgoing})
 
     def members(self) -> list[int]:
-        """Return all who get the log, in order: messages leave in this order."""
+        """Return all voters and learners, sorted; messages are sent in this order."""
         return sorted(self._config.progress)
 
     def get(self, node: int) -> Progress | None:
-        """Return what is known of a member; None for others."""
+        """Return a member's progress, or None for a non-member."""
         return self._config.progress.get(node)
 
     def restore(self, conf_state: ConfState, last_index: int) -> None:
-        """Begin anew with the members a snapshot names."""
+        """Replace the configuration with that of a snapshot."""
         self._config = restore(conf_state, self._progress_factory(last_index))
 
     def change(self, wanted: ConfChange, last_index: int) -> None:
-        """Carry out a change from the log.
+        """Apply a configuration change.
 
-        Raises InvalidChange and leaves everything as it was.
+        Raises InvalidConfChangeError without changing anything.
         """
         self._config = change(self._config, wanted, self._progress_factory(last_index))
 
     def reset(self, own_id: int, last_index: int) -> None:
-        """Forget what was known of the members and how they voted: a new term."""
+        """Reset all progress and votes after a change of term or role."""
         self._votes.clear()
         self._config = TrackerConfig(
             conf_state=self.conf_state,
@@ -90,34 +90,34 @@ class ProgressTracker:
         )
 
     def reset_votes(self) -> None:
-        """Begin a new count."""
+        """Discard the recorded votes."""
         self._votes.clear()
 
     def count_vote(self, node: int, *, granted: bool) -> VoteResult:
-        """Take a node's vote, of which only the first counts, and return the result."""
+        """Record a node's first vote and return the election result so far."""
         self._votes.setdefault(node, granted)
         return self.vote_result(self._votes)
 
     def vote_result(self, votes: Mapping[int, bool]) -> VoteResult:
-        """Return how a vote among the present voters stands."""
+        """Return the result of these votes among the current voters."""
         state = self.conf_state
         return quorum.joint_vote(state.voters, state.voters_outgoing, votes)
 
     def committed(self) -> int:
-        """Return the largest index that is on enough disks."""
+        """Return the highest index replicated on a quorum."""
         state = self.conf_state
         acked = {node: peer.match for node, peer in self._config.progress.items()}
         return quorum.joint_committed(state.voters, state.voters_outgoing, acked)
 
     def is_quorum_active(self) -> bool:
-        """Whether enough voters were heard since the last `expect_signs_of_life`."""
+        """Return whether a quorum was active since the last `reset_activity`."""
         heard = {
             node: peer.recent_active for node, peer in self._config.progress.items()
         }
         return self.vote_result(heard) is VoteResult.WON
 
     def reset_activity(self, own_id: int) -> None:
-        """Take everybody but oneself for silent until heard again."""
+        """Mark all other members as inactive until they respond again."""
         for node, progress in self._config.progress.items():
             if node != own_id:
                 progress.was_active = progress.recent_active
@@ -127,14 +127,14 @@ class ProgressTracker:
         return Inflights(self._window.count, self._window.size_bytes)
 
     def _progress_factory(self, last_index: int) -> ProgressFactory:
-        def make(is_learner: bool) -> Progress:  # noqa: FBT001  # One question.
+        def make(is_learner: bool) -> Progress:  # noqa: FBT001  # A callback.
             return Progress(
                 # The first probe goes to the end of our log.
                 next=max(last_index, 1),
                 inflights=self._inflights(),
                 is_learner=is_learner,
-                # Without this grace the next check of the quorum could depose
-                # a leader before the newcomer had a chance to speak.
+                # Otherwise CheckQuorum could depose the leader before the new member
+                # has had a chance to respond.
                 recent_active=True,
             )
 

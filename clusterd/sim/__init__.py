@@ -1,1 +1,1 @@
-"""Whole clusters of the product's own node code in virtual time, and a judge."""
+"""Deterministic simulation of whole clusters, with fault injection and checkers."""

@@ -1,4 +1,4 @@
-"""`python -m clusterd.sim --seeds 0:200`: play seeds, print the story of a failure."""
+"""The simulator's command line: run seeds, trace or shrink one, or run mutants."""
 
 import argparse
 import gc
@@ -22,17 +22,17 @@ from clusterd.sim.shrink import shrink
 EXIT_VIOLATION = 1
 TEXT_SHOWN = 140
 HISTORY = 300.0
-"""Simulated seconds of a history, the unit in which speed is told."""
+"""Simulated seconds per history, the unit of the reported throughput."""
 MUTANT_SEEDS = range(2000)
-"""Seeds within which each deliberate bug must be caught."""
+"""The seeds within which each mutant must be caught."""
 SEEDS_AHEAD = 8
-"""How many seeds each worker has before it while the first is still played."""
+"""Seeds queued per worker, so that one slow seed does not leave the others idle."""
 LINES_SHOWN = 120
-"""The end of a story that is shown; `--story` and `--keep` have all of it."""
+"""Trace lines printed for a failure; `--story` and `--keep` give the whole trace."""
 
 
 def main(words: list[str] | None = None) -> int:
-    """Play what the arguments say; return the exit code."""
+    """Run the simulator with these arguments and return the exit code."""
     options = _parser().parse_args(words)
     if options.mutants:
         return _try_mutants(options)
@@ -47,7 +47,7 @@ def main(words: list[str] | None = None) -> int:
 
 
 def _shrink(options: argparse.Namespace) -> int:
-    """Tell the shortest story of a seed that breaks a law."""
+    """Print the minimized trace of a failing seed."""
     product = product_of(options.mutant)
     result = shrink(scenario_of(options.nodes, product, options.shrink), product)
     _print("\n".join(result.lines))
@@ -76,34 +76,34 @@ def _try_seeds(options: argparse.Namespace) -> int:
     worked = max(_processor_time() - cpu, 1e-9)
     if failed:
         first = failed[0]
-        _print(f"\nthe end of the story of seed {first.seed}:")
+        _print(f"\nend of the trace of seed {first.seed}:")
         _print("\n".join(first.lines[-LINES_SHOWN:]))
     invariants = Counter(each.violation.invariant for each in failed if each.violation)
     told = ", ".join(
         f"{invariant} {count}" for invariant, count in sorted(invariants.items())
     )
     _print(
-        f"{done:.0f} seeds, {len(failed)} broken{f' ({told})' if told else ''};"
-        f" {60 * done / took:.0f} seeds/min, {simulated / took:.0f} simulated hours an"
-        f" hour; of one core: {60 * done / worked:.0f} seeds/min,"
+        f"{done:.0f} seeds, {len(failed)} failed{f' ({told})' if told else ''};"
+        f" {60 * done / took:.0f} seeds/min, {simulated / took:.0f} simulated hours per"
+        f" hour; per core: {60 * done / worked:.0f} seeds/min,"
         f" {simulated / worked / HISTORY * 60:.0f} histories of {HISTORY / 60:.0f}"
-        f" simulated minutes/min, {events / worked:.0f} happenings/s;"
-        f" slowest to rest {slowest:.0f} s"
+        f" simulated minutes/min, {events / worked:.0f} events/s;"
+        f" slowest convergence {slowest:.0f} s"
     )
     return EXIT_VIOLATION if failed else 0
 
 
 def _processor_time() -> float:
-    """Return what this process and its ended children have used, in seconds."""
+    """Return the CPU seconds used by this process and its finished children."""
     times = os.times()
     return times.user + times.system + times.children_user + times.children_system
 
 
 def _try_mutants(options: argparse.Namespace) -> int:
-    """Show that each deliberate bug is convicted."""
+    """Check that the checkers catch each mutant."""
     missed = 0
     names = [options.mutant] if options.mutant else list(MUTANTS)
-    _print(f"{'deliberate bug':<26} {'seeds':>5}  law it broke")
+    _print(f"{'mutant':<26} {'seeds':>5}  violated invariant")
     for name in names:
         tried = 0
         caught = None
@@ -116,7 +116,7 @@ def _try_mutants(options: argparse.Namespace) -> int:
         violation = caught.violation if caught else None
         how = f"{violation.invariant}: {violation.text}" if violation else "NOT CAUGHT"
         _print(f"{name:<26} {tried:>5}  {how[:TEXT_SHOWN]}")
-    _print(f"{len(names) - missed} of {len(names)} deliberate bugs caught")
+    _print(f"{len(names) - missed} of {len(names)} mutants caught")
     return EXIT_VIOLATION if missed else 0
 
 
@@ -129,11 +129,10 @@ def _run_seeds(options: argparse.Namespace, mutant: str) -> Iterator[RunResult]:
     if options.jobs == 1:
         yield from map(evaluate, seeds)
         return
-    # Forked, its workers are our children, whose time is ours (`_processor_time`).
+    # Forked workers are direct children, so `_processor_time` includes them.
     pool = ProcessPoolExecutor(options.jobs, mp_context=get_context("fork"))
     try:
-        # Few at a time: who finds what it looked for wants no more of them. Yet enough
-        # that nobody waits for a long one.
+        # Submit only a few seeds ahead: the caller may stop at the first failure.
         left = iter(seeds)
         ahead = deque(
             pool.submit(evaluate, seed)
@@ -157,7 +156,7 @@ def _summary_line(result: RunResult) -> str:
     violation = result.violation
     how = f"{violation.invariant}: {violation.text}" if violation else "ok"
     return (
-        f"seed {result.seed}: {how} [{result.simulated:.0f} s, at rest after"
+        f"seed {result.seed}: {how} [{result.simulated:.0f} s, converged after"
         f" {result.converged_in:.0f} s, {result.faults} faults,"
         f" {result.acknowledged} of {result.requests} acknowledged,"
         f" {result.entries} entries, {result.fingerprint[:12]}]"
@@ -181,25 +180,52 @@ def _seeds(text: str) -> range:
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="python -m clusterd.sim",
-        description="Whole clusters in virtual time, with faults from a seed.",
+        description="Simulate clusters in virtual time with seeded faults.",
     )
     add = parser.add_argument
-    add("--seeds", type=_seeds, metavar="FROM:TO", help="0:50; 0:2000 with --mutants")
-    add("--jobs", type=int, default=os.cpu_count() or 1, metavar="N")
-    add("--nodes", type=int, default=3, metavar="N", help="nodes of each cluster")
-    add("--story", type=int, metavar="SEED", help="tell this seed from its start")
-    add("--shrink", type=int, metavar="SEED", help="tell a failing seed as a short one")
     add(
-        "--mutant", choices=sorted(MUTANTS), help="--shrink or --mutants: this one only"
+        "--seeds",
+        type=_seeds,
+        metavar="FROM:TO",
+        help="seeds to run, TO excluded (default 0:50, or 0:2000 with --mutants)",
     )
-    add("--keep", type=Path, metavar="DIR", help="write failing stories there")
-    add("--verbose", action="store_true", help="a line for each seed")
-    add("--mutants", action="store_true", help="show that deliberate bugs are caught")
+    add(
+        "--jobs",
+        type=int,
+        default=os.cpu_count() or 1,
+        metavar="N",
+        help="number of worker processes",
+    )
+    add("--nodes", type=int, default=3, metavar="N", help="number of nodes per cluster")
+    add("--story", type=int, metavar="SEED", help="print the trace of one seed")
+    add(
+        "--shrink",
+        type=int,
+        metavar="SEED",
+        help="minimize a failing seed and print its trace",
+    )
+    add(
+        "--mutant",
+        choices=sorted(MUTANTS),
+        help="the mutant to use with --shrink or --mutants",
+    )
+    add(
+        "--keep",
+        type=Path,
+        metavar="DIR",
+        help="write the traces of failing seeds to DIR",
+    )
+    add("--verbose", action="store_true", help="print a line for each seed")
+    add(
+        "--mutants",
+        action="store_true",
+        help="check that each mutant (deliberate bug) is caught",
+    )
     return parser
 
 
 if __name__ == "__main__":
-    # Else the workers would outlive it, for nobody tells them.
+    # Exit normally on SIGTERM so that the workers are shut down.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))
-    gc.freeze()  # Else all modules would be searched for cycles after each seed.
+    gc.freeze()  # Keep imported modules out of the per-seed collection.
     sys.exit(main())

@@ -1,4 +1,4 @@
-"""Leased addresses: the kernel's timers, and the grip that the guard has on them.
+"""Simulated leased IP addresses: kernel lifetimes and the guard's control of them.
 
 A resource's name stands for its IP address.
 """

@@ -1,4 +1,4 @@
-"""Scripted agents: how long an operation takes, and how it ends."""
+"""Simulated resource agents: the duration and outcome of each operation."""
 
 from dataclasses import dataclass
 from enum import Enum
@@ -28,39 +28,44 @@ class Kind(Enum):
 class Behavior(Enum):
     """How an agent behaves."""
 
-    NORMAL = "well"
+    NORMAL = "normal"
     SLOW = "slow"
     FAILING = "failing"
-    """Its starts, or its monitors, fail; its stops work."""
+    """Start, promote and monitor fail; stop works."""
     HANGING = "hanging"
-    """Does its work, then never returns: it is killed at its limit."""
+    """The action takes effect but never returns, so it times out."""
     STOP_FAILING = "failing to stop"
-    """Its stops fail and end nothing."""
+    """Stop fails and has no effect."""
     STOP_HANGING = "hanging in stop"
-    """Its stops never return and end nothing."""
+    """Stop never returns and has no effect."""
     LYING = "lying"
-    """Says that it started what it did not, and that all is well. One that says
-    "stopped" of what runs, or "unpromoted" of what is promoted, is not played: its word
-    is the only proof there is."""
+    """Start and monitor report success without an effect.
+
+    An agent that falsely reports "stopped" or "unpromoted" is not simulated, because
+    clusterd must trust that.
+    """
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Script:
-    """What one run of an agent is going to do, in seconds from its start.
+    """The planned course of one agent run, in seconds from its start.
 
-    `effect_at`: when what it does becomes real; None: it does nothing.
-    `ends_at` None: it hangs. `fails`: it exits with an error.
+    `effect_at` is when the action takes effect, or None if it has none. `ends_at` is
+    None if the agent hangs. With `fails`, it exits with an error.
     """
 
     effect_at: float | None
     ends_at: float | None
     fails: bool = False
     lies: bool = False
-    """A monitor that says "running" of what does not run."""
+    """The agent reports success although the resource is not running."""
 
 
 class Agents:
-    """Writes the scripts. Tempers are set per node and primitive by the nemesis."""
+    """Draws the script of each run.
+
+    The nemesis sets behaviors per node and resource.
+    """
 
     def __init__(self, rng: SeededRandom) -> None:
         self._rng = rng
@@ -69,7 +74,7 @@ class Agents:
     def set_behavior(
         self, node: NodeName, name: ResourceName, behavior: Behavior
     ) -> None:
-        """Let the agent of `name` on `node` behave like this from now on."""
+        """Set the behavior of the agent of `name` on `node`."""
         if behavior is Behavior.NORMAL:
             self._behaviors.pop((node, name), None)
         else:

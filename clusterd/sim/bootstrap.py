@@ -1,4 +1,4 @@
-"""How a cluster begins: all members in the first snapshot, or one and joiners."""
+"""Bootstrap a simulated cluster: initial state, node settings and join commands."""
 
 from clusterd.model.membership import Member
 from clusterd.model.names import NodeName
@@ -16,7 +16,7 @@ def address(node: NodeName) -> str:
 
 
 def initial_state(scenario: Scenario) -> Replicated:
-    """Return what the founders' first snapshot holds: index 1, never admitted."""
+    """Return the state of the initial snapshot at index 1; no member is online."""
     first, *others = scenario.nodes[: scenario.founders]
     command = Found(
         cluster="sim",
@@ -34,14 +34,14 @@ def initial_state(scenario: Scenario) -> Replicated:
 
 
 def founder_settings(scenario: Scenario, member: Member) -> NodeSettings:
-    """Return what a founding member knows of itself."""
+    """Return the settings of an initial member."""
     return _settings(scenario, member.name, member.raft_id, {})
 
 
 def joiner_settings(
     scenario: Scenario, node: NodeName, raft_id: int, members: tuple[Member, ...]
 ) -> NodeSettings:
-    """Return what a node knows that was just let in by a member."""
+    """Return the settings of a node that has just joined."""
     seeds = {each.raft_id: (each.name, each.address) for each in members}
     return _settings(scenario, node, raft_id, seeds)
 

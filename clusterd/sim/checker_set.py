@@ -1,4 +1,4 @@
-"""All judges together: what they hear of a run, and in which order."""
+"""Feed the events of a simulation run to all invariant checkers."""
 
 import traceback
 from collections.abc import Mapping
@@ -28,7 +28,7 @@ from clusterd.state.reply import Reply
 
 
 class CheckerSet:
-    """Fulfils `computers.Judge`; the checkers do the judging."""
+    """Implements `environment.Observer` by dispatching to the checkers."""
 
     def __init__(
         self,
@@ -44,7 +44,7 @@ class CheckerSet:
         self._exemptions = Exemptions(truth, {**exclusive, **writers})
         self._maintenance = SurvivesMaintenance(truth)
         self.evictions = 0
-        """How many were committed."""
+        """The number of committed evictions."""
         self.log = CommittedStays()
         self._proof = ProofBeforeStart(exclusive, self._exemptions)
         self._at_most_one = AtMostOne(truth, {**exclusive, **writers}, self._exemptions)
@@ -55,7 +55,7 @@ class CheckerSet:
     def stepped(
         self, place: NodeView, machine: NodeMachine, effects: list[Effect]
     ) -> None:
-        """Look at one step of a node. Raises LawBroken."""
+        """Check one step of a node. Raises InvariantError."""
         unsaved = 0
         for effect in effects:
             match effect:
@@ -64,7 +64,7 @@ class CheckerSet:
                 case SendRaft():
                     self._leaders.sent(place.name, effect)
                 case Persist(snapshot=Snapshot(data=data), compact_to=None):
-                    # One of two that goes on alone has its proof here, in no entry.
+                    # A two-node takeover records its proof in a snapshot only.
                     state = self._codec.state_from_bytes(data)
                     self._proof.saved_state(state)
                     unsaved = state.index
@@ -74,26 +74,26 @@ class CheckerSet:
                     pass
         known, index = self._seen.get(place.name, (None, 0))
         if known is not machine:
-            # A new life: whatever it restored is looked at again.
+            # The daemon restarted: check the entries it replays again.
             index = place.disk.snapshot_index
             self._seen[place.name] = (machine, index)
         if machine.state.index != index:
             self._applied(place, machine, index)
-            if machine.state.index != unsaved:  # A crash may take that one back.
+            if machine.state.index != unsaved:  # A crash may still undo it.
                 self.log.reached(place.name, machine.state)
 
     def planner_failed(self, place: NodeView, error: Exception) -> None:
-        """Hear that a plan could not be made: a bug by definition."""
+        """Report a planner exception as a violation."""
         where = traceback.extract_tb(error.__traceback__)[-1]
         text = f"{type(error).__name__}: {error} ({where.name}, line {where.lineno})"
         raise InvariantError("planner", f"on {place.name}: {text}")
 
     def begin_exemption(self, node: NodeName, release: Release) -> None:
-        """Let what `node` has of this class be late: it stands still."""
+        """Allow a frozen node to release this class late."""
         self._exemptions.begin(node, release)
 
     def end_exemption(self, node: NodeName, release: Release) -> None:
-        """End an excuse, and look at what the node has by now. Raises LawBroken."""
+        """End an exemption and check the node again. Raises InvariantError."""
         if self._exemptions.end(node, release):
             self._at_most_one.recheck_node(node)
 
@@ -110,13 +110,13 @@ class CheckerSet:
         self._maintenance.ending(node, name)
 
     def answered(self, node: NodeName, command: Command, reply: Reply) -> None:
-        """Look at the answer to a user."""
+        """Check a reply to a client."""
         self.acknowledged.answered(node, command, reply)
 
     def _saved(
         self, place: NodeView, machine: NodeMachine, entries: tuple[Entry, ...]
     ) -> None:
-        """Look at entries that come into a log."""
+        """Check entries that are appended to a node's log."""
         for entry in entries:
             if entry.kind is EntryKind.NORMAL and entry.data:
                 proposal = self._codec.proposal_from_bytes(entry.data)

@@ -1,7 +1,7 @@
-"""The laws that hold at every moment, one small judge each.
+"""Checkers for the safety invariants that must hold at every moment of a run.
 
-None of them looks at what the product thinks: only at what left a node, what was
-saved, and what is really active.
+They observe what a node sent, what it saved and what really runs, not what the product
+believes.
 """
 
 from collections.abc import Mapping
@@ -31,11 +31,11 @@ from clusterd.state.reply import Accepted, Reply
 
 _LEADER_MESSAGES = frozenset({MessageKind.APP, MessageKind.HEARTBEAT, MessageKind.SNAP})
 COMPARED_EVERY = 20
-"""Whole states are compared at each index that this divides."""
+"""Replica states are compared at every multiple of this index."""
 
 
 class InvariantError(Exception):
-    """The cluster did what it must never do. `law` is a stable word."""
+    """An invariant was violated; `invariant` is its stable name."""
 
     def __init__(self, invariant: str, text: str) -> None:
         super().__init__(f"{invariant}: {text}")
@@ -44,13 +44,13 @@ class InvariantError(Exception):
 
 
 class OneLeader:
-    """In each term at most one node speaks as leader (Raft, election safety)."""
+    """Election safety: at most one node acts as leader in each term."""
 
     def __init__(self) -> None:
         self._leaders: dict[int, NodeName] = {}
 
     def sent(self, node: NodeName, effect: SendRaft) -> None:
-        """Look at a message before it leaves."""
+        """Check an outgoing message."""
         if effect.message.kind not in _LEADER_MESSAGES:
             return
         term = effect.message.term
@@ -62,20 +62,20 @@ class OneLeader:
 
 
 class CommittedStays:
-    """What one node has applied at an index, every node has there, for ever."""
+    """State machine safety: all nodes apply the same entry at each index."""
 
     def __init__(self) -> None:
         self._entries: dict[int, Entry] = {}
         self._states: dict[int, tuple[NodeName, Replicated]] = {}
         self.last = 0
-        """The highest index that anybody has applied."""
+        """The highest index applied on any node."""
 
     def entry(self, index: int) -> Entry | None:
         """Return the committed entry of that index, if it was ever seen."""
         return self._entries.get(index)
 
     def applied(self, node: NodeName, entry: Entry) -> bool:
-        """Look at an entry `node` has applied; tell whether it is the first to."""
+        """Check an applied entry; return whether `node` is the first to apply it."""
         known = self._entries.get(entry.index)
         if known is None:
             self._entries[entry.index] = entry
@@ -87,7 +87,7 @@ class CommittedStays:
         return False
 
     def reached(self, node: NodeName, state: Replicated) -> None:
-        """Look at the state `node` has come to."""
+        """Compare the state of `node` with other replicas at the same index."""
         if state.index % COMPARED_EVERY:
             return
         other, known = self._states.setdefault(state.index, (node, state))
@@ -97,7 +97,7 @@ class CommittedStays:
 
 
 class AtMostOne:
-    """An exclusive primitive is never active on two nodes, at the physical end."""
+    """An exclusive resource is never really active on two nodes."""
 
     def __init__(
         self,
@@ -110,7 +110,7 @@ class AtMostOne:
         self._exemptions = exemptions
 
     def appeared(self, name: ResourceName, node: NodeName) -> None:
-        """Look at a primitive that has just become active on `node`."""
+        """Check a resource that has just become active on `node`."""
         if name not in self._exclusive or self._exemptions.covers(node, name):
             return
         others = [
@@ -123,24 +123,24 @@ class AtMostOne:
             raise InvariantError("at-most-one", text)
 
     def recheck_node(self, node: NodeName) -> None:
-        """Look at everything that is active on `node`: an excuse is over."""
+        """Check all resources on `node` after an exemption has ended."""
         for name in self._truth.on(node):
             self.appeared(name, node)
 
 
 @dataclass(frozen=True, slots=True)
 class _Held:
-    """Where a primitive was brought up, in which session."""
+    """The node and session in which a resource was started."""
 
     node: NodeName
     session: int
 
 
 class ProofBeforeStart:
-    """What came up on one node comes up on another only after committed proof.
+    """An exclusive resource moves only after the log proves that it has stopped.
 
-    Proof is what the log says: it was stopped or found stopped there, or the
-    session it was brought up in was released or cleared of its class.
+    Proof is a successful stop, a monitor that found it stopped, or the release of the
+    session or of the resource's release class.
     """
 
     def __init__(
@@ -152,7 +152,7 @@ class ProofBeforeStart:
         self._answered: set[str] = set()
 
     def appeared(self, name: ResourceName, node: NodeName, session: int) -> None:
-        """Look at a primitive that `node` has brought up in its `session`."""
+        """Check a resource that `node` has started in `session`."""
         if name not in self._exclusive or self._exemptions.covers(node, name):
             return
         held = self._held.setdefault(name, set())
@@ -166,7 +166,7 @@ class ProofBeforeStart:
         held.add(_Held(node, session))
 
     def committed(self, command: Command) -> None:
-        """Take in what the log proves."""
+        """Record the proof contained in a committed command."""
         match command:
             case Record(results=results):
                 for result in results:
@@ -183,7 +183,7 @@ class ProofBeforeStart:
                 pass
 
     def saved_state(self, state: Replicated) -> None:
-        """Take in what a saved state says of nodes that were fenced or removed."""
+        """Record the fenced and removed nodes of a state saved as a snapshot."""
         members = {each.name for each in state.members}
         held = {each.node for copies in self._held.values() for each in copies}
         for gone in sorted(held - members):
@@ -203,7 +203,7 @@ class ProofBeforeStart:
     def _drop(
         self, node: NodeName, session: int | None, release: ReleaseClass | None
     ) -> None:
-        """Forget what `node` held in sessions up to this one; None: in all."""
+        """Forget what `node` held in sessions up to this one, or in all if None."""
         for name, held in self._held.items():
             if release in (None, self._exemptions.class_of(node, name)):
                 self._held[name] = {
@@ -215,7 +215,7 @@ class ProofBeforeStart:
 
 
 class Acknowledged:
-    """What a user was told is done is in the log, where the answer says."""
+    """Every acknowledged command is in the log at the reported index."""
 
     def __init__(self, log: CommittedStays) -> None:
         self._log = log
@@ -227,16 +227,16 @@ class Acknowledged:
         return len(self._answers)
 
     def answered(self, node: NodeName, command: Command, reply: Reply) -> None:
-        """Look at an answer."""
+        """Check a reply to a client."""
         if not isinstance(reply, Accepted):
             return
         if self._log.entry(reply.index) is None:
-            text = f"{node} acknowledged entry {reply.index}, which nobody has applied"
+            text = f"{node} acknowledged entry {reply.index}, which no node has applied"
             raise InvariantError("acknowledged", text)
         self._answers.append((command, reply.index))
 
     def answers(self) -> list[tuple[Command, int]]:
-        """Return the acknowledged commands with the index each was promised."""
+        """Return the acknowledged commands with their reported indexes."""
         return list(self._answers)
 
 
@@ -253,10 +253,11 @@ def _name(entry: Entry) -> str:
 
 
 class SurvivesMaintenance:
-    """Neither guard nor teardown nor a kernel timer ends a resource in maintenance.
+    """A resource in maintenance survives the end of a lease.
 
-    This holds from the first renewal that the guard serves after its daemon has learnt
-    of the maintenance, for a resource with evidence. A reset ends everything.
+    Neither guard, teardown nor kernel timer may stop it. This holds for a resource with
+    evidence, from the first renewal that the guard serves after its daemon has applied
+    the maintenance. A watchdog reset still stops everything.
     """
 
     def __init__(self, truth: GroundTruth) -> None:

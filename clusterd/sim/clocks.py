@@ -1,14 +1,14 @@
-"""What each machine believes the time is."""
+"""Simulated boot-time and wall clocks, with drift and offset."""
 
 WALL_EPOCH = 1_700_000_000.0
 """Wall time at the beginning of every run (seconds since 1970)."""
 
 
 class Clock:
-    """The boot-time clock of one machine since one boot, and its wall clock.
+    """The clocks of one machine since its last boot.
 
-    `rate` is how fast it runs (1 is right). Boot-time clocks of two machines have
-    nothing in common; `wall_error` is how far the wall clock is off (seconds).
+    `rate` is their speed (1 is exact). The boot-time clocks of different machines are
+    unrelated. `wall_error` is the wall clock's offset in seconds.
     """
 
     def __init__(self, booted: float, rate: float, wall_error: float) -> None:

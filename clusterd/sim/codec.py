@@ -1,7 +1,7 @@
-"""The product's codec, remembering what it has decoded.
+"""A caching wrapper around the product's codec, shared by all simulated nodes.
 
-All nodes of a run read the same entries, and values are frozen: decoding them
-once is enough, and was a third of the time of a run.
+All nodes decode the same entries into immutable values, so decoding each once is
+enough. Without the cache, decoding took a third of the run time.
 """
 
 from clusterd.state.command import Proposal
@@ -12,7 +12,7 @@ CACHE_SIZE = 2000
 
 
 class SharedCodec:
-    """Fulfils the node's `Codec` contract for all nodes of one run."""
+    """Implements `node.codec.Codec` for all nodes of one run."""
 
     def __init__(self) -> None:
         self._proposals: dict[bytes, Proposal] = {}
@@ -20,11 +20,11 @@ class SharedCodec:
         self._written: tuple[Replicated, bytes] | None = None
 
     def proposal_to_bytes(self, proposal: Proposal) -> bytes:
-        """Return the entry's data."""
+        """Encode a proposal."""
         return wire.command_to_bytes(proposal)
 
     def proposal_from_bytes(self, data: bytes) -> Proposal:
-        """Return what `proposal_to_bytes` was given."""
+        """Decode a proposal."""
         known = self._proposals.get(data)
         if known is None:
             known = self._proposals[data] = wire.command_from_bytes(data)
@@ -33,16 +33,16 @@ class SharedCodec:
         return known
 
     def state_to_bytes(self, state: Replicated) -> bytes:
-        """Return a snapshot's data."""
-        # Most nodes fold their logs at the same entry.
+        """Encode a state."""
+        # Most nodes take their snapshots at the same index.
         if self._written is None or self._written[0] != state:
             self._written = (state, wire.state_to_bytes(state))
         return self._written[1]
 
     def state_from_bytes(self, data: bytes) -> Replicated:
-        """Return what `state_to_bytes` was given."""
+        """Decode a state."""
         known = self._states.get(data)
         if known is None:
-            self._states.clear()  # Whoever starts reads the newest, as the others do.
+            self._states.clear()  # Only the newest snapshot is likely to be reused.
             known = self._states[data] = wire.state_from_bytes(data)
         return known

@@ -1,4 +1,4 @@
-"""A machine of the cluster: disk, kernel, guard, runner, and a daemon that may die."""
+"""A simulated machine: disk, kernel, guard, runner, planner and daemon."""
 
 from dataclasses import replace
 from functools import partial
@@ -54,19 +54,19 @@ from clusterd.sim.scenario import STOP_TIMEOUTS
 from clusterd.sim.watchdog import Watchdog
 
 MAX_PLAN_TIME = 0.03
-"""Seconds it takes at most."""
+"""Maximum simulated seconds for a plan."""
 PLAN_FAILURE_DELAY = 1.0
-"""Seconds the daemon waits before it passes on that a plan failed."""
+"""Seconds the daemon waits before it reports a failed plan."""
 
 
 def _run_planner(
     request: RequestPlan, place: NodeView, observer: Observer, rng: SeededRandom
 ) -> tuple[float, Input]:
-    """Return the answer and the seconds until it is there. Raises LawBroken."""
+    """Run the scheduler; return the simulated delay and the resulting input."""
     delay = rng.between(0.002, MAX_PLAN_TIME)
     try:
         transition = plan(request.state)
-    except Exception as error:  # noqa: BLE001  # The judge decides.
+    except Exception as error:  # noqa: BLE001  # Reported as a violation.
         observer.planner_failed(place, error)
         answer = PlanFailed(correlation_id=request.correlation_id, error=str(error))
         return delay + PLAN_FAILURE_DELAY, answer
@@ -82,7 +82,7 @@ _CATCH_UP = {
     Release.PROCESS: BOUNDS.process,
     Release.STOP: BOUNDS.stop_startup + max(STOP_TIMEOUTS) + BOUNDS.process,
 }
-"""Seconds in which a node that resumes has ended each class."""
+"""Seconds that a resumed node needs to release each class."""
 
 _Rare: TypeAlias = (
     Persist
@@ -102,7 +102,7 @@ _Rare: TypeAlias = (
 
 
 class Computer:
-    """One machine. Faults are verbs: power_off, boot, crash, pause ..."""
+    """One machine, with methods to inject and heal faults."""
 
     def __init__(
         self,
@@ -112,7 +112,7 @@ class Computer:
         has_filter: bool,
         serial: int,
     ) -> None:
-        """Stand ready; `serial` tells machines of one name from each other."""
+        """Create it powered off; `serial` distinguishes machines of the same name."""
         self.name: NodeName = settings.name
         self.settings = settings
         self._env = env
@@ -141,22 +141,22 @@ class Computer:
 
     @property
     def observer(self) -> Observer:
-        """Who is told of excuses."""
+        """The observer of this machine's steps."""
         return self._env.observer
 
     @property
     def loop(self) -> EventLoop:
-        """The time."""
+        """The event loop of the run."""
         return self._env.loop
 
     @property
     def truth(self) -> GroundTruth:
-        """What is active where."""
+        """The resources that are really active."""
         return self._env.truth
 
     @property
     def is_on(self) -> bool:
-        """Tell whether the machine has power."""
+        """Return whether the machine has power."""
         return self.runner is not None
 
     @property
@@ -167,14 +167,14 @@ class Computer:
     # Faults and their healing.
 
     def boot(self) -> None:
-        """Give it power: new clocks, an empty kernel, a new guard, runner, daemon."""
+        """Power on with new clocks, kernel, guard, runner and daemon."""
         env, rng = self._env, self._rng
         if self.is_decommissioned or self.is_on or not self.has_mains:
             return
         self._boots += 1
         loop, drift = env.loop, self.settings.timing.drift
         self.clock = Clock(
-            # It has been up for a while: no two machines' clocks agree.
+            # A random uptime, so that no two boot-time clocks agree.
             loop.now - rng.between(0.0, 1000.0),
             rng.between(1 - drift, 1 + drift),
             rng.between(-2.0, 2.0),
@@ -222,12 +222,12 @@ class Computer:
         self.loop.after(self._rng.between(REBOOT_MIN, REBOOT_MAX), self.boot)
 
     def decommission(self) -> None:
-        """Take the machine away for good."""
+        """Power off permanently."""
         self.power_off()
         self.is_decommissioned = True
 
     def start_daemon(self) -> None:
-        """Start the daemon from what the disk has."""
+        """Start the daemon from the saved log."""
         host, guard, env = self.host, self.guard, self._env
         if host is None or guard is None or self.daemon is not None:
             return
@@ -243,7 +243,7 @@ class Computer:
         daemon = Daemon(machine, env.loop, self.clock, self._perform, self._stepped)
         self.daemon = daemon
         daemon.start()
-        if settings.is_witness:  # It has no companions (`daemon.engine`).
+        if settings.is_witness:  # A witness has no guard or runner.
             daemon.feed(RunnerAttached(boot=f"{self.name}-{self._boots}.{instance}"))
             return
         self._guard_link = GuardLink(host, guard, daemon)
@@ -258,19 +258,19 @@ class Computer:
             self.disk.crash()
 
     def pause(self) -> None:
-        """Stop the daemon without killing it."""
+        """Freeze the daemon (SIGSTOP)."""
         if self.daemon is not None:
             self.daemon.pause()
 
     def resume(self) -> None:
-        """Let the daemon go on."""
+        """Resume the daemon (SIGCONT)."""
         if self.daemon is not None and self.daemon.is_paused:
             self.daemon.resume(timer_first=self._rng.chance(0.5))
 
     def kill_guard(self, *, mid_step: bool = False) -> None:
         """Kill the guard, now or just before it next writes its state file.
 
-        One that has only just started is spared: the daemon would delay the next.
+        A guard that has just started is not killed: the daemon would delay its respawn.
         """
         guard = self.guard
         if guard is None or not guard.is_responsive:
@@ -283,14 +283,17 @@ class Computer:
             guard.kill()
 
     def exempt(self, release: Release) -> Heal:
-        """Excuse a class; it ends after the result is called and the node caught up."""
+        """Exempt a release class; return a function that ends the exemption.
+
+        The exemption ends after the node has had time to catch up.
+        """
         self.observer.begin_exemption(self.name, release)
         end = partial(self.observer.end_exemption, self.name, release)
         delay = _CATCH_UP[release] / self.clock.rate + 0.05
         return lambda: self.loop.after(delay, end)
 
     def exempt_guard(self) -> Heal:
-        """Excuse the classes that depend on a running guard; see `excuse`."""
+        """Exempt the classes that depend on a running guard; see `exempt`."""
         exemptions = [self.exempt(Release.PROCESS)]
         if not self._env.watchdog:
             exemptions.append(self.exempt(Release.STOP))
@@ -302,7 +305,7 @@ class Computer:
         return end
 
     def restart_runner(self) -> None:
-        """Kill the runner; the next one follows, with another boot."""
+        """Kill the runner and start a new one with a different boot ID."""
         old = self.runner
         if old is None or self.settings.is_witness:
             return
@@ -318,14 +321,14 @@ class Computer:
             self._env.loop.after(0.1, lambda: self._attach_runner(daemon))
 
     def kill_service(self, name: ResourceName) -> None:
-        """Let a resource die on this machine."""
+        """Make a resource on this machine die."""
         if self.runner is not None:
             self.runner.vanish(name)
 
     # Inputs.
 
     def feed(self, event: Input) -> None:
-        """Tell the daemon something, if it runs."""
+        """Pass an input to the daemon, if it is running."""
         if self.daemon is not None:
             self.daemon.feed(event)
 
@@ -382,7 +385,7 @@ class Computer:
         if link.is_attached and guard.has_served(lease.until):
             self.observer.renewed(self.name, daemon.machine.state)
 
-    def _perform_rare(self, effect: _Rare) -> None:  # A table.
+    def _perform_rare(self, effect: _Rare) -> None:
         match effect:
             case Persist():
                 self.disk.save(effect)
@@ -432,10 +435,10 @@ class Computer:
             self.loop.after(delay, lambda: daemon.feed(answer))
 
     def log(self, text: str) -> None:
-        """Add a line about this machine to the story."""
+        """Add a line about this machine to the trace."""
         self._env.trace.add(self._env.loop.now, self.name, text)
 
-    # Companions.
+    # Guard and runner.
 
     def _new_runner(self, host: Host, guard: Guard) -> Runner:
         boot = f"{self.name}-{self._serial}-{self._boots}.{self._runners}"

@@ -1,4 +1,4 @@
-"""What users did to the configuration, and whether one register explains it."""
+"""Check that configuration changes are linearizable, as a versioned register."""
 
 import re
 from dataclasses import dataclass
@@ -11,19 +11,19 @@ from clusterd.state.reply import Accepted, Refusal, Reply
 
 
 class Outcome(Enum):
-    """What came of a change."""
+    """The outcome of a change as the client saw it."""
 
     WRITTEN = "written"
     CONFLICT = "conflict"
     UNKNOWN = "unknown"
-    """No answer, or one that promises nothing."""
+    """No reply, or one that does not say whether the change was applied."""
 
 
 @dataclass(frozen=True, slots=True)
 class Change:
-    """A change based on version `base` (None: on any), and the version it met.
+    """A change based on version `base` (None: any version), and its outcome.
 
-    `version`: the one it made, or the one that was in its way; 0 if unknown.
+    `version` is the version it created or conflicted with; 0 if unknown.
     """
 
     base: int | None
@@ -32,7 +32,7 @@ class Change:
 
 
 def step(version: int, change: Change) -> int | None:
-    """Return the version after a change, or None if it cannot have come so."""
+    """Return the version after a change, or None if its outcome is impossible."""
     fits = change.base is None or change.base == version
     match change.outcome:
         case Outcome.WRITTEN:
@@ -44,18 +44,18 @@ def step(version: int, change: Change) -> int | None:
 
 
 class ConfigHistory:
-    """Records changes of the configuration by their tickets."""
+    """Records configuration changes and their replies by correlation ID."""
 
     def __init__(self) -> None:
         self._open: dict[int, tuple[float, Configure]] = {}
         self._history: list[Operation[Change]] = []
 
     def called(self, correlation_id: int, command: Configure, now: float) -> None:
-        """Note that a user asked for a change."""
+        """Record that a client requested a change."""
         self._open[correlation_id] = (now, command)
 
     def answered(self, correlation_id: int, reply: Reply, now: float) -> None:
-        """Note what the user was told."""
+        """Record the reply to a change."""
         asked = self._open.pop(correlation_id, None)
         if asked is None:
             return
@@ -65,7 +65,7 @@ class ConfigHistory:
         self._history.append(Operation(what=change, called=called, returned=returned))
 
     def check(self) -> None:
-        """Judge the whole history. Raises LawBroken."""
+        """Check the whole history. Raises InvariantError."""
         unanswered = [
             Operation(
                 what=Change(command.base, Outcome.UNKNOWN),
@@ -76,7 +76,7 @@ class ConfigHistory:
         ]
         history = [*self._history, *unanswered]
         if not is_linearizable(history, 0, step):
-            text = f"no order explains the answers to {len(history)} changes"
+            text = f"no order explains the replies to {len(history)} changes"
             raise InvariantError("linearizable", text)
 
 

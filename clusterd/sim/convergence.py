@@ -1,4 +1,4 @@
-"""The end of a run: the cluster is as it is wanted, and knows that."""
+"""End-of-run checks: convergence, replica equality and a harmless daemon restart."""
 
 from collections.abc import Iterator, Mapping
 
@@ -23,13 +23,13 @@ def convergence_problems(
     truth: GroundTruth,
     walls: Mapping[NodeName, float],
 ) -> list[str]:
-    """Return what is not as it should be; empty: the cluster is at rest.
+    """Return what keeps the cluster from being converged; empty if nothing.
 
-    `walls`: what the wall clock of each node shows.
+    `walls` maps each node to its wall clock time.
     """
     missing = [each for each in scenario.nodes if each not in machines]
     if missing:
-        return [f"{' '.join(missing)} does not run"]
+        return [f"{' '.join(missing)} is not running"]
     newest = max(machines.values(), key=lambda m: m.state.index).state
     found = [
         f"{name} has entry {machine.state.index}, another {newest.index}"
@@ -39,7 +39,7 @@ def convergence_problems(
     found.extend(_members(scenario, newest))
     found.extend(_operations(newest))
     if not found:
-        # Whoever coordinates knows no other time than its own.
+        # The coordinator plans with its own wall clock.
         own = newest.coordinator
         found.extend(_plan(newest, walls[own] if own else max(walls.values())))
         found.extend(_resources(scenario, newest, truth))
@@ -65,7 +65,7 @@ def _operations(state: Replicated) -> Iterator[str]:
 def _plan(state: Replicated, wall: float) -> Iterator[str]:
     wanted = plan(state.view(has_quorum=True, now_wall=wall))
     for action in wanted.actions:
-        yield f"left to do: {action.kind.value} {action.instance} on {action.node}"
+        yield f"still to do: {action.kind.value} {action.instance} on {action.node}"
 
 
 def _resources(
@@ -74,7 +74,7 @@ def _resources(
     """Compare the machines with the configuration, in which nothing is stopped."""
     for top in state.configuration.resources:
         if isinstance(top, Primitive) and top.agent.is_fence:
-            continue  # Its start is a look at the device, its stop is nothing at all.
+            continue  # A fence device runs nothing.
         copies = len(scenario.hosts) if isinstance(top, Clone) else 1
         name = top.child.name if isinstance(top, Clone) else top.name
         where = truth.where(ResourceName(name))
@@ -92,26 +92,26 @@ def check_end(
     acknowledged: Acknowledged,
     codec: SharedCodec,
 ) -> None:
-    """Judge a run that came to rest. Raises LawBroken."""
+    """Check the replicas and acknowledged commands of a converged cluster."""
     states = [machine.state for machine in machines.values()]
     for state in states:
         if state.index < log.last:
             text = f"the log ends at {state.index}, but {log.last} was applied"
             raise InvariantError("committed-stays", text)
         if state != states[0]:
-            raise InvariantError("same-state", "nodes at rest differ")
+            raise InvariantError("same-state", "the converged replicas differ")
     for command, index in acknowledged.answers():
         entry = log.entry(index)
         found = None
         if entry is not None and entry.data:
             found = codec.proposal_from_bytes(entry.data).command
         if found != command:
-            text = f"entry {index} was promised to {command}, but holds {found}"
+            text = f"entry {index} was acknowledged for {command}, but holds {found}"
             raise InvariantError("acknowledged", text)
 
 
 RESTART_DOWNTIME = 0.1
-"""Seconds without a daemon, less than any `loss`."""
+"""Seconds without a daemon; shorter than any loss timeout."""
 
 
 def check_daemon_restart(
@@ -121,13 +121,17 @@ def check_daemon_restart(
     truth: GroundTruth,
     checkers: CheckerSet,
 ) -> None:
-    """Disturb a cluster at rest and look on. Raises LawBroken."""
+    """Restart the coordinator's daemon; raise InvariantError on any side effect.
+
+    A new leader is elected, but all leases continue, so no resource may move and no
+    node may be evicted.
+    """
     changes, evictions = truth.changes, checkers.evictions
     victim = next(each for each in computers.values() if _leads(each))
     victim.kill_daemon()
     loop.after(RESTART_DOWNTIME, victim.start_daemon)
     loop.run(loop.now + 3 * scenario.timing.loss + 1.0)
-    what = f"though only the daemon of {victim.name} was restarted"
+    what = f"although only the daemon of {victim.name} was restarted"
     if checkers.evictions != evictions:
         raise InvariantError("needless-loss", f"a node was evicted, {what}")
     if truth.changes != changes:

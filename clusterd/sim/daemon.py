@@ -1,7 +1,7 @@
-"""One life of a daemon: feeds its NodeMachine, performs its effects.
+"""A simulated daemon process: feeds its `NodeMachine` and performs the effects.
 
-Follows `daemon.runtime` and `daemon.perform`: an input that arises while effects
-are performed waits its turn, so the machine is never entered twice.
+As in the real daemon, an input that arises while effects are performed is queued, so
+the machine is never re-entered.
 """
 
 from collections import deque
@@ -15,22 +15,22 @@ from clusterd.sim.clocks import Clock
 from clusterd.sim.event_loop import EventLoop
 
 WAKE_MARGIN = 1e-6
-"""Seconds to wait longer, lest rounding wakes a machine just before its time."""
+"""Seconds added to timers, so that rounding never wakes a machine early."""
 WAKES_MAX = 1000
-"""Wake-ups in one second of which a daemon is taken to spin."""
+"""More wake-ups than this in one second count as a busy loop."""
 BACKLOG_MAX = 5000
-"""Inputs a frozen daemon has in its sockets; what comes later is lost."""
+"""Inputs that a frozen daemon's sockets can buffer; later ones are lost."""
 
 
 class BusyLoopError(Exception):
-    """A machine wants to be woken again and again, and nothing comes of it."""
+    """A machine keeps requesting wake-ups without making progress."""
 
 
 class StepObserver(Protocol):
-    """Hears after each step what a daemon did."""
+    """Called after each step of a daemon."""
 
     def __call__(self, machine: NodeMachine, effects: list[Effect]) -> None:
-        """`effects` are not performed yet."""
+        """Observe `effects` before they are performed."""
         ...
 
 
@@ -60,7 +60,7 @@ class Daemon:
 
     @property
     def is_paused(self) -> bool:
-        """Tell whether it stands still."""
+        """Whether the daemon is frozen."""
         return self._pauses > 0
 
     def start(self) -> None:
@@ -71,16 +71,16 @@ class Daemon:
         self.feed(Tick())
 
     def end(self) -> None:
-        """Be gone at once (SIGKILL, or the power)."""
+        """Terminate immediately (SIGKILL or power loss)."""
         self.is_dead = True
         self._queue.clear()
 
     def pause(self) -> None:
-        """Stand still (SIGSTOP); as often as it is paused it must be resumed."""
+        """Freeze the daemon (SIGSTOP); calls nest."""
         self._pauses += 1
 
     def resume(self, *, timer_first: bool) -> None:
-        """Go on: whether the timer or the sockets come first is anybody's guess."""
+        """Undo one `pause`; `timer_first` handles the timer before queued inputs."""
         self._pauses = max(0, self._pauses - 1)
         if self._pauses or self.is_dead:
             return
@@ -91,7 +91,7 @@ class Daemon:
         self._drain()
 
     def feed(self, event: Input) -> None:
-        """Take in one input, and all it leads to."""
+        """Queue an input, and process the queue unless busy or frozen."""
         if self.is_dead or len(self._queue) >= BACKLOG_MAX:
             return
         self._queue.append(event)

@@ -1,4 +1,4 @@
-"""One node's disk: what was synced stays, everything else goes with the power."""
+"""A simulated log disk with group commit; a crash loses unsynced writes."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
@@ -12,10 +12,10 @@ from clusterd.sim.rng import SeededRandom
 
 @dataclass(slots=True, kw_only=True)
 class DiskBehavior:
-    """How long a sync takes, in seconds.
+    """The range of sync times in seconds, and the defects used by mutants.
 
-    `lies`: it says "synced" before it has. `tears`: a crash leaves any part of what
-    was being written, not all or nothing. `forgets`: the hard state is not written.
+    `lies`: writes are acknowledged before they are durable. `tears`: a crash leaves a
+    partial write. `forgets`: the hard state is never written.
     """
 
     fastest: float = 0.0003
@@ -26,9 +26,9 @@ class DiskBehavior:
 
 
 class Disk:
-    """Saves in order, several waiting ones with one sync, as `host.log_writer` does.
+    """Writes in order and syncs queued writes together, like `host.log_writer`.
 
-    `on_saved` hears of each ticket once it is durable.
+    `on_saved` is called with each correlation ID once its write is durable.
     """
 
     def __init__(
@@ -38,7 +38,7 @@ class Disk:
         on_saved: Callable[[int], None],
         pace: float = 1.0,
     ) -> None:
-        """Be empty; `pace`: how many times longer everything takes."""
+        """`pace` is a factor on all sync times."""
         self._loop = loop
         self._rng = rng
         self._on_saved = on_saved
@@ -54,7 +54,7 @@ class Disk:
         self.is_corrupt = False
         """A record is damaged: no daemon starts from it."""
         self.on_failed: Callable[[str], None] = lambda _: None
-        """Hears that a save failed."""
+        """Called when a write fails."""
         self._pace = pace
         self.slowness = 1.0
         """Factor on the time of a sync."""
@@ -65,13 +65,13 @@ class Disk:
         return self._snapshot.index if self._snapshot is not None else 0
 
     def begin(self, state: bytes, voters: tuple[int, ...]) -> None:
-        """Put down what a founding member begins with."""
+        """Write the initial snapshot of a bootstrap member."""
         electorate = ConfState(voters=voters)
         self._snapshot = Snapshot(index=1, term=1, conf_state=electorate, data=state)
         self._hard_state = HardState(term=1, vote=0, commit=1)
 
     def save(self, persist: Persist) -> None:
-        """Queue this; it is durable some time later."""
+        """Queue a write; it becomes durable later."""
         if self.is_full:
             crashes = self._crashes
             self._loop.after(self.behavior.fastest, lambda: self._refuse(crashes))
@@ -85,7 +85,7 @@ class Disk:
             self._sync()
 
     def crash(self) -> None:
-        """Lose what was not synced; what was under way may have made it."""
+        """Drop unsynced writes; those being synced may or may not survive."""
         if self._syncing and self.behavior.tears:
             self._write([_torn(each, self._rng) for each in self._syncing])
         elif self._syncing and self._rng.chance(0.5):
@@ -103,7 +103,7 @@ class Disk:
         )
 
     def restore_backup(self, backup: Restored) -> None:
-        """Hold what was found here earlier, and nothing else."""
+        """Replace the contents with an earlier result of `restored`."""
         self._hard_state = backup.hard_state
         self._snapshot = backup.snapshot
         self._entries = list(backup.entries)
@@ -151,7 +151,7 @@ class Disk:
         if save.snapshot is not None and save.snapshot.index >= self.snapshot_index:
             self._snapshot = save.snapshot
             if save.compact_to is None:
-                self._entries = []  # The leader's: it stands for the whole log.
+                self._entries = []  # A leader's snapshot replaces the whole log.
         if save.entries:
             first = save.entries[0].index
             while self._entries and self._entries[-1].index >= first:
@@ -165,7 +165,7 @@ class Disk:
 
 
 def _torn(save: Persist, rng: SeededRandom) -> Persist:
-    """Return what is left of a save if its parts are written one by one."""
+    """Return a random part of a write, as a non-atomic store would leave it."""
     kept = save.entries[: rng(len(save.entries) + 1)]
     state = save.hard_state if rng.chance(0.5) else None
     return replace(save, entries=kept, hard_state=state)

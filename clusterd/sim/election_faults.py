@@ -1,6 +1,6 @@
-"""Attacks on elections: leaders that fall as they rise, a voter that starts anew.
+"""Faults aimed at Raft elections: failing each new leader, and daemon restarts.
 
-What a log must survive takes several of them in a row (raft paper, figure 8).
+Some log bugs need several leader changes in a row (Raft paper, figure 8).
 """
 
 from collections.abc import Mapping
@@ -14,22 +14,25 @@ from clusterd.sim.network import Network, between
 from clusterd.sim.rng import SeededRandom
 
 POLL_INTERVAL = 0.01
-"""Loss times between two looks who leads."""
+"""Loss timeouts between two checks for a new leader."""
 MAX_LEADER_TRIPS = 6.0
-"""Trips of a message that a leader has at most: some of its entries reach nobody, some
-one or two; some it commits, and nobody hears of that."""
+"""A leader's maximum lifetime in message delays.
+
+Its entries then reach no follower or only some, or are committed without any follower
+learning of it.
+"""
 TRANSFER_TIMEOUT = 0.3
-"""Seconds a stopping coordinator waits at most for another one (`daemon.departure`)."""
+"""Maximum seconds a stopping coordinator waits for a leadership transfer."""
 MAX_RESTART_TIME = 1.0
-"""Seconds until a daemon is back at the latest."""
+"""Maximum seconds until a restarted daemon is back."""
 DURATION = 8.0
-"""Loss times it goes on: about as many leaders."""
+"""The fault's length in loss timeouts, and thus about the number of leaders."""
 
 
 class LeaderFaults:
-    """Each leader falls soon after it was elected; the one before comes back then.
+    """Fails each leader soon after its election, and heals the previous one.
 
-    It is killed, or cut off, or all its words are held up until others lead.
+    A leader is killed, partitioned, or has its messages delayed past the next election.
     """
 
     def __init__(
@@ -40,7 +43,7 @@ class LeaderFaults:
         rng: SeededRandom,
         loss: float,
     ) -> None:
-        """Begin nothing yet; `loss` in seconds."""
+        """`loss` is the loss timeout in seconds."""
         self._loop = loop
         self._network = network
         self._computers = computers
@@ -52,14 +55,13 @@ class LeaderFaults:
         self._is_over = False
 
     def begin(self) -> Fault:
-        """Slow every word down, and see to each leader from now on."""
+        """Slow down all messages and start failing leaders."""
         self._slow_down(self._trip)
         self._poll_leader()
         length = DURATION * self._loss
-        return Fault(text="each new leader falls", heal=self._end, at_least=length)
+        return Fault(text="each new leader fails", heal=self._end, at_least=length)
 
     def _end(self) -> None:
-        """Let everybody live in peace."""
         self._is_over = True
         self._heal_victim()
         self._heal_victim = _nothing
@@ -69,7 +71,6 @@ class LeaderFaults:
         self._network.lag(between(self._computers, self._computers), trip)
 
     def _poll_leader(self) -> None:
-        """Look who leads, and again soon."""
         if self._is_over:
             return
         for name, each in self._computers.items():
@@ -89,14 +90,14 @@ class LeaderFaults:
     def _fail_leader(self) -> None:
         if self._is_over or self._victim is None:
             return
-        self._heal_victim()  # The one before comes back, with what it had.
+        self._heal_victim()  # Bring back the previous leader.
         victim = self._computers[self._victim]
         others = [each for each in self._computers if each != victim.name]
         ways_to_fall = (self._cut, self._kill, self._delay)
         self._heal_victim = self._rng.pick(ways_to_fall)(victim, others)
 
     def _kill(self, victim: Computer, others: list[NodeName]) -> Heal:
-        """Kill its daemon, and its last words too."""
+        """Kill the daemon and drop its messages in flight."""
         mend = self._cut(victim, others)
         victim.kill_daemon()
 
@@ -120,7 +121,7 @@ class LeaderFaults:
 def restart(
     victim: Computer, computers: Mapping[NodeName, Computer], rng: SeededRandom
 ) -> Fault:
-    """Stop a daemon as its service manager does: first another one shall lead."""
+    """Restart a daemon gracefully, requesting a leadership transfer first."""
     heirs = [each for each in computers.values() if each is not victim and each.is_on]
     if heirs and not victim.settings.is_witness:
         rng.pick(heirs).feed(LeadershipRequested())
@@ -134,10 +135,7 @@ def restart(
 
 
 def restart_often(victim: Computer, rng: SeededRandom, longest: float) -> Heal:
-    """Kill a daemon and start it at once, again and again, until healed.
-
-    `longest`: seconds between two times.
-    """
+    """Kill and restart a daemon at most `longest` seconds apart, until healed."""
     is_over = [False]
 
     def strike() -> None:
@@ -155,4 +153,4 @@ def restart_often(victim: Computer, rng: SeededRandom, longest: float) -> Heal:
 
 
 def _nothing() -> None:
-    """Nobody has fallen yet."""
+    """Do nothing."""

@@ -1,4 +1,4 @@
-"""What all machines of a run share, and who looks at what they do."""
+"""The environment shared by all machines of a run, and the observer interface."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -24,21 +24,21 @@ from clusterd.state.replicated import Replicated
 
 
 class NodeView(Protocol):
-    """A machine as the judges see it: its name and what is on its disk."""
+    """A machine as the checkers see it: its name and its disk."""
 
     @property
     def name(self) -> NodeName:
-        """Which node it is."""
+        """The node's name."""
         ...
 
     @property
     def disk(self) -> Disk:
-        """What it has saved."""
+        """The node's disk."""
         ...
 
 
 class NodeFactory(Protocol):
-    """Makes a node machine: the product's class, or one with a deliberate bug."""
+    """Creates a `NodeMachine`, either the real class or a mutant."""
 
     def __call__(
         self,
@@ -53,24 +53,24 @@ class NodeFactory(Protocol):
 
 
 class Observer(Protocol):
-    """Looks at everything a machine does, before it is done."""
+    """Observes each step of a machine before its effects are performed."""
 
     def stepped(
         self, place: NodeView, machine: NodeMachine, effects: list[Effect]
     ) -> None:
-        """Look at one step. Raises LawBroken."""
+        """Check one step. Raises InvariantError."""
         ...
 
     def planner_failed(self, place: NodeView, error: Exception) -> None:
-        """Hear that a plan could not be made. Raises LawBroken."""
+        """Report a planner exception. Raises InvariantError."""
         ...
 
     def begin_exemption(self, node: NodeName, release: Release) -> None:
-        """Let what `node` has of this class be late: it stands still."""
+        """Allow a frozen node to release this class late."""
         ...
 
     def end_exemption(self, node: NodeName, release: Release) -> None:
-        """End an excuse. Raises LawBroken."""
+        """End an exemption. Raises InvariantError."""
         ...
 
     def stop_failed(self, node: NodeName, name: ResourceName) -> None:
@@ -88,7 +88,7 @@ class Observer(Protocol):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Environment:
-    """What all machines of a run share."""
+    """The objects and settings shared by all machines of a run."""
 
     seed: int
     pace: float

@@ -1,23 +1,25 @@
-"""Virtual time: what happens next, in order, without waiting for it."""
+"""A discrete-event loop with virtual time."""
 
 import heapq
 from collections.abc import Callable
 
 Callback = Callable[[], None]
 LIVELOCK_EVENTS = 50_000
-"""Happenings in a row that take a second together at least, at any pace; a whole seed
-has seldom more."""
+"""This many events in one simulated second are a livelock.
+
+A whole seed rarely has more.
+"""
 
 
 class LivelockError(Exception):
-    """Machines answer each other without end, and nothing comes of it."""
+    """Machines exchange messages endlessly while time barely advances."""
 
 
 class EventLoop:
-    """The queue of everything that is going to happen. `now` is real seconds.
+    """The queue of scheduled callbacks. `now` is the true time in seconds.
 
-    Real time is known to the world alone; machines see it through their clocks.
-    What is due at the same instant happens in the order in which it was planned.
+    Machines see it only through their drifting clocks. Callbacks for the same instant
+    run in the order in which they were scheduled.
     """
 
     def __init__(self) -> None:
@@ -26,19 +28,19 @@ class EventLoop:
         self._queue: list[tuple[float, int, Callback]] = []
         self._planned = 0
         self._window_start = -1.0
-        """When the last `STORM` happenings began."""
+        """When the last `STORM` events began."""
 
     def at(self, instant: float, callback: Callback) -> None:
-        """Let `what` happen at `instant`, or now if that is over."""
+        """Schedule a callback at `instant`, or now if that has passed."""
         self._planned += 1
         heapq.heappush(self._queue, (max(instant, self.now), self._planned, callback))
 
     def after(self, delay: float, callback: Callback) -> None:
-        """Let `what` happen in `delay` seconds."""
+        """Schedule a callback in `delay` seconds."""
         self.at(self.now + delay, callback)
 
     def run(self, until: float) -> None:
-        """Let everything happen that is due by `until`. Raises Storm."""
+        """Run all callbacks due by `until`. Raises LivelockError."""
         queue = self._queue
         while queue and queue[0][0] <= until:
             self.now, _, callback = heapq.heappop(queue)
@@ -51,5 +53,5 @@ class EventLoop:
     def _check_livelock(self) -> None:
         took = self.now - self._window_start
         if took < 1.0:
-            raise LivelockError(f"{LIVELOCK_EVENTS} happenings within {took:.3f} s")
+            raise LivelockError(f"{LIVELOCK_EVENTS} events within {took:.3f} s")
         self._window_start = self.now

@@ -1,7 +1,7 @@
-"""Nobody is taken for lost whom enough others hear, nor fenced while it is healthy.
+"""Check that no reachable node is evicted and no healthy node is fenced.
 
-Each answer to a renewal shows that its sender has heard a node. The judge notes them,
-and looks at every eviction in the moment in which it is proposed.
+Each renewal acknowledgement shows that its sender has heard a node. The checker records
+these and checks each eviction when it is first appended.
 """
 
 from dataclasses import dataclass
@@ -16,12 +16,15 @@ from clusterd.state.command import Evict, Proposal, Record
 from clusterd.state.replicated import Replicated
 
 REPORT_DELAY = 4.0
-"""Loss times: what others say of a silence is known late, and may be over."""
+"""Loss timeouts for which a past silence still justifies an eviction.
+
+Reports of silence arrive late.
+"""
 
 
 @dataclass(slots=True)
 class _Contact:
-    """When one node heard another: the last time, and at the end of a long silence."""
+    """When one node last heard another, and when its last long silence ended."""
 
     heard_at: float
     silent_until: float
@@ -37,15 +40,15 @@ class EvictionChecker:
         self._report_delay = REPORT_DELAY * timing.loss
         self._contacts: dict[tuple[NodeName, NodeName], _Contact] = {}
         self._forfeited: dict[int, int] = {}
-        """The newest session that each member ever gave up, by its number."""
+        """The newest forfeited session of each member, by Raft ID."""
         self._checked: set[str] = set()
         self._stuck: set[tuple[NodeName, int]] = set()
-        """The sessions in which something did not stop."""
+        """The sessions with a failed stop."""
 
     def sent(self, node: NodeName, to: NodeName, message: LinkMessage) -> None:
-        """Take in what `node` tells `to`."""
+        """Record a heartbeat message from `node` to `to`."""
         if not isinstance(message, RenewAck):
-            # Its next life may not know of it, but who heard it does.
+            # The sender may forget this after a restart, but its peers do not.
             before = self._forfeited.get(message.raft_id, 0)
             self._forfeited[message.raft_id] = max(before, message.forfeited)
             return
@@ -65,15 +68,15 @@ class EvictionChecker:
         state: Replicated,
         voters: frozenset[int],
     ) -> None:
-        """Look at what comes into the log of `node`. Raises LawBroken.
+        """Check a proposal appended to the log of `node`. Raises InvariantError.
 
-        `state`, `voters`: as this node has them.
+        `state` and `voters` are that node's view.
         """
         command = proposal.command
         if isinstance(command, Record):
             self._note_failed_stops(command, state)
         if not isinstance(command, Evict) or proposal.request in self._checked:
-            return  # Seen: proposed again, or on its way to the others.
+            return  # Not an eviction, or a retry or replica of a checked one.
         self._checked.add(proposal.request)
         target = command.node
         member = state.member(target)
@@ -82,7 +85,7 @@ class EvictionChecker:
             return  # It asks for a new session.
         if (fencing := state.fencing_of(target)) is not None:
             if fencing.by_operator or (target, command.session) in self._stuck:
-                return  # For what it runs, not for its silence.
+                return  # Fenced on request or for a failed stop, not for silence.
             text = f"{node} fences {target}, which is online: {fencing.reason}"
             raise InvariantError("needless-fencing", text)
         names = [each.name for each in state.members if each.raft_id in voters]
@@ -100,7 +103,7 @@ class EvictionChecker:
                 self._stuck.add((member.name, member.session))
 
     def _may_be_silent(self, witness: NodeName, target: NodeName) -> bool:
-        """Tell whether `witness` may lately have missed `target`; never itself."""
+        """Return whether `witness` may have missed `target` recently."""
         ear = self._contacts.get((witness, target))
         if ear is None:
             return witness != target

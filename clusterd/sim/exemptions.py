@@ -1,12 +1,13 @@
-"""The overlaps that "What is not covered" in docs/explanation/leases.md allows.
+"""Exemptions from the at-most-one invariant, for documented limits of leases.
 
-Two of its rows are simulated:
+Two cases of "What is not covered" in docs/explanation/leases.md are simulated:
 
-- A guard that is frozen, or dead together with its daemon. This excuses class
-  `process`, and class `stop` on a node without a watchdog, until the guard has had the
-  time to catch up. A paused machine without a packet filter also keeps its addresses.
-- A stop that fails on a node without a watchdog. This excuses that one activation of a
-  resource of class `stop`, if the node was released by time and not by its own report.
+The guard is frozen, or dead together with its daemon. This exempts class `process`, and
+class `stop` on a node without a watchdog, until the guard has had time to catch up. A
+paused machine without a packet filter also keeps its addresses.
+
+A stop fails on a node without a watchdog. This exempts that one activation of a
+resource of class `stop`, if the node was released by time and not by its own report.
 """
 
 from collections import Counter
@@ -25,7 +26,7 @@ from clusterd.state.replicated import Replicated
 class Exemptions:
     """Decides whether a resource may be late in leaving a node.
 
-    `exclusive` has the least cautious class that can end each exclusive resource.
+    `exclusive` has the least cautious class that can stop each exclusive resource.
     """
 
     def __init__(
@@ -44,7 +45,7 @@ class Exemptions:
         self._abandoned: set[int] = set()
 
     def class_of(self, node: NodeName, name: ResourceName) -> ReleaseClass:
-        """Return the class by which an exclusive resource on `node` is judged.
+        """Return the class by which an exclusive resource on `node` is checked.
 
         The log can make it more cautious than the resource needs, but never less.
         """
@@ -52,7 +53,7 @@ class Exemptions:
         return most_cautious(needed, self._promised.get(node, {}).get(name, needed))
 
     def begin(self, node: NodeName, release: ReleaseClass) -> None:
-        """Excuse this class on `node`; calls nest."""
+        """Exempt this class on `node`; calls nest."""
         self._open[node, release] += 1
 
     def end(self, node: NodeName, release: ReleaseClass) -> bool:
@@ -66,7 +67,7 @@ class Exemptions:
         self._abandon(node)
 
     def covers(self, node: NodeName, name: ResourceName) -> bool:
-        """Return whether an exclusive resource on `node` is excused now."""
+        """Return whether an exclusive resource on `node` is exempt now."""
         if self._open[node, self.class_of(node, name)]:
             return True
         return self._truth.activation(name, node) in self._abandoned

@@ -1,4 +1,4 @@
-"""Something that goes wrong, and how it is undone."""
+"""An injected fault and the function that heals it."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -8,9 +8,9 @@ Heal = Callable[[], None]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fault:
-    """Something that has just gone wrong, in words, and how it is undone."""
+    """An active fault: its description and how to heal it."""
 
     text: str
     heal: Heal
     at_least: float = 0.0
-    """Seconds it lasts: it shows nothing before."""
+    """The minimum duration in seconds for the fault to have an effect."""

@@ -1,4 +1,4 @@
-"""Faults in a row of which each alone would be harmless."""
+"""Sequences of faults that would each be harmless alone."""
 
 from collections.abc import Sequence
 
@@ -12,13 +12,13 @@ from clusterd.sim.network import Network, between
 from clusterd.sim.rng import SeededRandom
 
 HUNG_DISK_SLOWDOWN = 1000.0
-"""How many times slower a disk is that hangs: a sync takes seconds."""
+"""The slowdown of a hung disk: a sync takes seconds."""
 TAKEOVER_TIME = 8.0
-"""Seconds in which a survivor fences, takes over and goes on."""
+"""Seconds for a survivor to fence its partner and take over."""
 
 
 class FaultSequences:
-    """Picks on `one` of the machines, which holds something, or on all in turn."""
+    """Builds sequences against the resource holder `one`, or all nodes in turn."""
 
     def __init__(
         self,
@@ -35,9 +35,9 @@ class FaultSequences:
     def stuck_disk(
         self, one: NodeName, others: Sequence[NodeName], rng: SeededRandom
     ) -> Fault:
-        """Lose the path to the others and the storage behind it; the path comes back.
+        """Hang the disk of `one` and partition it briefly.
 
-        So `one` is heard again long before it can read in its log that it was evicted.
+        The node is then reachable again long before it can apply its own eviction.
         """
         disk, loss = self._computers[one].disk, self._timing.loss
         disk.slowness = HUNG_DISK_SLOWDOWN
@@ -64,7 +64,7 @@ class FaultSequences:
     def stuck_guard(
         self, one: NodeName, others: Sequence[NodeName], rng: SeededRandom
     ) -> Fault:
-        """Stop the guard of `one`, which then takes over from a machine that fails."""
+        """Freeze the guard of `one`, then power off another node."""
         thaw = freeze_guard(self._computers[one])
         other = self._computers[rng.pick(others)]
         other.power_off()
@@ -80,10 +80,10 @@ class FaultSequences:
         )
 
     def rolling_power_loss(self, rng: SeededRandom) -> Fault:
-        """Let the mains of all fail in turn, each soon after the one before is back.
+        """Cut each machine's mains in turn, soon after the previous one is back.
 
-        So that one has heard the others, but not what they decided without it. No
-        fence device can switch a machine on that has no mains.
+        A node has then heard its peers but not received what they committed without it.
+        A fence device cannot power on a machine without mains.
         """
         left = rng.sample(list(self._computers), len(self._computers))
         pause = 4.0 * self._timing.loss + TAKEOVER_TIME
@@ -110,7 +110,7 @@ class FaultSequences:
 
         fail()
         return Fault(
-            text="the mains of all fail, one after the other",
+            text="each machine loses mains power in turn",
             heal=heal,
             at_least=(len(self._computers) + 0.5) * pause,
         )

@@ -1,10 +1,10 @@
-"""Standing still (SIGSTOP, a paused machine): what is due meanwhile happens after."""
+"""Simulate SIGSTOP or a paused machine by deferring callbacks until it resumes."""
 
 from collections.abc import Callable
 
 
 class Freezer:
-    """Lets things happen at once, or when the last of all freezes is over."""
+    """Runs callbacks immediately, or queues them while frozen."""
 
     def __init__(self) -> None:
         self._depth = 0
@@ -13,11 +13,11 @@ class Freezer:
 
     @property
     def is_frozen(self) -> bool:
-        """Tell whether nothing happens now."""
+        """Whether callbacks are being deferred."""
         return self._depth > 0
 
     def do(self, callback: Callable[[], None]) -> None:
-        """Let `what` happen now, or in its turn once everything thaws."""
+        """Run a callback now, or queue it if frozen."""
         if self._is_dead:
             return
         if self._depth:
@@ -26,23 +26,23 @@ class Freezer:
             callback()
 
     def do_first(self, callback: Callable[[], None]) -> None:
-        """Let `what` happen now, or before everything else once it thaws."""
+        """Run a callback now, or put it at the front of the queue if frozen."""
         if self._depth and not self._is_dead:
             self._deferred.insert(0, callback)
         else:
             self.do(callback)
 
     def kill(self) -> None:
-        """Let nothing happen any more, also not what was due."""
+        """Drop the queued callbacks and ignore all future ones."""
         self._is_dead = True
         self._deferred.clear()
 
     def freeze(self) -> None:
-        """Stand still, once more."""
+        """Start deferring callbacks; calls nest."""
         self._depth += 1
 
     def thaw(self) -> None:
-        """Undo one freeze; the last one lets everything happen that was due."""
+        """Undo one `freeze`; the last one runs the queued callbacks."""
         self._depth -= 1
         while not self._depth and self._deferred:
             self._deferred.pop(0)()

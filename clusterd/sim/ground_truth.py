@@ -1,6 +1,6 @@
-"""What is really active where: addresses in kernels, processes on machines.
+"""The ground truth of a simulation: which resources really run on which nodes.
 
-No node can look at this. Judges can, and they are told at every change.
+Only the checkers and the simulated hosts see this; the product does not.
 """
 
 from collections.abc import Callable
@@ -8,45 +8,45 @@ from collections.abc import Callable
 from clusterd.model.names import NodeName, ResourceName
 
 Listener = Callable[[ResourceName, NodeName], None]
-"""Told of a primitive that has just appeared on a node."""
+"""Called when a resource becomes active on a node."""
 
 
 def promoted_role(name: ResourceName) -> ResourceName:
-    """Return what stands here for the promoted role of a primitive."""
+    """Return the pseudo resource name that represents the promoted role."""
     return ResourceName(f"{name} (promoted)")
 
 
 class GroundTruth:
-    """The active copies of each primitive."""
+    """The active instances of each resource."""
 
     def __init__(self) -> None:
         self._nodes: dict[ResourceName, dict[NodeName, int]] = {}
-        """The activation of each copy."""
+        """The activation number of each instance."""
         self._listeners: list[Listener] = []
         self.changes = 0
-        """How often anything has come up or gone."""
+        """The number of starts and stops so far."""
         self.last_change = ""
         self._paused: dict[NodeName, set[object]] = {}
 
     def watch(self, listener: Listener) -> None:
-        """Let `witness` know of everything that appears."""
+        """Call `listener` whenever a resource becomes active."""
         self._listeners.append(listener)
 
     def where(self, name: ResourceName) -> tuple[NodeName, ...]:
-        """Return the nodes on which the primitive is active, sorted.
+        """Return the nodes on which the resource is active, sorted.
 
-        A machine that stands still does nothing that anybody could see.
+        Paused machines are left out, because they have no visible effect.
         """
         return tuple(
             sorted(n for n in self._nodes.get(name, ()) if not self._paused.get(n))
         )
 
     def pause_node(self, node: NodeName, cause: object) -> None:
-        """Note that the whole machine stands still, for (also) this cause."""
+        """Mark a machine as paused for this cause."""
         self._paused.setdefault(node, set()).add(cause)
 
     def resume_node(self, node: NodeName, cause: object = None) -> None:
-        """End a cause (None: all); what is active there may appear again."""
+        """Remove one cause, or all if None; after the last, its resources reappear."""
         causes = self._paused.get(node)
         if not causes:
             return
@@ -58,11 +58,11 @@ class GroundTruth:
                 listener(name, node)
 
     def is_active(self, name: ResourceName, node: NodeName) -> bool:
-        """Tell whether the primitive is active on `node`."""
+        """Return whether the primitive is active on `node`."""
         return node in self._nodes.get(name, ())
 
     def activation(self, name: ResourceName, node: NodeName) -> int:
-        """Return a number unique to this copy since it came up; 0 if there is none."""
+        """Return a number unique to this start of the resource; 0 if inactive."""
         return self._nodes.get(name, {}).get(node, 0)
 
     def on(self, node: NodeName) -> list[ResourceName]:
@@ -70,7 +70,7 @@ class GroundTruth:
         return sorted(name for name, nodes in self._nodes.items() if node in nodes)
 
     def appear(self, name: ResourceName, node: NodeName) -> None:
-        """Note that the primitive is active on `node` from now on."""
+        """Mark the resource as active on `node`."""
         nodes = self._nodes.setdefault(name, {})
         if node not in nodes:
             nodes[node] = self.changes + 1
@@ -79,17 +79,14 @@ class GroundTruth:
                 listener(name, node)
 
     def vanish(self, name: ResourceName, node: NodeName) -> bool:
-        """Note that it is gone from `node`; tell whether it was there.
-
-        What is gone is not promoted any more either.
-        """
+        """Mark the resource as stopped and demoted; return whether it was active."""
         if self.is_active(promoted_role(name), node):
             self.vanish(promoted_role(name), node)
         nodes = self._nodes.get(name, {})
         was_there = node in nodes
         if was_there:
             del nodes[node]
-            self._note(f"{name} went from {node}")
+            self._note(f"{name} stopped on {node}")
         return was_there
 
     def _note(self, text: str) -> None:

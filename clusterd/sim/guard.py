@@ -1,7 +1,7 @@
-"""The guard of one machine: the product's `Switch` and `Feeding` in virtual time.
+"""A simulated guard process around the real `LeaseEnforcer` and `WatchdogFeeder`.
 
-This module stands in for `guard.main` and `guard.server` only. Every decision is made
-by the classes that the real guard runs.
+This module replaces only `guard.main` and `guard.server`. Every decision is made by the
+classes that the real guard runs.
 """
 
 from collections.abc import Callable
@@ -59,7 +59,7 @@ class GuardKilledError(Exception):
 
 
 class StateFile:
-    """Implements `guard.enforcer.Diary`; keeps what `guard.state.MemoryFile` keeps."""
+    """An in-memory `StateStore`, like `guard.state_file.StateFile`."""
 
     def __init__(self) -> None:
         self._state = GuardState()

@@ -1,4 +1,4 @@
-"""The operating system of one machine since one boot, as guard and runner use it."""
+"""The simulated operating system of one machine, as guard and runner use it."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
@@ -32,7 +32,7 @@ class Host:
     on_failed_stop: Callable[[ResourceName], None]
     """Called when a stop of the teardown fails or times out."""
     log: Callable[[str], None]
-    """Add a line to the story."""
+    """Add a line to the trace."""
     records: MemoryStopRecords = field(default_factory=MemoryStopRecords)
     kernel: Freezer = field(default_factory=Freezer)
     """Frozen while the whole machine is paused, and killed with its power."""

@@ -1,4 +1,7 @@
-"""Freeze the guard, the runner or a whole machine. `excuses` says what may be late."""
+"""Faults of one machine: frozen guard, runner or machine; slow or full disk.
+
+`exemptions` defines which resources a frozen node may release late.
+"""
 
 from clusterd.model.resource import Release
 from clusterd.sim.computer import Computer
@@ -22,7 +25,7 @@ def freeze_guard(computer: Computer) -> Heal:
 
 
 def freeze_runner(computer: Computer) -> Heal:
-    """Stop the runner's process: nothing begins, nothing is ended in time."""
+    """Freeze the runner: no agent starts, and no timeout is enforced."""
     runner = computer.runner
     if runner is None:
         return _nothing
@@ -31,10 +34,10 @@ def freeze_runner(computer: Computer) -> Heal:
 
 
 def freeze_machine(computer: Computer) -> Heal:
-    """Stop a whole machine (a paused guest); its clocks count on meanwhile.
+    """Freeze a whole machine, like a paused VM; its clocks keep counting.
 
-    Until it has noticed, what it had is there again: an address without a filter,
-    and processes. With a filter not even that.
+    After it resumes, its processes are active again until it notices that the lease has
+    expired, and so are its addresses unless it has a packet filter.
     """
     host, guard, runner = computer.host, computer.guard, computer.runner
     daemon, name = computer.daemon, computer.name
@@ -64,11 +67,11 @@ def freeze_machine(computer: Computer) -> Heal:
 
 
 def _nothing() -> None:
-    """There was nobody to freeze."""
+    """Do nothing."""
 
 
 def slow_disk(victim: Computer, rng: SeededRandom) -> Fault:
-    """Let every save take much longer."""
+    """Make every write take much longer."""
     victim.disk.slowness = rng.pick((20.0, 200.0, 1000.0))
     text = f"disk of {victim.name} {victim.disk.slowness:g} times slower"
 
@@ -79,13 +82,13 @@ def slow_disk(victim: Computer, rng: SeededRandom) -> Fault:
 
 
 def full_disk(victim: Computer) -> Fault:
-    """Let the next save fail; somebody makes room and starts the daemon again."""
+    """Make writes fail; healing frees space and restarts the daemon."""
     victim.disk.is_full = True
 
     def heal() -> None:
         victim.disk.is_full = False
         victim.start_daemon()
-        # One that has yet to hear of a failed save ends only then.
+        # A daemon with a failed write in flight exits only after this delay.
         victim.loop.after(victim.disk.behavior.fastest, victim.start_daemon)
 
     return Fault(text=f"disk of {victim.name} is full", heal=heal)

@@ -1,8 +1,8 @@
-"""Can one sequential object explain a recorded history? Nothing here knows which.
+"""A generic linearizability checker for a recorded history of operations.
 
-The search of Wing and Gong (1993) with the memory of Lowe (2017): choose, one after
-another, an operation that no other one was finished before; go back where the model
-does not allow what was answered.
+It uses the search of Wing and Gong (1993) with the memoization of Lowe (2017):
+repeatedly pick an operation that no remaining one precedes, and backtrack when the
+model rejects its result.
 """
 
 from collections.abc import Callable, Hashable, Sequence
@@ -12,16 +12,16 @@ from typing import Generic, TypeVar
 What = TypeVar("What", bound=Hashable)
 State = TypeVar("State", bound=Hashable)
 Step = Callable[[State, What], State | None]
-"""The model: the state after an operation with its answer; None: impossible."""
+"""The model: returns the next state, or None if the result is impossible."""
 UNANSWERED = float("inf")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Operation(Generic[What]):
-    """What was asked and answered, and when.
+    """An operation with its result (`what`), and its call and return times.
 
-    `returned` UNANSWERED: nobody knows whether it had an effect, nor when. `what` of
-    such operations is compared: equal ones are interchangeable.
+    If `returned` is UNANSWERED, it may have taken effect at any later time or never.
+    Unanswered operations with equal `what` are interchangeable.
     """
 
     what: What
@@ -34,7 +34,7 @@ def is_linearizable(
     begin: State,
     step: Callable[[State, What], State | None],
 ) -> bool:
-    """Tell whether some order of the operations explains all answers."""
+    """Return whether some sequential order explains all results."""
     operations = sorted(history, key=lambda each: (each.called, each.returned))
     answered = 0
     for place, each in enumerate(operations):
@@ -46,7 +46,7 @@ def is_linearizable(
         done, state = todo.pop()
         if done & answered == answered:
             return True
-        # The last one pushed is tried first: what was answered before the rest.
+        # The last one pushed is tried first, so answered operations come first.
         for place in reversed(_next(operations, done)):
             after = step(state, operations[place].what)
             if after is not None:
@@ -58,7 +58,7 @@ def is_linearizable(
 
 
 def _next(operations: Sequence[Operation[What]], done: int) -> list[int]:
-    """Return what may come next: called before any open one has returned."""
+    """Return the operations called before any remaining one returned."""
     left = [place for place in range(len(operations)) if not done >> place & 1]
     limit = min(operations[place].returned for place in left)
     known: list[int] = []
@@ -70,6 +70,6 @@ def _next(operations: Sequence[Operation[What]], done: int) -> list[int]:
         if each.returned < UNANSWERED:
             known.append(place)
         else:
-            # Of equal ones the first called may stand wherever a later one may.
+            # Among equal operations, the earliest can replace any later one.
             unknown.setdefault(each.what, place)
     return [*known, *unknown.values()]

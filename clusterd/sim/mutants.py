@@ -1,4 +1,4 @@
-"""Deliberate bugs: who cannot convict these proves nothing by acquitting."""
+"""The catalog of mutants: deliberate bugs that the checkers must catch."""
 
 from typing import Final
 
@@ -16,12 +16,12 @@ from clusterd.sim.scenario import Focus, Scenario, Theme
 
 
 def _in_log(build: NodeFactory) -> Product:
-    """Return a bug that seeds about the log alone show in a fraction of the time."""
+    """Return a mutant that is caught fastest by log-only seeds."""
     return Product(build=build, theme=Theme.LOG)
 
 
 def _in_leases(build: NodeFactory) -> Product:
-    """Return a bug that shows where nodes fall silent and others take over."""
+    """Return a mutant that shows when a node goes silent and others take over."""
     return Product(build=build, theme=Theme.LEASES)
 
 
@@ -61,12 +61,12 @@ def _with_watchdog(enforcer: type[LeaseEnforcer], kind: Kind) -> Product:
 
 
 def _of_two(build: NodeFactory) -> Product:
-    """Return a bug of a cluster that has no witness."""
+    """Return a mutant that shows only in a two-node cluster without a witness."""
     return Product(build=build, theme=Theme.LEASES, nodes=2)
 
 
 MUTANTS: Final = {
-    # Leases: holder, guard, voters, taker.
+    # Leases: holder, guard, voters, coordinator.
     "waits-too-short": _in_leases(node.WaitsTooShort),
     "starts-before-proof": _in_leases(node.StartsBeforeProof),
     "prolongs-itself": _in_leases(node.DoublesLease),
@@ -132,9 +132,9 @@ MUTANTS: Final = {
     ),
     "gives-up-at-its-start": Product(build=node.GivesUpAtItsStart),
 }
-"""Each with the name by which `--mutants` tells of it.
+"""The mutants by command-line name.
 
-Not among them is what only one of several safeguards prevents: that a session lives
-again after its end is prevented by guard, node and log, each of them alone
+Bugs covered by a redundant safeguard are left out. For example, guard, node and log
+each keep an ended session from being revived
 (`docs/decisions/node-forfeited-sessions.md`).
 """

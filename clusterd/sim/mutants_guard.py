@@ -1,4 +1,4 @@
-"""Deliberate bugs in the guard: subclasses of its real logic and of its ports."""
+"""Guard mutants: subclasses of the real guard logic and of its simulated host."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace

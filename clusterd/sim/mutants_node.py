@@ -1,4 +1,4 @@
-"""Deliberate bugs in the node around the log: leases, answers, duties."""
+"""`NodeMachine` mutants with bugs in leases, replies, eviction and fencing."""
 
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -31,7 +31,7 @@ from clusterd.state.reply import Accepted
 
 
 class _AnyTiming(Timing):
-    """A timing that nobody checks."""
+    """A timing profile without validation."""
 
     def __post_init__(self) -> None:
         """Accept everything."""
@@ -50,7 +50,7 @@ def _unchecked_timing(
 
 
 class WaitsTooShort(NodeMachine):
-    """The taker waits half a second less than the inequality demands."""
+    """The coordinator waits half a second less than the lease requires."""
 
     def _situation(self) -> Context:
         situation = super()._situation()
@@ -59,7 +59,7 @@ class WaitsTooShort(NodeMachine):
 
 
 class StartsBeforeProof(NodeMachine):
-    """The coordinator takes a node for released as soon as it is lost."""
+    """The coordinator treats a node as released as soon as it is lost."""
 
     def _situation(self) -> Context:
         situation = super()._situation()
@@ -119,7 +119,7 @@ class IgnoresEvidence(NodeMachine):
 
 
 class DoublesLease(NodeMachine):
-    """The holder takes its lease for twice as long as it is."""
+    """The holder treats its lease as twice as long as it is."""
 
     def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
         """Change every lease on its way to the guard."""
@@ -133,10 +133,10 @@ class DoublesLease(NodeMachine):
 
 
 class HidesResourcesFromGuard(NodeMachine):
-    """The guard hears of the lease, but not of what lives by it."""
+    """The guard gets the lease but not the resources that depend on it."""
 
     def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
-        """Take the list out of every lease."""
+        """Remove the exclusive resources from every lease."""
         return [
             replace(each, exclusive={}) if isinstance(each, HoldLease) else each
             for each in super().handle(event, now, wall)
@@ -144,10 +144,10 @@ class HidesResourcesFromGuard(NodeMachine):
 
 
 class AnswersTooSoon(NodeMachine):
-    """A user hears "done" when the change was asked for, not when it is committed."""
+    """A client gets a success reply before its command is committed."""
 
     def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
-        """Answer at once, with the next index."""
+        """Reply at once, with the current index."""
         effects = super().handle(event, now, wall)
         if isinstance(event, ClientRequest):
             reply = Accepted(index=self.state.index)
@@ -159,10 +159,10 @@ class AnswersTooSoon(NodeMachine):
 
 
 class CountsFromReceipt(NodeMachine):
-    """The lease begins when the acknowledgement came, not when it was asked for."""
+    """The lease counts from the acknowledgement's arrival, not from the request."""
 
     def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
-        """Take every acknowledgement for one of a renewal sent just now."""
+        """Set each acknowledgement's send time to now."""
         if isinstance(event, LinkReceived) and isinstance(event.message, RenewAck):
             event = replace(event, message=replace(event.message, sent_at=now))
         return super().handle(event, now, wall)
@@ -182,7 +182,7 @@ class AcknowledgesTheEvicted(NodeMachine):
 
 
 class TrustsItself(NodeMachine):
-    """The coordinator asks nobody else whether a node is silent, or what it granted."""
+    """The coordinator ignores the other voters' reports of silence and grants."""
 
     def _situation(self) -> Context:
         alone = (frozenset({self.settings.raft_id}),)
@@ -190,7 +190,7 @@ class TrustsItself(NodeMachine):
 
 
 class ForgetsWhatItGranted(NodeMachine):
-    """A voter that has restarted says that it never acknowledged anything."""
+    """A voter reports that its last acknowledgement was long ago."""
 
     def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
         """Make every acknowledgement look old."""
@@ -208,10 +208,10 @@ def _with_old_refusals(renew: Renew) -> Renew:
 
 
 class StartsWithoutLease(NodeMachine):
-    """An order is carried out whether the lease is in force or not."""
+    """An exclusive resource is started without a valid lease."""
 
     def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
-        """Let everything begin at any time."""
+        """Disable the lease check and the start deadline."""
         self._lease.may_start = lambda now: True  # type: ignore[method-assign]
         return [
             replace(each, not_after=None) if isinstance(each, RunAgent) else each
@@ -220,10 +220,10 @@ class StartsWithoutLease(NodeMachine):
 
 
 class IgnoresRecipientId(NodeMachine):
-    """A machine takes what was meant for the member that once had its name."""
+    """A node accepts Raft messages addressed to a removed member of its name."""
 
     def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
-        """Take everything for its own."""
+        """Readdress every Raft message to this node."""
         if isinstance(event, RaftReceived):
             own = replace(event.message, to=self.settings.raft_id)
             event = replace(event, message=own)
@@ -231,7 +231,7 @@ class IgnoresRecipientId(NodeMachine):
 
 
 class NeverAdmits(NodeMachine):
-    """A node that was lost is never let in again."""
+    """A lost node is never readmitted."""
 
     def _route_coordinator_effects(self, wanted: list[wishes.Effect]) -> list[Effect]:
         kept = [
@@ -247,7 +247,7 @@ class NeverAdmits(NodeMachine):
 
 
 class EvictsTooEarly(NodeMachine):
-    """The coordinator takes a node for lost after half a heartbeat."""
+    """The coordinator evicts a node after half a heartbeat of silence."""
 
     def _situation(self) -> Context:
         situation = super()._situation()
@@ -261,7 +261,7 @@ class EvictsTooEarly(NodeMachine):
 
 
 class FencesTheWrongNode(NodeMachine):
-    """The coordinator has a bystander fenced in place of the node that is lost."""
+    """The coordinator fences a healthy node instead of the lost one."""
 
     def _route_fencing_effects(self, wanted: Iterator[FencingOutput]) -> list[Effect]:
         return super()._route_fencing_effects(map(self._mistaken, wanted))
@@ -275,7 +275,7 @@ class FencesTheWrongNode(NodeMachine):
 
 
 class GivesUpAtItsStart(NodeMachine):
-    """A daemon that starts lets everything go that an earlier one held."""
+    """A restarted daemon releases everything that its predecessor held."""
 
     def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
         """End the session as soon as the guard is there."""
@@ -289,16 +289,16 @@ class GivesUpAtItsStart(NodeMachine):
 
 
 class GoesOnWithAnOldLog(NodeMachine):
-    """One of two that started anew trusts its log as if it had never been away."""
+    """A restarted node of two takes over without having synced with a leader."""
 
     def start(self, now: float, wall: float) -> list[Effect]:
-        """See NodeMachine."""
+        """Mark the log as in sync."""
         self._driver._has_been_in_sync = True  # noqa: SLF001  # The bug.
         return super().start(now, wall)
 
 
 class GoesOnUnproven(NodeMachine):
-    """One of two takes silence for a proof that the other one is off."""
+    """A node of two treats silence as proof that its partner is off."""
 
     def _run_two_node_takeover(self) -> list[Effect]:
         effects = super()._run_two_node_takeover()

@@ -1,4 +1,4 @@
-"""Deliberate bugs in the log: votes, terms, commits, what is saved."""
+"""Raft mutants with bugs in votes, terms, commits, snapshots and persistence."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -24,10 +24,10 @@ _FAR = 1 << 40
 
 
 class VotesBlindly(NodeMachine):
-    """A voter does not look whether the candidate's log is as long as its own."""
+    """A voter does not check that the candidate's log is up to date."""
 
     def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
-        """Let every candidate look well-read."""
+        """Make every candidate's log look newest."""
         votes = (MessageKind.VOTE, MessageKind.PRE_VOTE)
         if isinstance(event, RaftReceived) and event.message.kind in votes:
             message = replace(event.message, index=_FAR, log_term=_FAR)
@@ -36,7 +36,7 @@ class VotesBlindly(NodeMachine):
 
 
 class ForgetsItsVote(NodeMachine):
-    """The term is saved, but not for whom this node voted in it."""
+    """The term is saved, but not the vote."""
 
     def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
         """Take the vote out of every save."""
@@ -50,10 +50,10 @@ def _without_vote(effect: Effect) -> Effect:
 
 
 class HeedsOldTerms(NodeMachine):
-    """What a deposed leader says is taken for the word of the present one."""
+    """Messages of a deposed leader are accepted as current."""
 
     def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
-        """Lift every message of a leader to the present term."""
+        """Raise the term of every leader message to the current one."""
         said = (MessageKind.APP, MessageKind.HEARTBEAT)
         if isinstance(event, RaftReceived) and event.message.kind in said:
             term = max(event.message.term, self._driver.term)
@@ -62,19 +62,19 @@ class HeedsOldTerms(NodeMachine):
 
 
 class TrustsAnOldDisk(NodeMachine):
-    """A voter does not ask the others what it may have forgotten."""
+    """A voter skips the log rollback check."""
 
     def start(self, now: float, wall: float) -> list[Effect]:
-        """See NodeMachine."""
+        """Mark the log as verified."""
         self._driver.is_log_verified = True
         return super().start(now, wall)
 
 
 class SpeaksBeforeItSaves(NodeMachine):
-    """Votes and acknowledgements leave before the disk has what they promise."""
+    """Votes and acknowledgements are sent before their write is durable."""
 
     def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
-        """Take every save for done."""
+        """Complete every write immediately."""
         effects = super().handle(event, now, wall)
         tickets = [
             e.correlation_id
@@ -89,10 +89,10 @@ class SpeaksBeforeItSaves(NodeMachine):
 
 
 class LosesMembers(NodeMachine):
-    """A snapshot does not say who votes, but for the node that made it."""
+    """A snapshot lists only its creator as a voter."""
 
     def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
-        """Take everybody else out of every snapshot."""
+        """Remove the other voters from every snapshot."""
         return [self._alone(each) for each in super().handle(event, now, wall)]
 
     def _alone(self, effect: Effect) -> Effect:
@@ -104,7 +104,7 @@ class LosesMembers(NodeMachine):
 
 
 class SendsOldSnapshots(NodeMachine):
-    """A snapshot goes out with the state of another moment than it says."""
+    """A snapshot is sent with an index that does not match its state."""
 
     def handle(self, event: Input, now: float, wall: float) -> list[Effect]:
         """Move the index of every snapshot that is sent."""
@@ -120,7 +120,7 @@ def _moved(effect: Effect) -> Effect:
 
 
 class _Tampered(NodeMachine):
-    """Lets a subclass change the replica it has restored."""
+    """Base class for mutants that modify the restored Raft replica."""
 
     def __init__(
         self,
@@ -134,7 +134,7 @@ class _Tampered(NodeMachine):
         self._tamper(self._driver._raft._replica)  # noqa: SLF001  # Sabotage.
 
     def _tamper(self, replica: Replica) -> None:
-        """Break something."""
+        """Inject the bug."""
         raise NotImplementedError
 
 
@@ -148,9 +148,9 @@ class _CommitsOldTerms(Replica):
 
 
 class CommitsOldTerms(_Tampered):
-    """Entries of former terms are committed by counting copies (paper, figure 8).
+    """Entries of earlier terms are committed by counting replicas (figure 8).
 
-    It shows when such an entry travels without one of the present term behind it.
+    This shows when such an entry is sent without one of the current term.
     """
 
     def __init__(
@@ -174,7 +174,7 @@ class _CommitsAlone(ProgressTracker):
 
 
 class CommitsAlone(_Tampered):
-    """One copy is enough for an entry to be committed."""
+    """An entry is committed once any single node has it."""
 
     def _tamper(self, replica: Replica) -> None:
         replica.peers.__class__ = _CommitsAlone
@@ -187,7 +187,7 @@ class _ElectsItself(ProgressTracker):
 
 
 class ElectsItself(_Tampered):
-    """The first answer decides an election."""
+    """The first response wins an election."""
 
     def _tamper(self, replica: Replica) -> None:
         replica.peers.__class__ = _ElectsItself
@@ -202,7 +202,7 @@ class _AppendsBlindly(Log):
 
 
 class AppendsBlindly(_Tampered):
-    """Entries are taken behind whatever the log ends with."""
+    """Entries are appended without the log consistency check."""
 
     def _tamper(self, replica: Replica) -> None:
         replica.log.__class__ = _AppendsBlindly
@@ -218,7 +218,7 @@ class _KeepsConflicts(Log):
 
 
 class KeepsConflicts(_Tampered):
-    """Entries of a deposed leader stay where the new one has put others."""
+    """Conflicting entries of a deposed leader are not overwritten."""
 
     def _tamper(self, replica: Replica) -> None:
         replica.log.__class__ = _KeepsConflicts
@@ -231,7 +231,7 @@ class _ForgetsRequests(StateMachine):
 
 
 class AppliesTwice(NodeMachine):
-    """A proposal that was made again is applied again."""
+    """A retried proposal is applied again."""
 
     def __init__(
         self,
@@ -246,7 +246,7 @@ class AppliesTwice(NodeMachine):
 
 
 class DecidesByItself(NodeMachine):
-    """One node reads some entries differently from the others."""
+    """Nodes decode some entries differently."""
 
     def __init__(
         self,
@@ -261,7 +261,7 @@ class DecidesByItself(NodeMachine):
 
 
 class _Misreading:
-    """A codec that overlooks the request of some proposals: others on each node."""
+    """A codec that drops the request ID of different proposals on each node."""
 
     def __init__(self, codec: Codec, own: int) -> None:
         self._codec = codec

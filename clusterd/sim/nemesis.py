@@ -1,4 +1,4 @@
-"""What goes wrong, drawn from the seed; every fault knows how it is healed."""
+"""The nemesis: injects faults drawn from the seed and heals them later."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -30,7 +30,7 @@ from clusterd.sim.workload import Workload
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Targets:
-    """What the nemesis can lay hands on."""
+    """The parts of a run that faults can act on."""
 
     loop: EventLoop
     network: Network
@@ -42,14 +42,14 @@ class Targets:
 
 
 class Nemesis:
-    """Begins faults until it is told to stop, and heals each after a while."""
+    """Injects faults until `end` is called, and heals each after a random time."""
 
     def __init__(self, scenario: Scenario, targets: Targets) -> None:
         self._scenario = scenario
         self._targets = targets
         self._schedule_rng = SeededRandom(scenario.seed, "nemesis")
         self._rng = self._schedule_rng
-        """Each fault has its own: leaving one out leaves the others as they are."""
+        """One stream per fault, so that omitting one does not change the others."""
         self._open: dict[int, Fault] = {}
         self._count = 0
         self._is_over = False
@@ -66,11 +66,11 @@ class Nemesis:
         return self._count
 
     def begin(self) -> None:
-        """Plan the first fault."""
+        """Schedule the first fault."""
         self._targets.loop.after(self._schedule_rng.between(*self._pause), self._inject)
 
     def end(self) -> None:
-        """Heal everything; nothing goes wrong from here on."""
+        """Heal all faults and inject no more."""
         self._is_over = True
         for number in sorted(self._open):
             self._heal(number)
@@ -82,7 +82,7 @@ class Nemesis:
     def _inject(self) -> None:
         if self._is_over:
             return
-        if len(self._targets.computers) > 1:  # A founder may still be alone.
+        if len(self._targets.computers) > 1:  # Wait until a second node has joined.
             for _ in range(1 + self._schedule_rng.chance(0.25)):
                 self._begin_one()
         self._targets.replacement.back_up()
@@ -99,7 +99,7 @@ class Nemesis:
         fault = self._draw()
         self._open[number] = fault
         self._log(fault.text)
-        # As many short ones as long ones: what matters happens near the lease.
+        # Log-uniform, so that durations near the lease time are common.
         shortest, longest = self._length
         length = shortest * (longest / shortest) ** self._rng.between(0.0, 1.0)
         length = max(length, fault.at_least)
@@ -178,7 +178,7 @@ class Nemesis:
         return self._rng.weighted(kinds)()
 
     def _victim(self) -> Computer:
-        """Return a machine: often one that holds something, or leads."""
+        """Pick a machine, with a bias toward the coordinator."""
         computers = list(self._targets.computers.values())
         if self._rng.chance(0.4):
             for each in computers:
@@ -217,7 +217,7 @@ class Nemesis:
         return self._cut(text, [(each, one) for each in others])
 
     def _bridge(self) -> Fault:
-        """Cut everybody from everybody but one, which may forget whom it heard."""
+        """Cut all links but those of one node, which may also keep restarting."""
         bridge = self._victim()
         others = [each for each in self._targets.computers if each != bridge.name]
         pairs = [(a, b) for a in others for b in others if a != b]
@@ -230,7 +230,7 @@ class Nemesis:
             calm()
             cut.heal()
 
-        return Fault(text=f"{cut.text}, and starts often", heal=heal)
+        return Fault(text=f"{cut.text}, and restarts often", heal=heal)
 
     def _leader_faults(self) -> Fault:
         targets, loss = self._targets, self._scenario.timing.loss
@@ -268,7 +268,7 @@ class Nemesis:
         return LeaseFaults(self._scenario, network, victim, others, self._rng)
 
     def _holder_and_others(self) -> tuple[NodeName, list[NodeName]]:
-        """Return who has something exclusive, and the others, the coordinator first."""
+        """Pick an exclusive resource's node; list the others, coordinator first."""
         computers, exclusive = self._targets.computers, self._scenario.exclusive
         leader = next((n for n, each in computers.items() if _coordinates(each)), None)
         holders = [
@@ -298,7 +298,7 @@ class Nemesis:
 
         text = (
             f"bad network: up to {conditions.delay_max:.3f} s, loss {conditions.loss},"
-            f" doubles {conditions.duplication}, spikes {conditions.spike}"
+            f" duplicates {conditions.duplication}, spikes {conditions.spike}"
         )
         return Fault(text=text, heal=calm)
 
@@ -316,7 +316,7 @@ class Nemesis:
         return Fault(text=f"daemon of {victim.name} stopped", heal=heal)
 
     def _starve(self) -> Fault:
-        """Let a daemon run only now and then: others need the processor."""
+        """Simulate CPU starvation: let a daemon run only in short bursts."""
         victim, rng, loop = self._victim(), self._rng, self._targets.loop
         longest = 0.5 * self._scenario.timing.loss
         starves = [True]
@@ -335,7 +335,7 @@ class Nemesis:
             starves[0] = False
 
         stop()
-        return Fault(text=f"daemon of {victim.name} starves", heal=heal)
+        return Fault(text=f"daemon of {victim.name} is starved of CPU", heal=heal)
 
     def _freeze_guard(self) -> Fault:
         victim = self._victim()
@@ -361,7 +361,7 @@ class Nemesis:
 
     def _freeze_machine(self) -> Fault:
         victim = self._victim()
-        return Fault(text=f"{victim.name} stands still", heal=freeze_machine(victim))
+        return Fault(text=f"{victim.name} is paused", heal=freeze_machine(victim))
 
     def _crash(self) -> Fault:
         victim = self._victim()
@@ -388,7 +388,7 @@ class Nemesis:
     def _restart(self) -> Fault:
         return restart(self._victim(), self._targets.computers, self._rng)
 
-    # Machines that are swapped.
+    # Node replacement.
 
     def _lose(self) -> Fault:
         text = self._targets.replacement.replace(self._victim().name, self._rng)
@@ -397,7 +397,7 @@ class Nemesis:
     def _leave(self) -> Fault:
         victim = self._victim()
         leaves = self._targets.replacement.leave(victim.name)
-        text = f"{victim.name} leaves for good" if leaves else "nobody leaves"
+        text = f"{victim.name} leaves for good" if leaves else "no node leaves"
         return Fault(text=text, heal=_nothing)
 
     def _runner_dies(self) -> Fault:
@@ -450,4 +450,4 @@ def _boot(computers: list[Computer]) -> None:
 
 
 def _nothing() -> None:
-    """Heals by itself."""
+    """Do nothing, for faults that need no healing."""

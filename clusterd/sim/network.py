@@ -1,4 +1,4 @@
-"""The wires between nodes: delay, loss, duplication, reordering, cuts."""
+"""The simulated network: delay, loss, duplication, reordering and partitions."""
 
 from collections import Counter
 from collections.abc import Callable, Iterable
@@ -13,24 +13,24 @@ from clusterd.sim.event_loop import EventLoop
 from clusterd.sim.rng import SeededRandom
 
 Link: TypeAlias = tuple[NodeName, NodeName]
-"""From a sender to a receiver."""
+"""A directed link from a sender to a receiver."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Conditions:
-    """How good the network is: delays in seconds, the rest as probabilities."""
+    """Network quality: delays in seconds, the other fields as probabilities."""
 
     delay_min: float = 0.0002
     delay_max: float = 0.002
     loss: float = 0.0
     duplication: float = 0.0
     spike: float = 0.0
-    """How likely a message is held up for `spike_max` seconds and overtaken."""
+    """The probability that a message is delayed by up to `spike_max` seconds."""
     spike_max: float = 0.0
 
 
 class Network:
-    """Carries inputs from node to node. A cut has a direction."""
+    """Delivers inputs between nodes. Each direction of a link is cut separately."""
 
     def __init__(
         self,
@@ -39,7 +39,7 @@ class Network:
         deliver: Callable[[NodeName, Input], None],
         pace: float = 1.0,
     ) -> None:
-        """Begin in fair weather; `pace`: how many times longer a way takes."""
+        """`pace` is a factor on the normal delays."""
         self._loop = loop
         self._rng = rng
         self._deliver = deliver
@@ -47,13 +47,13 @@ class Network:
         self._blocked: Counter[Link] = Counter()
         self._lags: dict[Link, float] = {}
         self._instances: dict[Link, str] = {}
-        """The newest daemon that was heard on each way."""
+        """The newest daemon instance seen on each link."""
         self._last_messages: dict[tuple[Link, MessageKind], RaftReceived] = {}
         self.normal = Conditions(delay_min=0.0002 * pace, delay_max=0.002 * pace)
         self.conditions = self.normal
 
     def send(self, sender: NodeName, to: NodeName, event: Input) -> None:
-        """Carry `what`, unless it gets lost."""
+        """Deliver a message later, unless it is lost."""
         if isinstance(event, RaftReceived):
             self._last_messages[(sender, to), event.message.kind] = event
         if self._cuts.get((sender, to)) or self._blocked.get((sender, to)):
@@ -66,36 +66,36 @@ class Network:
             self._transmit(sender, to, event)
 
     def has_reverse_connection(self, sender: NodeName, to: NodeName) -> bool:
-        """Tell whether `to` has dialled `sender`, so that an answer finds it."""
+        """Return whether `to` has connected to `sender`, which can then respond."""
         return any(link == (to, sender) for link, _ in self._last_messages)
 
     def replay_last_messages(self, to: NodeName) -> None:
-        """Let `to` hear once more what the others told its log last, of each kind.
+        """Redeliver the last Raft message of each kind from each peer to `to`.
 
-        As from a queue that a sender kept for a machine of that name.
+        This models a send queue that outlives a replaced machine of the same name.
         """
         for (link, _), event in self._last_messages.items():
             if link[1] == to:
                 self._transmit(*link, event)
 
     def cut(self, links: Iterable[Link]) -> None:
-        """Let nothing pass on these ways until they are mended."""
+        """Drop all messages on these links, including those in flight."""
         self._cuts.update(links)
 
     def reconnect(self, links: Iterable[Link]) -> None:
-        """Undo one cut of each of these ways."""
+        """Undo one `cut` of each of these links."""
         self._cuts.subtract(links)
 
     def block_sending(self, links: Iterable[Link]) -> None:
-        """Let nothing more in; what is under way still arrives, as from a buffer."""
+        """Drop new messages on these links; those in flight still arrive."""
         self._blocked.update(links)
 
     def unblock_sending(self, links: Iterable[Link]) -> None:
-        """Undo one `dry_up` of each of these ways."""
+        """Undo one `block_sending` of each of these links."""
         self._blocked.subtract(links)
 
     def lag(self, links: Iterable[Link], seconds: float) -> None:
-        """Let everything on these ways take so much longer; 0 ends that."""
+        """Set an extra delay on these links; 0 removes it."""
         for link in links:
             if seconds:
                 self._lags[link] = seconds
@@ -110,7 +110,7 @@ class Network:
             delay += self._rng.between(0.0, conditions.spike_max)
 
         def arrive() -> None:
-            # What was under way when the cable was cut is lost as well.
+            # A cut also drops messages in flight.
             is_cut = self._cuts.get((sender, to))
             if not is_cut and not self._is_from_old_daemon(sender, to, event):
                 self._deliver(to, event)
@@ -118,7 +118,7 @@ class Network:
         self._loop.after(delay, arrive)
 
     def _is_from_old_daemon(self, sender: NodeName, to: NodeName, event: Input) -> bool:
-        """Tell whether `to` has heard a later daemon already; as in `net.guests`."""
+        """Return whether `to` has already heard a newer daemon of the sender."""
         if not isinstance(event, LinkReceived) or isinstance(event.message, RenewAck):
             return False
         life = event.message.instance
@@ -132,6 +132,6 @@ class Network:
 
 
 def between(some: Iterable[NodeName], others: Iterable[NodeName]) -> list[Link]:
-    """Return all ways between two groups, in both directions."""
+    """Return all links between two groups, in both directions."""
     pairs = [(a, b) for a in some for b in others]
     return [*pairs, *((b, a) for a, b in pairs)]

@@ -1,4 +1,4 @@
-"""Machines that leave for good, broken or in peace, and come back as new ones."""
+"""Simulated node replacement: lost disks, restored backups, leaving and rejoining."""
 
 from collections.abc import Callable, Iterable
 
@@ -25,16 +25,16 @@ from clusterd.state.resource_state import in_standby
 
 POLL_INTERVAL = 0.5
 RESPONSE_TIMEOUT = 35.0
-"""Seconds after which no answer will come any more: petitions are given up before."""
+"""Seconds after which no reply will come; longer than the proposal timeout."""
 MAX_OPERATOR_DELAY = 10.0
-"""Loss times a machine that cannot read its log waits at most for somebody."""
+"""Maximum loss timeouts before a machine with a corrupt log is replaced."""
 ROLLBACK_POLL_INTERVAL = 0.05
-"""Seconds between two looks whether a machine with an old disk has stopped."""
+"""Seconds between checks whether a restored machine has stopped."""
 NewComputer = Callable[[NodeName, int, Replicated], None]
 
 
 class NodeReplacement:
-    """The operator at the rack. `install` makes a new machine of that name."""
+    """A simulated operator who removes and replaces machines, one at a time."""
 
     def __init__(
         self,
@@ -45,7 +45,7 @@ class NodeReplacement:
         install: NewComputer,
         witness: NodeName | None,
     ) -> None:
-        """Swap nothing yet; `witness` is the node that joins as one."""
+        """`install` creates a new machine; `witness` is the node that joins as one."""
         self._loop = loop
         self._computers = computers
         self._workload = workload
@@ -56,32 +56,33 @@ class NodeReplacement:
         self._generation = 0
         self._backups: dict[Computer, Restored] = {}
         self.applied: Callable[[], int] = lambda: 0
-        """The last index ever applied: a daemon that began anew may not know it yet."""
+        """The last index ever applied; a restarted daemon may still be behind it."""
         self.are_all_needed = False
-        """One of them has no vote for now (`ballots`)."""
+        """Set while `vote_changes` has revoked a vote."""
 
     @property
     def is_busy(self) -> bool:
-        """Tell whether a machine is on its way out or in: one at a time."""
+        """Whether a machine is leaving or joining."""
         return bool(self._busy)
 
     def unfinished(self) -> list[str]:
-        """Return what is under way, as `rest.unrest` does."""
+        """Describe the replacements in progress, for the convergence check."""
         return [f"{each} is being replaced" for each in sorted(self._busy)]
 
     def back_up(self) -> None:
-        """Keep what every disk has now."""
+        """Take a backup of every disk."""
         for computer in self._computers.values():
             self._backups[computer] = computer.disk.restored()
 
     def replace(self, node: NodeName, rng: SeededRandom) -> str:
-        """Let a machine need another disk, if the others can spare it; say what was.
+        """Inject a random kind of disk loss if that is safe, and describe it.
 
-        At times an operator puts an old one in first, or all but one are lost.
+        The log may be corrupted, restored from a backup or lost, or all nodes but one
+        may be lost.
         """
         if rng.chance(0.15):
             last = self.lose_all_but_one()
-            return f"only {last} is left" if last else "enough are left"
+            return f"only {last} is left" if last else "no node is lost"
         if rng.chance(0.2):
             is_spoilt = self.corrupt_log(node, rng)
             return f"the log of {node} is damaged" if is_spoilt else "no log is damaged"
@@ -89,12 +90,12 @@ class NodeReplacement:
         if backup is not None and rng.chance(0.5):
             is_old = self.restore_backup(node, backup)
             return (
-                f"{node} is restored from a backup" if is_old else "nobody is restored"
+                f"{node} is restored from a backup" if is_old else "no node is restored"
             )
-        return f"{node} and its disk are lost" if self.lose(node) else "nobody is lost"
+        return f"{node} and its disk are lost" if self.lose(node) else "no node is lost"
 
     def lose(self, node: NodeName) -> bool:
-        """Let a machine and its disk be gone; a new one takes its place."""
+        """Destroy a machine with its disk and replace it."""
         if not self.can_spare:
             return False
         self._busy.add(node)
@@ -103,9 +104,9 @@ class NodeReplacement:
         return True
 
     def corrupt_log(self, node: NodeName, rng: SeededRandom) -> bool:
-        """Let a daemon die and find its log damaged; its machine is set up anew.
+        """Kill a daemon and corrupt its log; replace the machine later.
 
-        Until somebody does that, runner and guard are alone with what runs there.
+        Until then, runner and guard continue without a daemon.
         """
         if not self.can_spare:
             return False
@@ -124,10 +125,10 @@ class NodeReplacement:
         return True
 
     def lose_all_but_one(self) -> NodeName | None:
-        """Let only one machine be left, and go on alone (`clusterctl cluster recover`).
+        """Destroy all machines but one and run `clusterctl cluster recover` on it.
 
-        One that has all that was ever applied: else changes would be lost, of which
-        the command warns.
+        The survivor has every applied entry. Otherwise changes would be lost, as the
+        command warns.
         """
         if not self.can_spare:
             return None
@@ -139,7 +140,7 @@ class NodeReplacement:
             and each.machine.state.index == newest
             and not each.settings.is_witness
         ]
-        if not heirs:  # No host has the newest, or knows that it has.
+        if not heirs:  # No host has applied the newest entry.
             return None
         last = heirs[0]
         lost = [each for each in self._computers if each != last]
@@ -150,7 +151,7 @@ class NodeReplacement:
         return last
 
     def _recover(self, last: NodeName, lost: list[NodeName]) -> None:
-        """Ask until it is done: at first it still waits for the others."""
+        """Retry the recovery, which is refused while a leader is still known."""
         machine = self._computers[last].machine
         if machine is not None and len(machine.state.members) == 1:
             for each in lost:
@@ -161,11 +162,10 @@ class NodeReplacement:
         self._loop.after(pause, lambda: self._recover(last, lost))
 
     def restore_backup(self, node: NodeName, backup: Restored) -> bool:
-        """Restore a machine from a backup; then do as it says: let it join anew.
+        """Restore a machine from a backup; it must stop, and is then replaced.
 
-        Only if all others know better: nobody could notice it else. And not to a day
-        when there were no others: whom it does not know it cannot ask, and until they
-        are heard it goes on.
+        This is done only if the rollback is detectable: all peers remember a later
+        position, and the backup does not date from a single-node cluster.
         """
         computer = self._computers[node]
         then = saved_position(computer.settings.raft_id, backup)
@@ -185,30 +185,29 @@ class NodeReplacement:
         return True
 
     def _is_rollback_detectable(self, node: NodeName, then: Saved) -> bool:
-        """Tell whether all others run, and remember more of `node` than its disk."""
+        """Return whether all peers run and remember a later position of `node`."""
         others = [each for name, each in self._computers.items() if name != node]
         machines = [each.machine for each in others]
         memories = [each.saved_position_of(node) if each else None for each in machines]
         return all(each and then.is_older_than(each) for each in memories)
 
     def _replace(self, node: NodeName, then: Saved) -> None:
-        """Take the machine away as soon as it refuses to go on.
+        """Replace a restored machine once it stops or detection becomes impossible.
 
-        Or before the others have begun anew: then nobody can notice any more. It may
-        take a while until it hears them; but never may it take part.
+        Raises InvariantError if it rejoins Raft with the old log.
         """
         machine = self._computers[node].machine
         if machine is None or not self._is_rollback_detectable(node, then):
             self._computers[node].decommission()
             self._remove(node, self._raft_id(node))
         elif machine.is_log_verified:
-            text = f"{node} goes on with the disk of an earlier day"
+            text = f"{node} rejoined Raft with a rolled-back log"
             raise InvariantError("committed-stays", text)
         else:
             self._loop.after(ROLLBACK_POLL_INTERVAL, lambda: self._replace(node, then))
 
     def leave(self, node: NodeName) -> bool:
-        """Let a machine leave as `clusterctl cluster leave` does, and come again."""
+        """Remove a machine as `clusterctl cluster leave` does, then rejoin it."""
         if not self.can_spare:
             return False
         self._busy.add(node)
@@ -216,7 +215,7 @@ class NodeReplacement:
         return True
 
     def _stand_by(self, node: NodeName, raft_id: int) -> None:
-        """Have everything on a node stopped, then let it go."""
+        """Put a node in standby, then drain and remove it."""
         hold = Hold(
             kind=HoldKind.STANDBY,
             node=node,
@@ -226,11 +225,11 @@ class NodeReplacement:
         self._workload.submit_until_done(
             SetHold(hold=hold),
             lambda *_: self._drain(node, raft_id),
-            lambda *_: self._remove(node, raft_id),  # Somebody has removed it.
+            lambda *_: self._remove(node, raft_id),  # Already removed.
         )
 
     def removed(self, node: NodeName) -> None:
-        """Hear that an operator has removed a member: its machine must join anew."""
+        """Rejoin the machine of a member that the workload has removed."""
         computer = self._computers[node]
 
         def follow() -> None:
@@ -239,11 +238,11 @@ class NodeReplacement:
                 self._removed(node)
 
         if node not in self._busy:
-            # Its vote may be needed for that very decision.
+            # Its vote may be needed to commit its own removal.
             self._loop.after(computer.settings.timing.removal_grace, follow)
 
     def rejoin_missing(self, nodes: Iterable[NodeName]) -> None:
-        """Let everybody in again who is no member, though nobody was told."""
+        """Rejoin every machine whose removal went unnoticed."""
         state = self._newest()
         for node in nodes:
             computer = self._computers.get(node)
@@ -254,7 +253,7 @@ class NodeReplacement:
                 self._removed(node)
 
     def join(self, node: NodeName) -> None:
-        """Let a new machine of that name in, as the enrolment does."""
+        """Join a new machine of this name, using a new token."""
         self._busy.add(node)
         self._generation += 1
         secret = f"{node}-{self._generation}"
@@ -272,20 +271,20 @@ class NodeReplacement:
             self._install(node, reply.detail, state)
 
         def taken(*_: object) -> None:
-            # An earlier request was heard late, and let in who is gone.
+            # A delayed earlier request added a member that does not exist.
             self._remove(node, self._newest_id(node))
 
         self._workload.submit_until_done(token(secret), allowed)
 
     def _drain(self, node: NodeName, raft_id: int) -> None:
-        """Wait until nothing runs there, then go."""
+        """Wait until nothing runs on the node, then remove it."""
         machine = self._computers[node].machine
         own = machine.state if machine is not None else None
         histories = own.status.history.values() if own is not None else ()
         here = [each for each in histories if each.node == node]
         is_busy = own is None or any(may_be_active(each) for each in here)
         if is_busy and self._is_member(node, raft_id):
-            # Somebody may have let it run things again.
+            # The workload may have ended the standby.
             is_held = own is None or in_standby(node, own)
             again = self._drain if is_held else self._stand_by
             self._loop.after(POLL_INTERVAL, lambda: again(node, raft_id))
@@ -294,7 +293,7 @@ class NodeReplacement:
         self._remove(node, raft_id)
 
     def _remove(self, node: NodeName, raft_id: int) -> None:
-        """Ask one node at a time to remove a member, until that is done."""
+        """Request a member's removal on one node after another until it is done."""
         if not self._is_member(node, raft_id):
             farewell = self._computers[node].settings.timing.removal_grace
             self._loop.after(farewell, lambda: self._removed(node))
@@ -313,7 +312,7 @@ class NodeReplacement:
             is_refused = bool(answers) and isinstance(answers[0], Refused)
             is_back = self._computers[node].is_on and self._is_member(node, raft_id)
             if is_refused and is_back:
-                self._stand_by(node, raft_id)  # Somebody let it run things again.
+                self._stand_by(node, raft_id)  # The standby was ended.
             elif answers or self._loop.now - asked_at > RESPONSE_TIMEOUT:
                 self._remove(node, raft_id)
             else:
@@ -322,7 +321,7 @@ class NodeReplacement:
         self._loop.after(POLL_INTERVAL, look)
 
     def _next_step(self, node: NodeName) -> Command:
-        """Vouch first for a machine that is gone: it may hold what no lease ends."""
+        """Return the next removal command; a lost machine is confirmed off first."""
         member = self._newest().member(node)
         is_lost = member is not None and member.state is MemberState.LOST
         if member is None or not is_lost or self._computers[node].is_on:
@@ -332,13 +331,13 @@ class NodeReplacement:
         )
 
     def _removed(self, node: NodeName) -> None:
-        self._trace.add(self._loop.now, node, "is no member any more")
+        self._trace.add(self._loop.now, node, "was removed from the cluster")
         self._computers[node].decommission()
         self.join(node)
 
     @property
     def can_spare(self) -> bool:
-        """Tell whether all are voters and up: an operator must not lose a majority."""
+        """Whether all nodes are running voters, so that losing one keeps quorum."""
         computers = self._computers.values()
         members = {each.raft_id for each in self._newest().members}
         machines = [each.machine for each in computers if each.machine is not None]
@@ -362,7 +361,7 @@ class NodeReplacement:
         newest = self._newest()
         member = newest.member(node)
         if not newest.members:
-            return True  # Nobody is up to be asked.
+            return True  # No daemon is running, so assume that it is.
         return member is not None and member.raft_id == raft_id
 
     def _newest(self) -> Replicated:

@@ -1,6 +1,6 @@
-"""Nodes that fall silent in the most awkward way: where leases must hold.
+"""Network partitions with the worst timing for leases.
 
-What counts is when each voter has heard a node last, and when that node heard of it.
+They vary when each voter last heard a node, and when that node got the acknowledgement.
 """
 
 from collections.abc import Sequence
@@ -12,11 +12,11 @@ from clusterd.sim.network import Link, Network, between
 from clusterd.sim.rng import SeededRandom
 
 TAKEOVER_TIME = 2.0
-"""Seconds from the end of a lease until what it held certainly runs elsewhere."""
+"""Seconds from lease expiry until the resources certainly run elsewhere."""
 
 
 class PartitionFaults:
-    """Makes `one` fall silent to the `others`; `lease` in seconds."""
+    """Partitions `one` from `others`; `lease` is in seconds."""
 
     def __init__(self, loop: EventLoop, network: Network, lease: float) -> None:
         self._loop = loop
@@ -26,10 +26,10 @@ class PartitionFaults:
     def delay_then_cut(
         self, one: NodeName, others: Sequence[NodeName], rng: SeededRandom
     ) -> Fault:
-        """Let all that `one` hears be late, and soon cut it off.
+        """Delay all messages to `one`, then cut it off.
 
-        What was on its way to it still arrives, as from a full buffer before a dead
-        cable: what was granted while it was heard comes when it is not any more.
+        Messages in flight still arrive, so the node receives acknowledgements after the
+        voters have stopped hearing it.
         """
         network, seconds = self._network, rng.between(0.2, 0.95) * self._lease
         away, back = [(one, each) for each in others], [(each, one) for each in others]
@@ -59,9 +59,9 @@ class PartitionFaults:
     def cut_gradually(
         self, one: NodeName, others: Sequence[NodeName], rng: SeededRandom
     ) -> Fault:
-        """Cut `one` off from each of the others in turn, up to a lease apart.
+        """Cut `one` off from each other node in turn, up to a lease apart.
 
-        As when a switch fails port by port: the first misses it long before the last.
+        This resembles a switch that fails port by port.
         """
         gone: list[Link] = []
         left = list(others)
@@ -79,7 +79,7 @@ class PartitionFaults:
 
         cut()
         return Fault(
-            text=f"{one} is cut off from one after the other",
+            text=f"{one} is cut off from its peers one by one",
             heal=heal,
             at_least=2.2 * self._lease + TAKEOVER_TIME,
         )

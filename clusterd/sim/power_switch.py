@@ -1,4 +1,4 @@
-"""Power switches: what fence agents reach, and how that can go wrong."""
+"""A simulated power switch for fencing, which may fail, hang or lie."""
 
 from collections.abc import Callable, Mapping
 from enum import Enum
@@ -30,25 +30,25 @@ class SwitchBehavior(Enum):
     WORKING = "working"
     FAILING = "failing"
     HANGING = "hanging"
-    """It switches, perhaps, and never answers."""
+    """It switches but never responds."""
     LYING = "lying"
-    """It says that it is done and does nothing; its status tells the truth."""
+    """It reports success without switching; its status is still correct."""
 
 
 class Machine(Protocol):
-    """What hangs on an outlet."""
+    """A machine connected to an outlet."""
 
     @property
     def is_on(self) -> bool:
-        """Tell whether it has power."""
+        """Return whether it has power."""
         ...
 
     def power_off(self) -> None:
-        """Take its power."""
+        """Cut its power."""
         ...
 
     def boot(self) -> None:
-        """Give it power, if it has none."""
+        """Power it on, if it is off."""
         ...
 
 
@@ -73,9 +73,9 @@ class PowerSwitch:
         effect: CallFenceAgent | KillFenceAgent | DescribeFenceAgents,
         feed: Callable[[Input], None],
     ) -> None:
-        """Have an agent called; `feed` takes what it answers.
+        """Perform a fencing effect and pass the result to `feed`.
 
-        Agents end by themselves, and can what most can.
+        Kill requests are ignored, and the agent has the default capabilities.
         """
         if isinstance(effect, CallFenceAgent):
             self._call(effect, feed)
@@ -106,7 +106,7 @@ class PowerSwitch:
     def _draw_behavior(self, action: FenceAction) -> SwitchBehavior:
         if not self._is_unreliable:
             return SwitchBehavior.WORKING
-        # A lie about a reboot could be found out by nobody.
+        # A false success of `reboot` would be undetectable.
         lies = 1 if action is FenceAction.OFF else 0
         moods = (
             (6, SwitchBehavior.WORKING),
@@ -135,7 +135,7 @@ class PowerSwitch:
 
 
 def switch() -> Primitive:
-    """Return the device that stands for it in the configuration."""
+    """Return the fence device resource for this switch."""
     monitor = OperationSpec(name="monitor", interval=10.0, timeout=3.0)
     return Primitive(
         name=SWITCH,

@@ -1,4 +1,4 @@
-"""A database of which one copy writes: a promotable clone, and what follows it."""
+"""Generate the configuration of a simulated database, a promotable clone."""
 
 from clusterd.model.agent import AgentName
 from clusterd.model.constraint import Colocation, Constraint, Location, Order
@@ -10,11 +10,11 @@ from clusterd.sim.rng import SeededRandom
 DB = ResourceName("db")
 DBS = ResourceName("dbs")
 MONITORS = (2.0, 5.0, 10.0)
-"""Seconds between two looks at a resource in the profile `fast`."""
+"""Monitor intervals in seconds for the `fast` timing profile."""
 
 
 def draw_database(rng: SeededRandom, pace: float) -> Clone:
-    """Return a copy for every node; those of some are told of each other."""
+    """Return a promotable clone, with or without notifications."""
     limits = {"start": 4.0, "stop": 4.0, "promote": 3.0, "demote": 3.0, "notify": 2.0}
     every = round(rng.pick(MONITORS) * pace)
     child = Primitive(
@@ -37,7 +37,7 @@ def draw_database(rng: SeededRandom, pace: float) -> Clone:
 def promotion_preferences(
     nodes: tuple[NodeName, ...], rng: SeededRandom
 ) -> list[Constraint]:
-    """Return how good each node is for the promoted copy: that may change."""
+    """Return random location scores for the promoted role on each node."""
     return [
         Location(
             name=ConstraintName(f"writes-on-{node}"),
@@ -51,7 +51,7 @@ def promotion_preferences(
 
 
 def with_promoted(name: ResourceName) -> list[Constraint]:
-    """Let `name` run where a copy is promoted, and not before."""
+    """Colocate `name` with the promoted instance and start it after promotion."""
     return [
         Colocation(
             name=ConstraintName(f"{name}-with-writer"),

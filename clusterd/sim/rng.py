@@ -1,4 +1,4 @@
-"""All chance of a run, from one seed."""
+"""Named, independent random streams derived from the seed of a run."""
 
 import random
 from collections.abc import Sequence
@@ -8,13 +8,13 @@ T = TypeVar("T")
 
 
 class SeededRandom:
-    """One stream of chance; streams of different names do not disturb each other.
+    """A random stream that is independent of streams with other names.
 
-    Calling it makes it the `Dice` of a node.
+    It is callable, so it also serves as a node's random source.
     """
 
     def __init__(self, seed: int, name: str) -> None:
-        # A text as seed is hashed by SHA-512: the same on every machine.
+        # A string seed is hashed with SHA-512, identically on every machine.
         self._random = random.Random(f"{seed}/{name}")  # noqa: S311  # Reproducible.
 
     def __call__(self, sides: int) -> int:
@@ -34,7 +34,7 @@ class SeededRandom:
         return choices[self._random.randrange(len(choices))]
 
     def weighted(self, choices: Sequence[tuple[int, T]]) -> T:
-        """Return one of the choices, each as often as its weight says."""
+        """Return one of the (weight, choice) choices, in proportion to the weights."""
         left = self._random.randrange(sum(weight for weight, _ in choices))
         for weight, choice in choices:
             left -= weight
@@ -43,5 +43,5 @@ class SeededRandom:
         raise AssertionError("weights add up to more than their parts")
 
     def sample(self, choices: Sequence[T], count: int) -> list[T]:
-        """Return `count` different ones of the choices, in any order."""
+        """Return `count` distinct choices in random order."""
         return self._random.sample(choices, count)

@@ -1,4 +1,4 @@
-"""One seed: a cluster from its founding to its rest, and the verdict."""
+"""One simulation run: bootstrap, workload and faults, convergence, final checks."""
 
 import functools
 import gc
@@ -40,17 +40,19 @@ from clusterd.sim.workload import Workload
 from clusterd.state.replicated import Replicated
 
 POLL_INTERVAL = 1.0
-"""Seconds between two looks whether the cluster has come to rest."""
+"""Seconds between two convergence checks."""
 AGENTS_DONE = max(STOP_TIMEOUTS) + 1.0
-"""Seconds, more than any limit of an operation."""
+"""Seconds; longer than any operation timeout."""
 CLEANUP_INTERVAL = 15.0
-"""Seconds after which the operator tidies up once more while it has not, and has been
-answered: where all is slow, questions upon questions would be all there is to do."""
+"""Seconds between cleanups while the cluster has not converged.
+
+Earlier requests must be answered first, or a slow cluster would be flooded.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Violation:
-    """A law that was broken, and how."""
+    """The name of a violated invariant, and the details."""
 
     invariant: str
     text: str
@@ -58,7 +60,7 @@ class Violation:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RunResult:
-    """What came of a seed. `broken` None: nothing wrong. Times in seconds."""
+    """The result of one seed; `violation` is None if it passed. Times in seconds."""
 
     seed: int
     violation: Violation | None
@@ -66,7 +68,7 @@ class RunResult:
     lines: tuple[str, ...]
     simulated: float
     converged_in: float
-    """From the end of all faults to rest."""
+    """The time from healing all faults to convergence."""
     faults: int
     user_actions: int
     requests: int
@@ -77,22 +79,22 @@ class RunResult:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Product:
-    """What is put on trial: the product, or one with a deliberate bug."""
+    """The code under test: the real product or a mutant."""
 
     build: NodeFactory = NodeMachine
     disk: DiskBehavior | None = None
     guard: GuardBuild = REAL_GUARD
     nodes: int = 0
-    """In how large a cluster its bug can show; 0: in any."""
+    """The cluster size that the mutant needs; 0 for any."""
     theme: Theme | None = None
-    """What a seed must be about for its bug to show; None: anything."""
+    """The theme that the mutant needs; None for any."""
     focus: Focus | None = None
     needs: Callable[[Scenario], bool] | None = None
-    """Whether its bug can show in a scenario; other seeds are skipped."""
+    """Whether the mutant can show in a scenario; other seeds are skipped."""
 
 
 class Run:
-    """Everything of one run; `verdict` plays it."""
+    """The components of one run."""
 
     def __init__(self, scenario: Scenario, product: Product) -> None:
         self._scenario = scenario
@@ -149,7 +151,7 @@ class Run:
         self._machines_made = 0
 
     def execute(self) -> RunResult:
-        """Play the run to its end and judge it."""
+        """Run to the end or to the first violation."""
         violation = None
         try:
             self._simulate()
@@ -187,16 +189,16 @@ class Run:
         self._vote_changes.end()
         self._workload.end()
         self._replacement.rejoin_missing(self._scenario.nodes)
-        self._log("all is healed; the cluster shall come to rest")
+        self._log("all faults healed; waiting for convergence")
         self._await_convergence()
         self._workload.stop_retrying()
-        # A monitor that began to hang before all was healed is still to fail, and a
-        # node may still have to say that its lease has ended.
+        # A monitor that hung before the healing has yet to time out, and a node may
+        # still have to report that its lease has ended.
         self._loop.run(self._loop.now + AGENTS_DONE + self._scenario.timing.loss)
         self._await_convergence()
         states = [each.state for each in self._machines().values()]
         if not any(state.status.holds for state in states):
-            # What ends by itself would move something, and rightly.
+            # A hold that expires could legitimately move a resource.
             check_daemon_restart(
                 self._scenario,
                 self._loop,
@@ -226,7 +228,7 @@ class Run:
             self._loop.after(2.0 + 3.0 * place, begin)
 
     def _install(self, node: NodeName, raft_id: int, state: Replicated) -> None:
-        """Set up a machine that was just let in."""
+        """Set up and boot a machine that has just joined."""
         settings = joiner_settings(self._scenario, node, raft_id, state.members)
         self._new(settings).boot()
         self._network.replay_last_messages(node)
@@ -263,7 +265,7 @@ class Run:
         return computer
 
     def _await_convergence(self) -> None:
-        """Wait until the cluster is at rest. Raises LawBroken after its patience."""
+        """Run until the cluster converges; raise InvariantError on timeout."""
         began = self._loop.now
         next_tidy = began + CLEANUP_INTERVAL
         while True:
@@ -280,7 +282,7 @@ class Run:
             took = self._loop.now - began
             self._converged_in = max(self._converged_in, took)
             if not found:
-                self._log(f"at rest after {took:.0f} s")
+                self._log(f"converged after {took:.0f} s")
                 return
             if took >= self._scenario.convergence_timeout:
                 raise InvariantError("comes-to-rest", "; ".join(found))
@@ -306,7 +308,7 @@ def _describe(scenario: Scenario) -> str:
     return (
         f"{scenario.theme.value}, {len(scenario.nodes)} nodes"
         f"{', one a witness' if scenario.witness else ''}"
-        f" ({scenario.founders} founders), timing {scenario.timing.name},"
+        f" ({scenario.founders} initial members), timing {scenario.timing.name},"
         f" {'with' if scenario.has_filter else 'no'} filter, {len(scenario.apps)} apps,"
         f" snapshot every {scenario.snapshot_every}, without quorum"
         f" {scenario.policy.value}, watchdog {scenario.watchdog} s,"
@@ -316,14 +318,14 @@ def _describe(scenario: Scenario) -> str:
 
 
 def run_scenario(scenario: Scenario, product: Product | None = None) -> RunResult:
-    """Play one scenario and return the verdict."""
+    """Run one scenario and return its result."""
     with _collecting_later():
         return Run(scenario, product or Product()).execute()
 
 
 @contextmanager
 def _collecting_later() -> Iterator[None]:
-    """Look for cycles after a run, not during it: that was a third of its time."""
+    """Defer garbage collection to the end of a run; it took a third of the time."""
     was_on = gc.isenabled()
     gc.disable()
     try:

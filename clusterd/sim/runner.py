@@ -1,8 +1,8 @@
-"""The runner of one machine: runs agents, ends them in time, keeps their results.
+"""A simulated runner: runs agents, enforces their timeouts and keeps results.
 
-Follows `runner`: each run id is run once and its answer repeated; it outlives the
-daemon. A new runner (another `boot`) has killed the agents of the old one; what
-they started goes on.
+Like the real one, it outlives the daemon, executes each run ID once and repeats the
+result on request. A new runner has a different `boot` and kills the old one's agents,
+but not the resources they started.
 """
 
 from collections.abc import Callable
@@ -22,9 +22,9 @@ from clusterd.sim.guard import Guard
 from clusterd.sim.host import Host
 
 FORK = 0.001
-"""Seconds from the order to the agent's first instruction."""
+"""Seconds from the request to the agent's first instruction."""
 EXIT_NOTICE_DELAY = 0.003
-"""Seconds from a death to the news of it."""
+"""Seconds from a resource's death to its report."""
 KILLED = 9
 _RUNNING = (ExitCode.SUCCESS.value, ExitCode.PROMOTED.value)
 _EVIDENCE = {
@@ -37,7 +37,7 @@ _EVIDENCE = {
 
 @dataclass(slots=True, kw_only=True)
 class Run:
-    """One execution of an agent. `result` None: it runs."""
+    """One execution of an agent; `result` is None while it runs."""
 
     request: RunAgent
     begun: float
@@ -48,12 +48,12 @@ class Run:
 
 @dataclass(slots=True)
 class Runner:
-    """One runner since its own start."""
+    """One runner process."""
 
     host: Host
     guard: Guard
     notify: Callable[[Input], None]
-    """Tell the daemon, if it runs."""
+    """Sends an input to the daemon, if it is running."""
     boot: str
     runs: dict[str, Run] = field(default_factory=dict)
     watched: dict[ResourceName, InstanceName] = field(default_factory=dict)
@@ -61,12 +61,12 @@ class Runner:
     """The runner's own process."""
 
     def die(self) -> None:
-        """Be gone, with all agents; what they have done stays."""
+        """Terminate with all agents; their completed effects remain."""
         self.runs.clear()
         self.process.kill()
 
     def attach(self) -> list[Input]:
-        """Return what a daemon that connects is told."""
+        """Return the inputs for a daemon that has just connected."""
         finished = [run.result for run in self.runs.values() if run.result]
         running = (name for name, run in self.runs.items() if not run.result)
         hello = RunnerAttached(
@@ -77,7 +77,7 @@ class Runner:
         return [hello, *finished]
 
     def run(self, request: RunAgent) -> None:
-        """Run an agent, or repeat the answer of a run that is known."""
+        """Run an agent, or repeat the result of a known run."""
         self.process.do(lambda: self._run(request))
 
     def _run(self, request: RunAgent) -> None:
@@ -116,7 +116,7 @@ class Runner:
         self.runs.pop(name, None)
 
     def unwatch(self, instance: InstanceName) -> None:
-        """Send no more news of this instance."""
+        """Stop reporting the death of this instance."""
         self.watched.pop(history_name(instance), None)
 
     def kill_agents(self, name: ResourceName) -> bool:
@@ -134,7 +134,7 @@ class Runner:
         return bool(victims)
 
     def vanish(self, name: ResourceName) -> None:
-        """Let a resource be gone without an agent's doing."""
+        """Stop a resource without an agent, and report that if it is watched."""
         host = self.host
         if host.truth.vanish(name, host.node) and name in self.watched:
             instance = self.watched[name]
@@ -177,7 +177,7 @@ class Runner:
         return self.runs.get(run.request.run) is run
 
     def _act(self, request: RunAgent, name: ResourceName) -> int:
-        """Do what the agent is for; return its exit code."""
+        """Apply the effect of an agent's action and return its exit code."""
         host = self.host
         if request.leased and host.kind_of(name) is Kind.ADDRESS:
             if request.action == "start":
@@ -224,7 +224,7 @@ class Runner:
         too_late: bool = False,
     ) -> None:
         if self.process.is_frozen:
-            # It sees how its child ended when it runs again; nothing is lost.
+            # A frozen runner collects the exit status when it resumes.
             again = partial(self._end, run)
             self.process.do(
                 lambda: again(

@@ -1,4 +1,4 @@
-"""What one seed is about: its nodes, timing, resources. Drawn, never hand-made."""
+"""Generate a scenario from a seed: nodes, timing, resources and constraints."""
 
 import math
 from collections.abc import Mapping
@@ -37,11 +37,11 @@ from clusterd.state.formats import FORMAT, FORMAT_2
 
 
 class Theme(Enum):
-    """What a seed is mostly about.
+    """The emphasis of a seed.
 
-    LEASES has only what must never run twice, and half of its faults aim at the end of
-    a lease. LOG has no resources, so that it is played fast, and faults follow each
-    other where votes and entries are lost: what takes three in a row comes to pass.
+    LEASES has only exclusive resources, and half of its faults target lease expiry. LOG
+    has no resources, so it runs fast, and has dense faults that lose votes and entries,
+    so that bugs needing several faults in a row appear.
     """
 
     SERVICES = "services"
@@ -76,14 +76,16 @@ _SETTINGS: dict[Kind, tuple[tuple[int, Release | None], ...]] = {
 }
 """The values of `release:` that are not too optimistic for a kind, with weights."""
 SLOWEST = Timing(name="slowest", heartbeat=4.0, loss=32.0, lease=48.0)
-"""No profile, but what others choose where machines are moved while they run."""
+"""Not a built-in profile: timing as used for live-migrated virtual machines."""
 _ACTIVITY = {Theme.SERVICES: 100.0, Theme.LEASES: 100.0, Theme.LOG: 60.0}
-"""Loss times: about as many heartbeats at any pace."""
+"""The length of the active phase in loss timeouts."""
 FENCING_ALLOWANCE = 150.0
-"""Seconds more where there is a switch: the fourth fencing of one node within an hour
-is held back for 80, and its agent may hang as long as it is let."""
+"""Extra seconds to converge with a fence device.
+
+A node's backoff can reach 80 s, and the agent may hang until its timeout.
+"""
 MIN_NODES_FOR_WITNESS = 3
-"""Nodes of which one may be a witness: with fewer, one would be left to run all."""
+"""With fewer nodes, a witness would leave a single host."""
 VIP = ResourceName("vip")
 PROXY = ResourceName("proxy")
 PROXIES = ResourceName("proxies")
@@ -92,7 +94,7 @@ APPS = tuple(ResourceName(f"app{number}") for number in (1, 2, 3))
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Omissions:
-    """What is left out of a seed to tell its story shorter, by number from 1 on."""
+    """The faults and user actions that shrinking leaves out, numbered from 1."""
 
     faults: frozenset[int] = frozenset()
     user_actions: frozenset[int] = frozenset()
@@ -103,10 +105,11 @@ NO_OMISSIONS = Omissions()
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Scenario:
-    """Everything about a run that is decided before it begins.
+    """The parameters of a run that are fixed before it starts.
 
-    `activity`: seconds of load and faults. `patience`: seconds the cluster then has
-    to come to rest. `snapshot_every` and `append_bytes` as in `node.settings`.
+    `activity` is the seconds of workload and faults, and `convergence_timeout` the
+    seconds allowed afterwards. `snapshot_every` and `append_bytes` are as in
+    `node.settings`.
     """
 
     seed: int
@@ -120,7 +123,7 @@ class Scenario:
     convergence_timeout: float
     apps: tuple[ResourceName, ...]
     kinds: Mapping[ResourceName, Kind]
-    """Of the address and the apps; everything else is a process."""
+    """The kinds of the address and the apps; all other resources are processes."""
     snapshot_every: int
     append_bytes: int
     has_switch: bool = False
@@ -129,10 +132,12 @@ class Scenario:
     """Whether there is a promotable clone."""
     policy: NoQuorumPolicy = NoQuorumPolicy.STOP
     watchdog: int = 0
-    """Seconds after which a machine resets that is not fed; 0: nobody feeds one."""
+    """The watchdog timeout in seconds; 0 for none."""
     format: int = FORMAT
-    """Which the log begins with (`state.formats`): of an older version in some seeds,
-    until an operator finalizes the upgrade."""
+    """The initial log format (`state.formats`).
+
+    Some seeds start with the older one, until an operator finalizes the upgrade.
+    """
     witness: NodeName | None = None
     """The node that only votes."""
     focus: Focus | None = None
@@ -145,7 +150,7 @@ class Scenario:
 
     @property
     def pace(self) -> float:
-        """How many times slower than in the profile `fast` everything comes to pass."""
+        """The slowdown relative to the `fast` timing profile."""
         return self.timing.loss / FAST.loss
 
     @property
@@ -160,7 +165,7 @@ class Scenario:
 
     @property
     def promoted_roles(self) -> dict[ResourceName, Release]:
-        """The roles that only one copy may have."""
+        """The roles that only one clone instance may have, with their classes."""
         if not self.has_database:
             return {}
         is_leased = self.policy is NoQuorumPolicy.STOP
@@ -184,7 +189,7 @@ class Scenario:
 
 
 def draw(seed: int, nodes: int, theme: Theme | None = None) -> Scenario:
-    """Return the scenario of a seed; without a `theme` it draws that too."""
+    """Return the scenario of a seed; the theme is drawn too unless it is given."""
     rng = SeededRandom(seed, "scenario")
     drawn = rng.weighted(((2, Theme.SERVICES), (1, Theme.LEASES), (1, Theme.LOG)))
     theme = theme or drawn

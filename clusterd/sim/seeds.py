@@ -1,4 +1,4 @@
-"""One seed by its number and the name of a bug: what worker processes are asked for."""
+"""Run one seed with an optional mutant; the entry point of worker processes."""
 
 from dataclasses import replace
 
@@ -8,17 +8,17 @@ from clusterd.sim.scenario import Scenario, draw
 
 
 def run_seed(nodes: int, mutant: str, seed: int) -> RunResult:
-    """Play a seed with that deliberate bug; empty: with none."""
+    """Run a seed with the named mutant, or without one if the name is empty."""
     product = product_of(mutant)
     return run_scenario(scenario_of(nodes, product, seed), product)
 
 
 def product_of(mutant: str | None) -> Product:
-    """Return what is judged: the product, or one of its `MUTANTS`."""
+    """Return the code under test: the real product or one of `MUTANTS`."""
     return MUTANTS[mutant] if mutant else Product()
 
 
 def scenario_of(nodes: int, product: Product, seed: int) -> Scenario:
-    """Return the scenario of a seed; some bugs have a theme and a size of their own."""
+    """Return a seed's scenario; a mutant may fix its theme, size and faults."""
     scenario = draw(seed, product.nodes or nodes, product.theme)
     return replace(scenario, focus=product.focus)

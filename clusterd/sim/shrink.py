@@ -1,7 +1,7 @@
-"""From a failing seed to a short story: leave out what is not needed.
+"""Minimize a failing seed by omitting faults and user actions.
 
-Faults and wishes draw from dice of their own, so that any of them can be left out
-and the others remain. What is tried is kept if the same law is still broken.
+Each fault and action has its own random stream, so omitting one does not change the
+others. An omission is kept if the same invariant is still violated.
 """
 
 from collections.abc import Callable
@@ -15,24 +15,24 @@ Evaluate = Callable[[Scenario], RunResult]
 
 
 def shrink(scenario: Scenario, product: Product | None = None) -> RunResult:
-    """Return the shortest story found of a seed that breaks a law."""
+    """Return the result of the smallest failing variant found."""
     return shrink_by(lambda each: run_scenario(each, product), scenario)
 
 
 def shrink_by(
     evaluate: Evaluate, scenario: Scenario, tries: int = TRIES_MAX
 ) -> RunResult:
-    """Return the verdict on the shortest variant of `scenario` that `judge` convicts.
+    """Return the result of the smallest variant that still fails `evaluate`.
 
-    If it does not convict the scenario itself, return that verdict.
+    If the scenario itself passes, return its result.
     """
     best = evaluate(scenario)
     if best.violation is None:
         return best
     invariant = best.violation.invariant
-    # Nothing after the crime matters; what ends earlier is played faster.
+    # Only faults and actions before the violation matter.
     faults, wishes = range(1, best.faults + 1), range(1, best.user_actions + 1)
-    todo = [*(("fault", each) for each in faults), *(("wish", w) for w in wishes)]
+    todo = [*(("fault", each) for each in faults), *(("action", w) for w in wishes)]
     size = max(1, len(todo) // 2)
     while todo and tries > 0:
         kept: list[tuple[str, int]] = []
@@ -57,7 +57,7 @@ def shrink_by(
 def _without(scenario: Scenario, chunk: list[tuple[str, int]]) -> Scenario:
     cuts = scenario.omitted
     faults = {number for kind, number in chunk if kind == "fault"}
-    wishes = {number for kind, number in chunk if kind == "wish"}
+    wishes = {number for kind, number in chunk if kind == "action"}
     left_out = Omissions(
         faults=cuts.faults | faults, user_actions=cuts.user_actions | wishes
     )

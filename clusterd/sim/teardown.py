@@ -1,4 +1,4 @@
-"""What the guard does to its host after a lease: kill passes and the teardown.
+"""Simulated kill passes and teardown, which the guard runs after lease expiry.
 
 `Teardown` is a model of `runner.teardown`, whose code is tied to real processes.
 """

@@ -1,16 +1,16 @@
-"""What happened, as a table a human can read, and its fingerprint."""
+"""The event trace of a run, printable as a table, and its fingerprint."""
 
 import hashlib
 from collections import deque
 from dataclasses import dataclass
 
 MAX_LINES = 4000
-"""Lines kept for reading; the fingerprint covers all."""
+"""Lines kept for printing; the fingerprint covers all lines."""
 
 
 @dataclass(frozen=True, slots=True)
 class Line:
-    """One thing that happened, at `at` real seconds; `node` empty: to nobody."""
+    """One event at `at` simulated seconds; `node` is empty for global events."""
 
     at: float
     node: str
@@ -22,7 +22,7 @@ class Line:
 
 
 class Trace:
-    """Collects lines; `tell` is called by everybody, `lines` by the reader."""
+    """Collects the lines of a run."""
 
     def __init__(self) -> None:
         self._lines: deque[Line] = deque(maxlen=MAX_LINES)
@@ -38,13 +38,13 @@ class Trace:
 
     @property
     def fingerprint(self) -> str:
-        """Equal for equal stories."""
+        """The SHA-256 hash of all lines."""
         return self._sum.hexdigest()
 
     def lines(self) -> list[str]:
-        """Return the table: a head, then the newest lines."""
+        """Return the table: a header, then the newest lines."""
         left_out = self.count - len(self._lines)
-        head = [f"{'seconds':>10}  node  what"]
+        head = [f"{'seconds':>10}  node  event"]
         if left_out:
             head.append(f"{'':10}        ({left_out} earlier lines left out)")
         return [*head, *(str(each) for each in self._lines)]

@@ -1,4 +1,4 @@
-"""An operator who takes the vote of a node for a while, in some of the seeds."""
+"""A simulated operator who temporarily revokes a node's vote, in some seeds."""
 
 from collections.abc import Callable
 
@@ -11,15 +11,15 @@ from clusterd.sim.workload import Workload
 from clusterd.state.command import SetVote
 
 SHARE = 0.25
-"""Of all seeds."""
+"""The fraction of seeds with vote changes."""
 PAUSE = (5.0, 30.0)
-"""Seconds with and without all votes, in the profile `fast`."""
+"""Range of seconds between two vote changes in the `fast` timing profile."""
 
 
 class VoteChanges:
-    """One vote at a time, and no machine is lost with its disk meanwhile.
+    """Revokes one vote at a time and suspends node replacement meanwhile.
 
-    With a disk more a majority would be gone for good, as every operator knows.
+    Losing a disk while a vote is revoked could destroy the quorum permanently.
     """
 
     def __init__(
@@ -38,12 +38,12 @@ class VoteChanges:
         self._is_over = False
 
     def begin(self) -> None:
-        """Start, if this seed is one of them."""
+        """Schedule the first change, if this seed has any."""
         if self._rng.chance(SHARE):
             self._later(self._revoke)
 
     def end(self) -> None:
-        """Give back what is taken, and take no more."""
+        """Restore the revoked vote and stop."""
         self._is_over = True
         self._restore()
 

@@ -1,4 +1,4 @@
-"""A watchdog device: it resets the machine unless it is fed in time."""
+"""A simulated watchdog device: it resets the machine unless it is fed in time."""
 
 from collections.abc import Callable
 

@@ -1,4 +1,4 @@
-"""What users ask, drawn from the seed, and what they are told."""
+"""The simulated operators: random client requests and their replies."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -47,18 +47,18 @@ PAUSES = {
     Theme.LEASES: (0.5, 8.0),
     Theme.LOG: (0.02, 0.8),
 }
-"""Seconds between two wishes in the profile `fast`."""
+"""Range of seconds between two user actions in the `fast` timing profile."""
 RETRY_INTERVAL = 5.0
-"""Seconds after which a user asks another node for what must be done.
+"""Seconds before a required command is retried on another node.
 
-Longer where all is slow: who asks more often than answers can come asks for ever.
+It grows with slow timing, or retries would arrive faster than replies.
 """
 USUAL_PACE = DEFAULT.loss / FAST.loss
 OnReply = Callable[[NodeName, Command, Reply], None]
 
 
 class Workload:
-    """Users at random nodes. `on_reply` hears of every answer."""
+    """Sends requests to random nodes; `on_reply` is called for every reply."""
 
     def __init__(
         self,
@@ -79,33 +79,33 @@ class Workload:
         self._schedule_rng = SeededRandom(scenario.seed, "workload-beat")
         self._shared_rng = SeededRandom(scenario.seed, "workload")
         self._rng = self._shared_rng
-        """Each wish has its own: leaving one out leaves the others as they are."""
+        """One stream per action, so that omitting one does not change the others."""
         self._user_actions = 0
         self._waiting: dict[int, tuple[NodeName, Command, OnReply | None]] = {}
         self._receivers: dict[int, Daemon] = {}
-        """Who has each wish that is unanswered: while it lives, that may come true."""
+        """The daemon of each unanswered request, which may still commit it."""
         self._count = 0
         self._is_over = False
         self._is_stopped = False
         self._outstanding = 0
-        """How much was insisted on and is not done yet."""
+        """The number of unfinished `submit_until_done` commands."""
         self.config_history = ConfigHistory()
         self.on_removed: Callable[[NodeName], None] = lambda _: None
-        """Hears of members that an operator removed on a whim."""
+        """Called when a random user action has removed a member."""
         self.configuration = configuration(scenario, self._rng, scenario.format)
 
     @property
     def user_actions(self) -> int:
-        """How many wishes there were, left out or not."""
+        """The number of user actions so far, including omitted ones."""
         return self._user_actions
 
     @property
     def count(self) -> int:
-        """How much was asked."""
+        """The number of requests sent."""
         return self._count
 
     def begin(self) -> None:
-        """Give the cluster its first configuration, then ask for this and that."""
+        """Submit the first configuration and schedule the random user actions."""
         self.submit_until_done(self._configure(self.configuration))
         self._loop.after(self._schedule_rng.between(*self._pause), self._next_action)
         if self._scenario.format < FORMAT and self._shared_rng.chance(0.7):
@@ -113,10 +113,10 @@ class Workload:
             self._loop.after(delay, lambda: self.submit_until_done(self._finalize()))
 
     def end(self) -> None:
-        """Take back everything temporary, so that all is wanted everywhere.
+        """Clear all holds, target roles and failures, so that everything may run.
 
-        To be called again while the cluster does not come to rest: what somebody
-        asked for on a node that was cut off may be carried out late.
+        Call it again if the cluster does not converge: a request to a partitioned node
+        may be committed late.
         """
         self._is_over = True
         for name in self._scenario.movable:
@@ -135,7 +135,7 @@ class Workload:
         self.submit_until_done(CleanUp(author="end"))
 
     def stop_retrying(self) -> None:
-        """Let nobody ask anything more, not even again."""
+        """Send no more requests or retries."""
         self._is_stopped = True
 
     def submit_until_done(
@@ -144,9 +144,10 @@ class Workload:
         on_reply: OnReply | None = None,
         on_refusal: OnReply | None = None,
     ) -> None:
-        """Ask one node after another until somebody says that it is done.
+        """Retry a command on random nodes until it is accepted or finally refused.
 
-        `on_refusal`: or that it can never be, for a member is there, or is not.
+        A refusal is final if the member is unknown or its name is taken; `on_refusal`
+        is then called.
         """
         if self._is_stopped:
             return
@@ -171,20 +172,20 @@ class Workload:
         ask_again()
 
     def _reachable(self) -> NodeName:
-        """Return any node; once all is healed, none whose machine was taken away."""
+        """Pick a node; after the active phase, not a decommissioned one."""
         nodes = list(self._computers)
         there = [each for each in nodes if not self._computers[each].is_decommissioned]
         return self._shared_rng.pick(there if self._is_over and there else nodes)
 
     def unfinished(self) -> list[str]:
-        """Return what is not done yet, as `rest.unrest` does: maybe nobody leads."""
+        """Describe the unfinished requests, for the convergence check."""
         left = self._outstanding + sum(
             not each.is_dead for each in self._receivers.values()
         )
         return [f"{left} requests are not done"] if left else []
 
     def reaches(self, node: NodeName) -> bool:
-        """Tell whether there is such a machine yet."""
+        """Return whether this machine exists yet."""
         return node in self._computers
 
     def pick_node(self, nodes: Sequence[NodeName]) -> NodeName:
@@ -194,11 +195,11 @@ class Workload:
     def submit(
         self, node: NodeName, command: Command, on_reply: OnReply | None = None
     ) -> None:
-        """Ask one node once; there may never be an answer."""
+        """Send one request to one node; there may never be a reply."""
         self._count += 1
         self._waiting[self._count] = (node, command, on_reply)
         self._trace.add(
-            self._loop.now, node, f"asked #{self._count} {_describe(command)}"
+            self._loop.now, node, f"request #{self._count} {_describe(command)}"
         )
         if isinstance(command, Configure):
             self.config_history.called(self._count, command, self._loop.now)
@@ -210,7 +211,7 @@ class Workload:
         )
 
     def answered(self, answer: Respond) -> None:
-        """Take in an answer."""
+        """Process a reply."""
         self.config_history.answered(
             answer.correlation_id, answer.reply, self._loop.now
         )
@@ -220,7 +221,7 @@ class Workload:
             return
         node, command, on_reply = waiting
         self._trace.add(
-            self._loop.now, node, f"answers #{answer.correlation_id} {answer.reply}"
+            self._loop.now, node, f"reply #{answer.correlation_id} {answer.reply}"
         )
         self._on_reply(node, command, answer.reply)
         if on_reply is not None:
@@ -275,7 +276,7 @@ class Workload:
             text=f"# {self._count}",
             configuration=wanted,
             author="sim",
-            message=f"wish {self._count}",
+            message=f"edit {self._count}",
             wall=self._wall(),
         )
 
@@ -321,7 +322,7 @@ class Workload:
         return SetHold(hold=self._hold(HoldKind.PIN, self._resource()))
 
     def _maintenance(self) -> Command:
-        """Let things be, for a while; the whole cluster, a node or a resource."""
+        """Put the cluster, a node or a resource in maintenance for a while."""
         resource = self._rng.pick((None, self._resource()))
         hold = self._hold(HoldKind.MAINTENANCE, resource)
         node = self._rng.pick((None, hold.node)) if resource is None else None
@@ -346,7 +347,7 @@ class Workload:
         )
 
     def _finalize(self) -> Command:
-        """End the upgrade from an older version; nothing, if there was none."""
+        """Finalize the upgrade; this has no effect if there was none."""
         return Finalize(format=FORMAT, version="1", author=f"user-{self._count}")
 
     def _remove(self) -> Command:
